@@ -3,7 +3,7 @@
 
 use proc_macro::{Delimiter, Group, Ident, TokenStream, TokenTree};
 
-/// Expands a string literal to an array with the name and the value of each placeholder.
+/// Expands a string literal to an array of `(name, value)` pairs, one per placeholder.
 ///
 /// `{name}` is formatted with `Display`. `{@name}` is a nested message, from `name.message()`.
 #[proc_macro]
@@ -28,7 +28,7 @@ pub fn arguments(input: TokenStream) -> TokenStream {
             continue;
         }
         names.push(name);
-        // With the span of the literal, the name refers to a variable of the caller.
+        // Using the literal's span makes the name resolve to the caller's variable.
         let variable = TokenTree::from(Ident::new(name, literal.span()));
         let is_nested = placeholder.starts_with('@');
         let mut value = code("&");
@@ -44,5 +44,5 @@ pub fn arguments(input: TokenStream) -> TokenStream {
 }
 
 fn code(source: &str) -> TokenStream {
-    source.parse().expect("it is valid Rust")
+    source.parse().expect("the source is valid Rust")
 }

@@ -331,6 +331,7 @@ site-cancel = Cancel
 site-cancelled = Cancelled.
 site-copy = Copy
 site-docker-compose-strimzi-helm = Docker Compose, Strimzi, Helm values, Terraform, server.properties, a snapshot
+site-documentation = Docs
 site-drop-files = Drop files or directories here, or choose files
 site-file-too-large = { $file } is too large.
 site-files-title = Which failures can your cluster survive?

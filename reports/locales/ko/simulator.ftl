@@ -326,13 +326,13 @@ logs-loaded-clean = 정상 종료 후 로그 { $count }개를 불러옴
 logs-loaded-unclean = 비정상 종료 후 로그 { $count }개를 불러옴
 lose-renames = { $nodes } 파일 이름 변경 유실 켜기
 loss-acks-one = 프로듀서가 팔로워를 기다리지 않음
-loss-after-acks-all = acks=all 성공 응답 후 유실됨
 loss-after-acks-one = acks=1 성공 응답 후 유실됨
+loss-after-commit = 커밋된 후 유실됨
 loss-after-consumed = 읽힌 뒤에 바뀜
 loss-disk = 새 리더가 디스크의 데이터를 잃은 상태였음
 loss-external = 디스크 손상, 브로커 ID 중복, 또는 데이터를 잃은 주키퍼나 KRaft
 loss-last-replica = ISR의 유일한 복제본이 디스크의 데이터를 잃음
-loss-not-allowed = { $failure }; `allowed-losses`의 규칙 { $cause } 설정으로 허용할 수 있음
+loss-not-allowed = { $failure }; [expect]에 `allowed-losses = [{ $allowance }]` 설정을 추가하면 허용할 수 있음
 loss-retention = 보존 기한 경과 또는 삭제
 loss-unclean-election = 언클린 선출
 marker-missing = { $who }: { $name }에서 아직 진행 중인 { $id }의 트랜잭션을 끝냄
@@ -544,6 +544,7 @@ resign-shutdown = 브로커가 종료 중
 resign-znode-deleted = znode가 사라짐
 response-before-commit = { $who }: 오프셋 { $offset }의 레코드가 커밋되기 전에 { $api }에 응답함
 restart = { $nodes } 재시작
+start = { $nodes } 시작
 restarted-after-exit = 종료가 끝나 다시 시작됨
 restarted-by-policy = 재시작 정책에 따라 다시 시작됨
 restore-fsync = { $nodes } fsync 시간 복구

@@ -1,14 +1,16 @@
-//! Messages as data: an id with named arguments, which the web page renders in its own language.
+//! Translatable messages, represented as an id with named arguments so that the HTML report can
+//! render them in the reader's language.
 //!
-//! The English text is written where the message is created, and the terminal prints that text:
+//! The English text is written inline where the message is created, and is what the terminal
+//! prints:
 //!
 //! ```text
 //! message!("leads-partition", "leads {partition} in epoch {epoch}", epoch = state.epoch)
 //! ```
 //!
-//! A test extracts these texts to `en/simulator.ftl`, and fails if `ko/simulator.ftl` lacks one of
-//! them. Rewording a text keeps its id, and so its translation. The catalogues are in the
-//! [Fluent](https://projectfluent.org) format.
+//! A test extracts these texts to `en/simulator.ftl`, and fails if any is missing from
+//! `ko/simulator.ftl`. Rewording a text keeps its id, and therefore its translation. The catalogues
+//! use the [Fluent](https://projectfluent.org) format.
 
 #![warn(missing_docs)]
 
@@ -19,8 +21,8 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 
 /// Creates a [`Message`] from its id and its English text.
 ///
-/// As in `format!`, `{name}` is a variable in scope, or one that is given as `name = value`.
-/// `{@name}` is translated too: its value must have a method `message`.
+/// As in `format!`, `{name}` refers to a variable in scope or to a `name = value` argument.
+/// `{@name}` is a nested message that is also translated; its value must have a `message` method.
 #[macro_export]
 macro_rules! message {
     ($id:tt, $english:tt $(, $name:ident = $value:expr)* $(,)?) => {{
@@ -37,7 +39,7 @@ macro_rules! phrase {
     };
 }
 
-/// Creates a [`Message::Verbatim`] from the arguments of `format!`.
+/// Creates a [`Message::Verbatim`] from `format!` arguments.
 #[macro_export]
 macro_rules! verbatim {
     ($($arguments:tt)+) => {
@@ -50,22 +52,22 @@ macro_rules! verbatim {
 pub struct Phrase(&'static [&'static str; 2]);
 
 impl Phrase {
-    /// Use [`phrase!`], so that the catalogues get it.
+    /// Use [`phrase!`] instead, so that the text is extracted to the catalogues.
     pub const fn new(id_and_english: &'static [&'static str; 2]) -> Self {
         Self(id_and_english)
     }
 
-    /// Its key in the catalogues.
+    /// The message id, which is the key in the catalogues.
     pub const fn id(self) -> &'static str {
         self.0[0]
     }
 
-    /// Its English text.
+    /// The English text.
     pub const fn english(self) -> &'static str {
         self.0[1]
     }
 
-    /// The same text as a [`Message`].
+    /// Converts the phrase to a [`Message`].
     pub fn message(self) -> Message {
         Message::Template(self, Vec::new())
     }
@@ -73,14 +75,15 @@ impl Phrase {
 
 /// A text that can be rendered in any language. `Display` renders it in English.
 ///
-/// In JSON it is a string, `{"id": …, "args": {…}}`, or an array of parts.
+/// Serializes to JSON as a string, as `{"id": …, "args": {…}}`, or as an array of parts.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Message {
-    /// The same in all languages: a name, a number, a debug event, or Kafka's own output.
+    /// Text that is the same in all languages: a name, a number, a debug event, or Kafka's own
+    /// output.
     Verbatim(String),
-    /// A text of the catalogues, with the values of its placeholders.
+    /// A catalogue entry and the values of its placeholders.
     Template(Phrase, Vec<(&'static str, Message)>),
-    /// Several messages, one after the other.
+    /// A concatenation of messages.
     Sequence(Vec<Message>),
 }
 
@@ -93,7 +96,8 @@ pub enum Argument<'a> {
 }
 
 impl Message {
-    /// Use [`message!`]. Its hundreds of calls share this code, which keeps the binaries small.
+    /// Use [`message!`] instead. Its hundreds of call sites share this function, which keeps the
+    /// binaries small.
     #[inline(never)]
     pub fn new(phrase: Phrase, arguments: &[(&'static str, Argument<'_>)]) -> Self {
         let values = arguments.iter().map(|(name, argument)| match argument {
@@ -108,7 +112,7 @@ impl Message {
         Self::Verbatim(value.to_string())
     }
 
-    /// The parts, with a separator such as `", "` between them.
+    /// Joins `parts` with a separator such as `", "`.
     pub fn join(parts: impl IntoIterator<Item = Self>, separator: &str) -> Self {
         let mut sequence = Vec::new();
         for part in parts {
@@ -120,14 +124,14 @@ impl Message {
         Self::Sequence(sequence)
     }
 
-    /// A copy, for `{@name}` in another message.
+    /// Clones the message, so that it can be nested in another message as `{@name}`.
     pub fn message(&self) -> Self {
         self.clone()
     }
 }
 
 impl Default for Message {
-    /// An empty text.
+    /// An empty message.
     fn default() -> Self {
         Self::Verbatim(String::new())
     }

@@ -1,35 +1,36 @@
 //! Finds the first difference between the timelines of two runs.
 
-use report::recording;
 use report::run::Run;
+use report::run_data;
 use report::style::{Paint, Style, format_seconds};
 use report::timeline::TimelineEntry;
 
-/// How many equal lines are shown before the difference, and how many different ones after it.
+/// The number of identical lines shown before the difference, and of differing lines after it.
 const CONTEXT: usize = 3;
 
 /// Describes the first difference; `None` if the runs are the same.
-pub fn first_difference(one: &Run, other: &Run, style: &Style) -> Option<String> {
-    let lines = |run: &Run| recording::timeline(run).iter().map(line).collect::<Vec<_>>();
-    let one_lines = lines(one);
-    let other_lines = lines(other);
-    let same = one_lines.iter().zip(&other_lines).take_while(|(a, b)| a == b).count();
-    if same == one_lines.len() && same == other_lines.len() {
-        if one.fingerprint == other.fingerprint {
+pub fn first_difference(left: &Run, right: &Run, style: &Style) -> Option<String> {
+    let lines = |run: &Run| run_data::timeline(run).iter().map(line).collect::<Vec<_>>();
+    let left_lines = lines(left);
+    let right_lines = lines(right);
+    let same = left_lines.iter().zip(&right_lines).take_while(|(a, b)| a == b).count();
+    if same == left_lines.len() && same == right_lines.len() {
+        if left.fingerprint == right.fingerprint {
             return None;
         }
-        let a = &one.fingerprint;
-        let b = &other.fingerprint;
+        let a = &left.fingerprint;
+        let b = &right.fingerprint;
         return Some(format!(
-            "The runs differ only in messages that no timeline shows: fingerprints {a} and {b}.\n"
+            "The timelines are identical, but the runs differ in other messages (fingerprints \
+             {a} and {b}).\n"
         ));
     }
-    let first = [one, other]
+    let first = [left, right]
         .into_iter()
-        .filter_map(|run| recording::timeline(run).get(same))
+        .filter_map(|run| run_data::timeline(run).get(same))
         .map(|line| line.at);
     let first = format_seconds(first.min().unwrap_or_default());
-    let heading = format!("The first difference is at {first}, after {same} equal lines:");
+    let heading = format!("The first difference is at {first}, after {same} identical lines:");
     let mut text = format!("{}\n\n", style.paint(Paint::Bold, &heading));
     let mut add = |mark: &str, paint: Paint, lines: &[String]| {
         for line in lines {
@@ -37,10 +38,10 @@ pub fn first_difference(one: &Run, other: &Run, style: &Style) -> Option<String>
             text.push_str(&format!("{}\n", style.paint(paint, line.trim_end())));
         }
     };
-    add("  ", Paint::Dim, &one_lines[same.saturating_sub(CONTEXT)..same]);
+    add("  ", Paint::Dim, &left_lines[same.saturating_sub(CONTEXT)..same]);
     let after = |lines: &[String]| lines[same..lines.len().min(same + CONTEXT)].to_vec();
-    add("- ", Paint::Failure, &after(&one_lines));
-    add("+ ", Paint::Success, &after(&other_lines));
+    add("- ", Paint::Failure, &after(&left_lines));
+    add("+ ", Paint::Success, &after(&right_lines));
     Some(text)
 }
 

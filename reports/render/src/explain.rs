@@ -1,10 +1,10 @@
-//! `rehearsal explain`: a diagnosis with its chain of events, each with the rule of Kafka or
-//! ZooKeeper behind it.
+//! The output of `rehearsal explain`: a diagnosis and its chain of events, each annotated with the
+//! Kafka or ZooKeeper rule that explains it.
 
 use report::diagnosis::{Diagnosis, Subject};
-use report::known::KnownBehaviourInfo;
-use report::recording;
+use report::known::KnownIssueInfo;
 use report::run::Run;
+use report::run_data;
 use report::style::{Paint, Style, format_seconds};
 use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
@@ -13,34 +13,34 @@ use serde_json::json;
 
 use crate::text::diagnosis_text;
 
-/// The maximum number of events that lead up to one that has no diagnosis.
+/// The maximum number of preceding events shown for an event that has no diagnosis.
 const EVENTS_MAX: usize = 8;
 
-/// Why something has happened in a run.
+/// The explanation of a failure, an outage or another event in a run.
 #[derive(Debug, Serialize)]
 pub struct Explanation<'a> {
     #[serde(skip)]
     run: &'a Run,
     heading: String,
-    /// `None` for an event that is neither a failure nor an interruption.
+    /// `None` for an event that is neither a failure nor an outage.
     diagnosis: Option<&'a Diagnosis>,
-    known_behaviour: Option<&'a KnownBehaviourInfo>,
-    /// What has led to it, in order.
+    known_issue: Option<&'a KnownIssueInfo>,
+    /// The chain of events, in chronological order.
     #[serde(serialize_with = "serialize_events")]
     events: Vec<&'a TimelineEntry>,
 }
 
 impl<'a> Explanation<'a> {
-    /// Explains what happened at a time in µs; without one, the main subject of the run. `None` if
-    /// there is nothing to explain.
+    /// Explains the outage or event at time `at` (in µs) or, by default, the run's main failure or
+    /// outage. Returns `None` if there is nothing to explain.
     pub fn of(run: &'a Run, at: Option<u64>) -> Option<Self> {
         let subject = match at {
             None => run.main_subject(),
             Some(at) => {
                 let mut outages = run.impact.outages.iter();
                 outages
-                    .position(|it| {
-                        it.from.micros() <= at && it.to.is_none_or(|to| at <= to.micros())
+                    .position(|outage| {
+                        outage.from.micros() <= at && outage.to.is_none_or(|to| at <= to.micros())
                     })
                     .map(Subject::Outage)
             }
@@ -48,7 +48,7 @@ impl<'a> Explanation<'a> {
         let Some(diagnosis) = subject.and_then(|subject| run.diagnosis(subject)) else {
             return Self::of_event(run, at?);
         };
-        let known_behaviour = match diagnosis.subject {
+        let known_issue = match diagnosis.subject {
             Subject::Violation(index) => run.violations[index].kind.known(),
             _ => None,
         };
@@ -56,32 +56,33 @@ impl<'a> Explanation<'a> {
             run,
             heading: diagnosis.heading(run),
             diagnosis: Some(diagnosis),
-            known_behaviour,
-            events: diagnosis.chain.iter().map(|index| &recording::timeline(run)[*index]).collect(),
+            known_issue,
+            events: diagnosis.chain.iter().map(|index| &run_data::timeline(run)[*index]).collect(),
         })
     }
 
-    /// What led to the last event before a time.
+    /// Explains the last event at or before time `at`.
     fn of_event(run: &'a Run, at: u64) -> Option<Self> {
-        let line = recording::timeline(run).iter().rfind(|line| line.at <= at)?;
+        let line = run_data::timeline(run).iter().rfind(|line| line.at <= at)?;
         let step = Some(line.step).filter(|step| *step > 0);
         let entries =
-            recording::timeline(run).lead_up(step, line.at, line.partition.as_deref(), EVENTS_MAX);
+            run_data::timeline(run).lead_up(step, line.at, line.partition.as_deref(), EVENTS_MAX);
         let TimelineEntry { node, message, .. } = line;
-        let heading = format!("What led to this at {}: {node}: {message}", format_seconds(line.at));
-        let events = entries.iter().map(|index| &recording::timeline(run)[*index]).collect();
-        Some(Self { run, heading, diagnosis: None, known_behaviour: None, events })
+        let heading = format!("Event at {}: {node}: {message}", format_seconds(line.at));
+        let events = entries.iter().map(|index| &run_data::timeline(run)[*index]).collect();
+        Some(Self { run, heading, diagnosis: None, known_issue: None, events })
     }
 
-    /// The explanation for a terminal.
+    /// Formats the explanation for a terminal.
     pub fn render(&self, style: &Style) -> String {
         let mut text = style.paint(Paint::Bold, &self.heading) + "\n";
         if let Some(diagnosis) = self.diagnosis {
             text += &diagnosis_text(self.run, diagnosis, style);
         }
-        text += &format!("\n{}", chain(&self.events, style));
-        if let Some(known) = self.known_behaviour {
-            let heading = style.paint(Paint::Bold, &format!("Known behaviour: {}", known.name));
+        let heading = style.paint(Paint::Bold, "Event chain");
+        text += &format!("\n{heading}\n{}", chain(&self.events, style));
+        if let Some(known) = self.known_issue {
+            let heading = style.paint(Paint::Bold, &format!("Known issue: {}", known.name));
             text += &format!("\n{heading}\n{}", known.render("  ", style));
         }
         text
@@ -94,10 +95,10 @@ fn serialize_events<S: Serializer>(events: &[&TimelineEntry], to: S) -> Result<S
     }))
 }
 
-/// Each rule is told once.
+/// Formats the chain of events. Each rule is printed only at its first occurrence.
 fn chain(events: &[&TimelineEntry], style: &Style) -> String {
     let mut text = String::new();
-    let mut told = Vec::new();
+    let mut explained = Vec::new();
     for line in events {
         let what = match line.kind {
             TimelineKind::Fault => style.paint(Paint::Warning, &line.message.to_string()),
@@ -105,8 +106,8 @@ fn chain(events: &[&TimelineEntry], style: &Style) -> String {
             _ => format!("{} {}", line.node, line.message),
         };
         text += &style.wrap_after(&format!("{:>12}  ", format_seconds(line.at)), &what);
-        if let Some(rule) = line.rule.filter(|rule| !told.contains(rule)) {
-            told.push(rule);
+        if let Some(rule) = line.rule.filter(|rule| !explained.contains(rule)) {
+            explained.push(rule);
             for line in style.wrap_after("              ", rule.english()).lines() {
                 text += &(style.paint(Paint::Dim, line) + "\n");
             }

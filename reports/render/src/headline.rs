@@ -1,133 +1,149 @@
-//! What clients noticed, in one sentence that stays true and short at any size: what lasts is told
-//! apart from what passes, and each verb has its own topics.
+//! Summarises the outages of a run in one or two sentences that stay accurate and short for any
+//! cluster size. Outages that last until the end of the run are reported separately from temporary
+//! ones, and topics are only listed together if they were affected in the same way.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use report::run::{ClientSummary, Outage, Run, Symptom, Work};
 use report::style::{first_names, format_length};
 
-/// How many topics are named in a list.
+/// The maximum number of topics that are all listed by name.
 const TOPICS_MAX: usize = 3;
 
-/// Outages that begin within this time of each other are told as one.
+/// Outages that start within this time of each other are reported as one.
 const SIMULTANEOUS: Duration = Duration::from_secs(5);
 
-/// Stands for the topic of its clients.
-const ZOOKEEPER: &str = "ZooKeeper";
-
-/// `For 66 s, from 25 s on, clients could not write to or read from orders.` `None` without
-/// interruptions.
-pub fn interruptions(run: &Run) -> Option<String> {
-    let (lasting, mut passing): (Vec<_>, Vec<_>) =
-        run.impact.outages.iter().partition(|it| it.to.is_none());
-    passing.retain(|one| !lasting.iter().any(|it| it.work == one.work && it.topic == one.topic));
-    let longest = passing.iter().max_by_key(|one| run.length_of(one));
-    let length = longest.map(|one| format_length(run.length_of(one)));
-    // A client that starts during an outage does not move its beginning.
-    let is_first = |one: &&&Outage| {
-        let mut alike = lasting.iter().filter(|it| it.work == one.work && it.topic == one.topic);
-        alike.all(|other| one.from <= other.from)
+/// Returns `Starting at 25 s, topic orders was unavailable to producers for 66 s.`, or `None` if
+/// the run had no outages.
+pub fn outages(run: &Run) -> Option<String> {
+    let (lasting, mut temporary): (Vec<&Outage>, Vec<&Outage>) =
+        run.impact.outages.iter().partition(|outage| outage.to.is_none());
+    temporary.retain(|outage| !lasting.iter().any(|other| is_same_workload(outage, other)));
+    let longest = temporary.iter().max_by_key(|outage| run.length_of(outage));
+    let length = longest.map(|outage| format_length(run.length_of(outage)));
+    // A client that starts during an outage does not change the reported start time.
+    let is_first = |outage: &&&Outage| {
+        let mut similar = lasting.iter().filter(|other| is_same_workload(outage, other));
+        similar.all(|other| outage.from <= other.from)
     };
-    let starts = || lasting.iter().filter(is_first).map(|one| one.from);
+    let starts = || lasting.iter().filter(is_first).map(|outage| outage.from);
     let since = starts().min().zip(starts().max()).map(|(first, last)| {
         if last - first < SIMULTANEOUS {
             format_length(last)
         } else {
-            format!("{} (in part only from {})", format_length(first), format_length(last))
+            format!("{} ({} for some clients)", format_length(first), format_length(last))
         }
     });
-    let they =
-        |outages: &[&Outage]| format!("{} could not {}", who(run, outages), what_failed(outages));
     Some(match (since, length) {
         (None, None) => return None,
-        (Some(since), None) => format!("From {since} to the end, {}.", they(&lasting)),
+        (Some(since), None) => {
+            format!("From {since} until the end of the run, {}.", describe(run, &lasting))
+        }
         (Some(since), Some(length)) => format!(
-            "From {since} to the end, {}; for up to {length} {}.",
-            they(&lasting),
-            they(&passing)
+            "From {since} until the end of the run, {}. In addition, {} for up to {length}.",
+            describe(run, &lasting),
+            describe(run, &temporary)
         ),
         (None, Some(length)) => {
-            let first = passing.iter().map(|one| one.from).min()?;
+            let first = temporary.iter().map(|outage| outage.from).min()?;
             let longest_from = longest?.from;
-            let from = format_length(first);
-            let is_alike = passing.iter().all(|one| format_length(run.length_of(one)) == length);
-            let up_to = if is_alike { "" } else { "up to " };
+            let impact = describe(run, &temporary);
             if longest_from - first < SIMULTANEOUS {
-                format!("For {up_to}{length}, from {from} on, {}.", they(&passing))
+                let is_uniform =
+                    temporary.iter().all(|outage| format_length(run.length_of(outage)) == length);
+                let up_to = if is_uniform { "" } else { "up to " };
+                format!("Starting at {}, {impact} for {up_to}{length}.", format_length(first))
             } else {
                 let at = format_length(longest_from);
-                format!("Several times, for up to {length} (from {at} on), {}.", they(&passing))
+                format!(
+                    "There were several outages, during which {impact}. The longest started at \
+                     {at} and lasted {length}."
+                )
             }
         }
     })
 }
 
-/// `clients`, or `some clients` if others that do the same with the same topic had no outage.
-fn who(run: &Run, outages: &[&Outage]) -> &'static str {
-    let was_spared = |client: &ClientSummary| {
-        client.topic.is_some()
+fn is_same_workload(outage: &Outage, other: &Outage) -> bool {
+    outage.work == other.work && outage.topic == other.topic
+}
+
+/// How a topic was affected.
+#[derive(PartialEq)]
+struct TopicImpact {
+    /// Whether every outage was limited to some of the topic's partitions.
+    is_partial: bool,
+    /// The affected clients: `producers and some consumers`.
+    clients: String,
+}
+
+/// Describes what was unavailable to whom: `topics a and b were unavailable to producers, and some
+/// partitions of topic c were unavailable to consumers`.
+fn describe(run: &Run, outages: &[&Outage]) -> String {
+    let topics: BTreeSet<&str> =
+        outages.iter().filter_map(|outage| outage.topic.as_deref()).collect();
+    let topics = Vec::from_iter(topics);
+    let mut groups: Vec<(TopicImpact, Vec<&str>)> = Vec::new();
+    for topic in topics.iter().copied() {
+        let mut topic_outages = outages.to_vec();
+        topic_outages.retain(|outage| outage.topic.as_deref() == Some(topic));
+        let impact = topic_impact(run, &topic_outages);
+        match groups.iter_mut().find(|(other, _)| *other == impact) {
+            Some((_, names)) => names.push(topic),
+            None => groups.push((impact, vec![topic])),
+        }
+    }
+    let mut clauses = Vec::new();
+    if groups.len() > 1 && topics.len() > TOPICS_MAX {
+        clauses.push(format!("{} were fully or partly unavailable", topic_list(&topics)));
+    } else {
+        for (TopicImpact { is_partial, clients }, names) in &groups {
+            let part = if *is_partial { "some partitions of " } else { "" };
+            let verb = if *is_partial || names.len() > 1 { "were" } else { "was" };
+            clauses.push(format!("{part}{} {verb} unavailable to {clients}", topic_list(names)));
+        }
+    }
+    if outages.iter().any(|outage| outage.topic.is_none()) {
+        clauses.push("ZooKeeper was unavailable to clients".to_owned());
+    }
+    clauses.join(", and ")
+}
+
+/// `outages` must all be for the same topic.
+fn topic_impact(run: &Run, outages: &[&Outage]) -> TopicImpact {
+    let mut clients = Vec::new();
+    for (work, noun) in [(Work::Produce, "producers"), (Work::Consume, "consumers")] {
+        let mut affected = outages.to_vec();
+        affected.retain(|outage| outage.work == work);
+        let Some(first) = affected.first() else { continue };
+        let some = if has_unaffected_client(run, first) { "some " } else { "" };
+        let can_fetch = affected.iter().all(|outage| outage.symptom == Symptom::NothingCommitted);
+        let detail = if work == Work::Consume && can_fetch { " (no new records)" } else { "" };
+        clients.push(format!("{some}{noun}{detail}"));
+    }
+    let is_partial = outages
+        .iter()
+        .all(|outage| (1..outage.topic_partitions).contains(&outage.partitions.len()));
+    TopicImpact { is_partial, clients: clients.join(" and ") }
+}
+
+/// Whether another client with the same workload type and topic made progress without any outage.
+fn has_unaffected_client(run: &Run, outage: &Outage) -> bool {
+    let is_unaffected = |client: &ClientSummary| {
+        client.work == Some(outage.work)
+            && client.topic == outage.topic
             && client.acknowledged + client.read > 0
-            && outages.iter().any(|it| Some(it.work) == client.work && it.topic == client.topic)
-            && run.impact.outages.iter().all(|it| it.operation != client.operation)
+            && run.impact.outages.iter().all(|other| other.operation != client.operation)
     };
-    if run.clients.iter().any(was_spared) { "some clients" } else { "clients" }
+    run.clients.iter().any(is_unaffected)
 }
 
-/// `write to or read from orders`, `write to a and b, or get new records from a`
-fn what_failed(outages: &[&Outage]) -> String {
-    let mut all: Vec<_> = outages.iter().map(|one| object(one).0).collect();
-    all.sort_unstable();
-    all.dedup();
-    if all.len() > TOPICS_MAX {
-        return many_topics(outages, &all);
+/// Formats `topic a`, `topics a and b`, or `5 topics (a, b and 3 more)`.
+fn topic_list(names: &[&str]) -> String {
+    match names.len() {
+        1 => format!("topic {}", names[0]),
+        count if count <= TOPICS_MAX => format!("topics {}", first_names(names, TOPICS_MAX)),
+        count => format!("{count} topics ({})", first_names(names, 2)),
     }
-    let mut clauses: Vec<(String, String)> = Vec::new();
-    for wanted in ["write to", "read from", "get new records from", "use"] {
-        let of_verb = outages.iter().filter(|one| verb(one) == wanted);
-        let mut topics: Vec<_> = of_verb.map(|one| object(one)).collect();
-        topics.sort();
-        topics.dedup_by(|one, other| one.0 == other.0);
-        let names: Vec<_> = topics.into_iter().map(|(_, words)| words).collect();
-        if names.is_empty() {
-            continue;
-        }
-        let topics = first_names(&names, TOPICS_MAX);
-        match clauses.last_mut() {
-            Some((verbs, same)) if *same == topics => *verbs += &format!(" or {wanted}"),
-            _ => clauses.push((wanted.to_owned(), topics)),
-        }
-    }
-    let clauses: Vec<_> =
-        clauses.iter().map(|(verbs, topics)| format!("{verbs} {topics}")).collect();
-    clauses.join(", or ")
-}
-
-/// `write to 5 topics (a, b and 3 more)`, or `fully use` them if they do not all fail alike.
-fn many_topics(outages: &[&Outage], names: &[&str]) -> String {
-    let is_alike = outages.iter().all(|one| verb(one) == verb(outages[0]) && !is_partial(one));
-    let what = if is_alike { verb(outages[0]) } else { "fully use" };
-    let (zookeeper, topics): (Vec<_>, Vec<_>) =
-        names.iter().copied().partition(|it| *it == ZOOKEEPER);
-    let zookeeper = if zookeeper.is_empty() { "" } else { " or ZooKeeper" };
-    format!("{what} {} topics ({}){zookeeper}", topics.len(), first_names(&topics, 2))
-}
-
-fn verb(outage: &Outage) -> &'static str {
-    match (outage.work, outage.symptom) {
-        (Work::Produce, _) => "write to",
-        (Work::Consume, Symptom::NothingCommitted) => "get new records from",
-        (Work::Consume, _) => "read from",
-        _ => "use",
-    }
-}
-
-fn is_partial(outage: &Outage) -> bool {
-    (1..outage.topic_partitions).contains(&outage.partitions.len())
-}
-
-/// The topic, and the words for the part of it that is affected.
-fn object(outage: &Outage) -> (&str, String) {
-    let topic = outage.topic.as_deref().unwrap_or(ZOOKEEPER);
-    let part = if is_partial(outage) { "a part of " } else { "" };
-    (topic, format!("{part}{topic}"))
 }

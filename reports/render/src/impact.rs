@@ -1,4 +1,4 @@
-//! The impact of one run and of many, in words.
+//! Formats the impact of a single run, and aggregates it across runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,24 +8,26 @@ use report::style::{Paint, Style, first_names, format_length, group_digits, plur
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// `orders-0: offline for 17 s, from 16 s on`, one line for each state. Internal topics come last.
+/// Formats one line per partition state: `orders-0: offline for 17 s, starting at 16 s`. Internal
+/// topics are listed last.
 pub(crate) fn partition_lines(run: &Run) -> Vec<String> {
     let states =
         [(PartitionState::Offline, "offline"), (PartitionState::UnderMinIsr, "under min ISR")];
     let mut lines = Vec::from_iter(run.impact.unknown_loss_text());
     for (state, words) in states {
         for is_lasting in [true, false] {
-            let is_like =
-                |it: &&PartitionOutage| it.state == state && it.to.is_none() == is_lasting;
+            let is_like = |period: &&PartitionOutage| {
+                period.state == state && period.to.is_none() == is_lasting
+            };
             let periods: Vec<_> = run.impact.partitions.iter().filter(is_like).collect();
             let Some(first) = periods.first() else { continue };
-            let names: BTreeSet<_> = periods.iter().map(|it| &it.partition).collect();
+            let names: BTreeSet<_> = periods.iter().map(|period| &period.partition).collect();
             let mut names: Vec<_> = names.into_iter().collect();
             names.sort_by_key(|name| name.starts_with("__"));
-            let longest = periods.iter().filter_map(|it| Some(it.to? - it.from)).max();
+            let longest = periods.iter().filter_map(|period| Some(period.to? - period.from)).max();
             let (up_to, start) =
-                if periods.len() > 1 { ("up to ", "first at") } else { ("", "from") };
-            let length = longest.map_or("to the end".to_owned(), |length| {
+                if periods.len() > 1 { ("up to ", "first at") } else { ("", "starting at") };
+            let length = longest.map_or("until the end of the run".to_owned(), |length| {
                 format!("for {up_to}{}", format_length(length))
             });
             let from = format_length(first.from);
@@ -35,7 +37,7 @@ pub(crate) fn partition_lines(run: &Run) -> Vec<String> {
     lines
 }
 
-/// What is kept of the impact of one run among many.
+/// The subset of a run's impact that is kept for aggregation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImpactDigest {
     lost: Vec<RecordLoss>,
@@ -63,7 +65,7 @@ impl From<&Impact> for ImpactDigest {
     }
 }
 
-/// In how many runs each kind of impact occurred.
+/// The number of runs in which each kind of impact occurred.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct ImpactCounts {
     data_loss: u64,
@@ -73,7 +75,7 @@ pub(crate) struct ImpactCounts {
     duplicated: u64,
     skipped: u64,
     redelivered: u64,
-    /// By cause: the seed and the number of records of each run.
+    /// The seed and lost record count of each affected run, keyed by loss cause.
     #[serde(skip)]
     losses: BTreeMap<String, Vec<(u64, u64)>>,
 }
@@ -96,45 +98,48 @@ impl ImpactCounts {
         }
     }
 
-    /// One line for each kind of impact that occurred, and for each cause of a loss.
+    /// One line per loss cause and per other kind of impact that occurred.
     pub fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for (cause, runs) in &self.losses {
             let counts = || runs.iter().map(|(_, records)| *records);
             let [min, max] =
-                [counts().min(), counts().max()].map(|it| group_digits(it.unwrap_or(0)));
+                [counts().min(), counts().max()].map(|count| group_digits(count.unwrap_or(0)));
             let range = if min == max { min } else { format!("{min} to {max}") };
             let seeds: BTreeSet<_> = runs.iter().map(|(seed, _)| *seed).collect();
+            let label = if seeds.len() == 1 { "seed" } else { "seeds" };
             let seeds = first_names(&Vec::from_iter(seeds.iter().map(u64::to_string)), 5);
             let runs = pluralize(runs.len() as u64, "run", "runs");
-            lines
-                .push(format!("{runs} lost {range} acknowledged records ({cause}): seeds {seeds}"));
+            lines.push(format!(
+                "{runs} lost {range} acknowledged records ({cause}): {label} {seeds}"
+            ));
         }
         for (runs, what) in [
             (self.metadata_loss, "lost committed metadata"),
             (self.outage, "had an outage"),
-            (self.lasting_outage, "ended with a client unavailable"),
+            (self.lasting_outage, "ended during an outage"),
             (self.skipped, "had a consumer that skipped records"),
-            (self.duplicated, "stored records twice"),
-            (self.redelivered, "delivered records to a group again"),
+            (self.duplicated, "stored duplicate records"),
+            (self.redelivered, "redelivered records to a consumer group"),
         ] {
             lines.extend((runs > 0).then(|| format!("{} {what}", pluralize(runs, "run", "runs"))));
         }
         lines
     }
 
-    /// A section for a terminal; empty if no run had any impact.
+    /// Formats the "Impact" section for a terminal; empty if no run had any impact.
     pub fn render(&self, style: &Style) -> String {
-        let lines: String = self.lines().iter().map(|it| style.wrap_after("  - ", it)).collect();
+        let lines: String =
+            self.lines().iter().map(|line| style.wrap_after("  - ", line)).collect();
         let heading = style.paint(Paint::Bold, "Impact");
         if lines.is_empty() { lines } else { format!("\n{heading}\n{lines}") }
     }
 
-    /// The sentence that follows the verdict, if any run has lost data.
+    /// The warning that follows the verdict if any run lost data.
     pub fn data_loss_text(&self) -> Option<String> {
         let runs = pluralize(self.data_loss, "run", "runs");
         (self.data_loss > 0).then(|| {
-            format!("{runs} lost acknowledged records. `--deny data-loss` makes such runs fail.")
+            format!("{runs} lost acknowledged records. Use `--deny data-loss` to fail such runs.")
         })
     }
 

@@ -1,58 +1,62 @@
-//! One scenario on several platforms, as a table with a column for each. With several seeds, a
-//! cell has the range of the values.
+//! Compares one scenario across Kafka versions and modes, in a table with one column per variant.
+//! With several seeds, each cell shows the range of values.
 
-use report::recording;
-use report::run::{ExpectationKind, Run, Verdict};
-use report::story::{BrokerState, Story};
+use report::recording::{BrokerState, Recording};
+use report::run::{ExpectationKind, ExpectationStatus, Run, Verdict};
+use report::run_data;
 use report::style::{Paint, Style, escape_control_chars, group_digits};
 use report::time::Micros;
 
 use crate::text::{first_reason, table, verdict_text};
 
 #[derive(Debug, Default)]
-pub struct PlatformTable {
-    columns: Vec<PlatformColumn>,
+pub struct VariantTable {
+    columns: Vec<VariantColumn>,
     rows: Vec<MeasuredRow>,
 }
 
 #[derive(Debug, Default)]
-struct PlatformColumn {
-    platform: String,
+struct VariantColumn {
+    kafka_variant: String,
     verdicts: Vec<Verdict>,
     notes: Vec<String>,
+    /// The expectations that at least one run violated.
+    violated: Vec<String>,
 }
 
 #[derive(Debug)]
 struct MeasuredRow {
     name: String,
     kind: RowKind,
-    /// The column and the value of each run that has one.
+    /// The column index and value for each run that has a value.
     values: Vec<(usize, u64)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RowKind {
-    /// In µs.
+    /// A duration in µs.
     Time,
-    /// Only shown if some run has more than 0.
+    /// A count. The row is only shown if some run has a non-zero count.
     Count,
-    /// The time until a condition was true.
+    /// The time until a condition became true.
     Delay,
-    /// Runs in which the expectation was met have a value.
+    /// Whether an expectation was met. Only runs that met it have a value.
     Met,
 }
 
-impl PlatformTable {
-    /// Adds a column. `note` says why it will have no runs, or what is special about them.
-    pub fn add_platform(&mut self, platform: String, note: Option<String>) {
+impl VariantTable {
+    /// Adds a column. `note` explains why the column has no runs, or how its runs differ from the
+    /// others.
+    pub fn add_variant(&mut self, kafka_variant: String, note: Option<String>) {
         let notes = note.into_iter().collect();
-        self.columns.push(PlatformColumn { platform, notes, ..PlatformColumn::default() });
+        self.columns.push(VariantColumn { kafka_variant, notes, ..VariantColumn::default() });
     }
 
-    /// Adds a run to the column of its platform.
+    /// Adds a run to the column for its Kafka variant.
     pub fn add(&mut self, run: &Run) {
-        let is_its = |column: &PlatformColumn| run.platform.as_ref() == Some(&column.platform);
-        let Some(place) = self.columns.iter().position(is_its) else { return };
+        let is_same_variant =
+            |column: &VariantColumn| run.kafka_variant.as_ref() == Some(&column.kafka_variant);
+        let Some(place) = self.columns.iter().position(is_same_variant) else { return };
         let column = &mut self.columns[place];
         if let Some(reason) = first_reason(run)
             && !column.verdicts.contains(&run.verdict)
@@ -60,6 +64,11 @@ impl PlatformTable {
             column.notes.push(format!("seed {}: {reason}", run.seed));
         }
         column.verdicts.push(run.verdict);
+        let violated = run
+            .expectations
+            .iter()
+            .filter(|expected| expected.status == ExpectationStatus::Violated);
+        column.violated.extend(violated.map(|expected| expected.condition.clone()));
         let mut seen: Vec<usize> = Vec::new();
         for (name, kind, value) in measure(run) {
             // A scenario may expect the same condition in several windows.
@@ -73,23 +82,22 @@ impl PlatformTable {
         }
     }
 
-    /// The value of a measurement in each run of a column that has one. Times are in µs.
+    /// Returns the values of the named measurement for the runs in a column. Times are in µs.
     pub fn values(&self, name: &str, column: usize) -> Option<Vec<u64>> {
         Some(self.rows.iter().find(|row| row.name == name)?.values(column).collect())
     }
 
-    /// The measurements, each with its name and a cell for each platform.
+    /// Returns one row per measurement: its name, followed by one cell per Kafka variant.
     pub fn rows(&self) -> Vec<Vec<String>> {
         let shown = self.rows.iter().filter(|row| {
             row.kind != RowKind::Count || row.values.iter().any(|(_, count)| *count > 0)
         });
-        let cells = |row: &MeasuredRow| {
-            self.row(&row.name, &|place, column| row.cell(place, column.verdicts.len()))
-        };
+        let cells =
+            |row: &MeasuredRow| self.row(&row.label(), &|place, column| row.cell(place, column));
         shown.map(cells).collect()
     }
 
-    fn row(&self, name: &str, cell: &dyn Fn(usize, &PlatformColumn) -> String) -> Vec<String> {
+    fn row(&self, name: &str, cell: &dyn Fn(usize, &VariantColumn) -> String) -> Vec<String> {
         let cells = self.columns.iter().enumerate().map(|(place, column)| {
             if column.verdicts.is_empty() { "-".to_owned() } else { cell(place, column) }
         });
@@ -97,23 +105,25 @@ impl PlatformTable {
     }
 
     pub fn render(&self, title: &str, style: &Style) -> String {
-        let mut rows = vec![self.row("verdict", &|_, PlatformColumn { verdicts, .. }| {
+        let mut rows = vec![self.row("verdict", &|_, VariantColumn { verdicts, .. }| {
             let worst = verdicts.iter().copied().max().unwrap_or(Verdict::Pass);
             let count = verdicts.iter().filter(|verdict| **verdict == worst).count();
             in_runs(&verdict_text(worst, &Style::default()), count, verdicts.len())
         })];
         rows.extend(self.rows());
-        // The names of four platforms need two lines each in a narrow terminal.
-        let needed: usize = self.columns.iter().map(|column| column.platform.len() + 3).sum();
-        let heading = |column: &PlatformColumn| match column.platform.rsplit_once('-') {
+        // In a narrow terminal, four variant names only fit if each is split over two lines.
+        let needed: usize = self.columns.iter().map(|column| column.kafka_variant.len() + 3).sum();
+        let heading = |column: &VariantColumn| match column.kafka_variant.rsplit_once('-') {
             Some((version, mode)) if needed + 40 > style.columns() => format!("{version}\n{mode}"),
-            _ => column.platform.clone(),
+            _ => column.kafka_variant.clone(),
         };
         let headings = [String::new()].into_iter().chain(self.columns.iter().map(heading));
         let title = style.paint(Paint::Bold, &escape_control_chars(title));
         let mut text = format!("{title}\n{}\n", table(headings.collect::<Vec<_>>(), rows, style));
-        for PlatformColumn { platform, notes, .. } in &self.columns {
-            text.extend(notes.iter().map(|note| style.wrap_after(&format!("{platform}: "), note)));
+        for VariantColumn { kafka_variant, notes, .. } in &self.columns {
+            text.extend(
+                notes.iter().map(|note| style.wrap_after(&format!("{kafka_variant}: "), note)),
+            );
         }
         text
     }
@@ -124,12 +134,27 @@ impl MeasuredRow {
         self.values.iter().filter(move |(of, _)| *of == column).map(|(_, value)| *value)
     }
 
-    fn cell(&self, column: usize, runs: usize) -> String {
-        let values = self.values(column);
+    /// The row's name, with the condition of an expectation in backticks.
+    fn label(&self) -> String {
+        match self.name.split_once(' ') {
+            Some((
+                keyword @ ("eventually" | "always" | "never" | "finally" | "sometimes"),
+                condition,
+            )) => {
+                format!("{keyword} `{condition}`")
+            }
+            _ => self.name.clone(),
+        }
+    }
+
+    fn cell(&self, place: usize, column: &VariantColumn) -> String {
+        let runs = column.verdicts.len();
+        let values = self.values(place);
         let Some((min, max)) = values.clone().min().zip(values.clone().max()) else {
             return match self.kind {
-                RowKind::Delay => "not in time",
-                RowKind::Met => "no",
+                RowKind::Delay => "timed out",
+                RowKind::Met if column.violated.contains(&self.name) => "violated",
+                RowKind::Met => "not evaluated",
                 RowKind::Time | RowKind::Count => "-",
             }
             .to_owned();
@@ -141,9 +166,9 @@ impl MeasuredRow {
         let seconds = range(|micros| format!("{:.1}", micros as f64 / 1e6));
         let text = match self.kind {
             RowKind::Time => format!("{seconds} s"),
-            RowKind::Delay => format!("+{seconds} s"),
+            RowKind::Delay => format!("after {seconds} s"),
             RowKind::Count => range(group_digits),
-            RowKind::Met => "yes".to_owned(),
+            RowKind::Met => "held".to_owned(),
         };
         in_runs(&text, values.count(), runs)
     }
@@ -155,16 +180,20 @@ fn in_runs(text: &str, count: usize, runs: usize) -> String {
 
 fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
     let mut rows = Vec::new();
-    if let Some(story) = recording::story(run) {
-        rows.push(("no active controller".to_owned(), RowKind::Time, without_controller(story)));
+    if let Some(recording) = run_data::recording(run) {
+        rows.push((
+            "no active controller".to_owned(),
+            RowKind::Time,
+            without_controller(recording),
+        ));
     }
     for client in &run.clients {
         let outages =
             run.impact.outages.iter().filter(|outage| outage.operation == client.operation);
-        let lengths = outages.map(|one| run.length_of(one).micros());
+        let lengths = outages.map(|outage| run.length_of(outage).micros());
         for (what, kind, value) in [
-            ("interrupted", RowKind::Time, lengths.sum()),
-            ("failed", RowKind::Count, client.refused + client.given_up),
+            ("unavailable", RowKind::Time, lengths.sum()),
+            ("failed", RowKind::Count, client.rejected + client.given_up),
             ("lost", RowKind::Count, client.lost),
             ("duplicated", RowKind::Count, client.duplicated),
         ] {
@@ -174,7 +203,7 @@ fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
     for expected in &run.expectations {
         let kind = match expected.kind {
             ExpectationKind::Eventually | ExpectationKind::Recovery => RowKind::Delay,
-            // The clients' own rows show their outages.
+            // Outages are already shown in the client rows.
             ExpectationKind::Outage => continue,
             _ => RowKind::Met,
         };
@@ -184,20 +213,21 @@ fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
     rows
 }
 
-/// The time in which no running controller had a quorum to write to, after the first one had.
-fn without_controller(story: &Story) -> Option<u64> {
-    let end = story.end;
-    let quorum = &story.ensembles.iter().max_by_key(|one| one.voters)?.state;
+/// The total time without a running controller that had a quorum to write to, counted from when the
+/// first controller became active.
+fn without_controller(recording: &Recording) -> Option<u64> {
+    let end = recording.end;
+    let quorum = &recording.ensembles.iter().max_by_key(|ensemble| ensemble.voters)?.state;
     let mut moments = vec![end];
-    moments.extend(story.controller.intervals(end).map(|(from, ..)| from));
+    moments.extend(recording.controller.intervals(end).map(|(from, ..)| from));
     moments.extend(quorum.intervals(end).map(|(from, ..)| from));
-    for broker in &story.brokers {
+    for broker in &recording.brokers {
         moments.extend(broker.state.intervals(end).map(|(from, ..)| from));
     }
     moments.sort_unstable();
     let is_active = |at: u64| {
-        let Some(Some(id)) = story.controller.at(at) else { return false };
-        let mut brokers = story.brokers.iter().filter(|broker| broker.id == *id).peekable();
+        let Some(Some(id)) = recording.controller.at(at) else { return false };
+        let mut brokers = recording.brokers.iter().filter(|broker| broker.id == *id).peekable();
         let runs = brokers.peek().is_none()
             || brokers.any(|broker| {
                 !matches!(broker.state.at(at), Some(BrokerState::Down | BrokerState::Paused))

@@ -6,7 +6,7 @@ pub mod explain;
 pub mod headline;
 pub mod html;
 pub mod impact;
-pub mod platforms;
+pub mod kafka_variants;
 #[warn(missing_docs)]
 pub mod search;
 pub mod summary;

@@ -1,4 +1,4 @@
-//! The answer of `rehearsal test`.
+//! The result of `rehearsal test`.
 
 use report::application::labelled;
 use report::run::{Run, Verdict};
@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::text::{application, verdict_text};
 
-/// The result of trying an application with one fault after the other.
+/// The result of testing an application with one fault at a time.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Search {
@@ -15,19 +15,20 @@ pub struct Search {
     pub verdict: Verdict,
     /// The result in one sentence.
     pub headline: String,
-    /// In the order of the search. Empty if the program does not work undisturbed.
+    /// The injection points, in search order. Empty if the application fails the fault-free
+    /// baseline run.
     pub points: Vec<TriedPoint>,
-    /// What the verdict does not cover.
+    /// Caveats to the verdict.
     pub notes: Vec<String>,
-    /// The run that has decided the verdict; after a pass, the undisturbed one.
+    /// The run that determined the verdict. After a pass, this is the baseline run.
     pub run: Run,
-    /// The title of its point, if it is one.
+    /// The title of the injection point of `run`, if it has one.
     pub point: Option<String>,
-    /// The scenario file of that run.
+    /// The scenario file that replays `run`.
     pub scenario: String,
 }
 
-/// One fault at one moment.
+/// An injection point (one fault at one moment) and its result.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct TriedPoint {
@@ -49,21 +50,21 @@ impl TriedPoint {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum PointOutcome {
-    /// The program kept its guarantees.
+    /// The application met its guarantees.
     Passed,
-    /// The program has exited with an error, and has kept its promise after a restart.
+    /// The application exited with an error, but met its guarantees after a restart.
     PassedAfterCrash,
-    /// The program has not sent the request this time.
+    /// The application did not send the triggering request in this run.
     NotReached,
-    /// A known bug of its client library has stalled it, and nothing else has failed.
+    /// A known client library bug stalled the application, and nothing else failed.
     StalledByLibrary,
     /// The run could not be evaluated.
     Inconclusive,
-    /// The program violated a guarantee.
+    /// The application violated a guarantee.
     Failed,
-    /// The search ended before this point.
+    /// The search ended before reaching this injection point.
     NotTried,
-    /// At the wish of the user.
+    /// The user asked to skip this injection point.
     Skipped,
 }
 
@@ -73,17 +74,17 @@ impl PointOutcome {
             Self::Passed => "passed",
             Self::PassedAfterCrash => "passed after a crash",
             Self::NotReached => "not reached",
-            Self::StalledByLibrary => "met a library bug",
+            Self::StalledByLibrary => "hit a library bug",
             Self::Inconclusive => "inconclusive",
             Self::Failed => "FAILED",
-            Self::NotTried => "not tried",
+            Self::NotTried => "not tested",
             Self::Skipped => "skipped",
         }
     }
 }
 
 impl Search {
-    /// A result without injection points and notes.
+    /// A result with no injection points or notes.
     pub fn new(verdict: Verdict, headline: String, run: Run, scenario: String) -> Self {
         Self {
             verdict,
@@ -99,11 +100,12 @@ impl Search {
     /// Asserts that the application passed.
     ///
     /// # Panics
-    /// With the answer and the scenario file of its run, unless the verdict is a pass.
+    /// Panics with the report and the scenario file of the deciding run, unless the verdict is a
+    /// pass.
     #[track_caller]
     pub fn assert_holds(&self) {
-        let answer = self.render(false, &Style::default());
-        assert!(self.verdict == Verdict::Pass, "{answer}\n{}", self.scenario);
+        let report = self.render(false, &Style::default());
+        assert!(self.verdict == Verdict::Pass, "{report}\n{}", self.scenario);
     }
 
     /// The result as terminal text. With `lists_points`, it lists every injection point.
@@ -115,13 +117,13 @@ impl Search {
         for violation in run.violations.iter().skip(1) {
             text += &labelled("also", &violation.message, style);
         }
-        text.extend(self.point.iter().map(|title| labelled("point", title, style)));
+        text.extend(self.point.iter().map(|title| labelled("fault", title, style)));
         for (index, step) in run.steps.iter().enumerate() {
-            let line = format!("at {}, {}", format_length(step.at), step.action);
-            text += &labelled(if index == 0 { "faults" } else { "" }, &line, style);
+            let line = format!("{} at {}", step.action, format_length(step.at));
+            text += &labelled(if index == 0 { "steps" } else { "" }, &line, style);
         }
         if run.steps.is_empty() && self.point.is_none() && run.verdict == Verdict::Fail {
-            text += &labelled("faults", "none were needed", style);
+            text += &labelled("fault", "none (the application fails without any fault)", style);
         }
         text += &application(run, style);
         text.extend(self.notes.iter().map(|note| labelled("note", note, style)));
@@ -129,10 +131,10 @@ impl Search {
             text += &labelled("note", &format!("not simulated: {missing}"), style);
         }
         if !self.points.is_empty() {
-            text += &labelled("tried", &self.coverage(), style);
+            text += &labelled("tested", &self.coverage(), style);
         }
         if lists_points {
-            text += &format!("\n{}\n", style.paint(Paint::Bold, "Points"));
+            text += &format!("\n{}\n", style.paint(Paint::Bold, "Injection points"));
             for TriedPoint { title, outcome } in &self.points {
                 text += &style.wrap_after(&format!("  {:22}", outcome.words()), title);
             }
@@ -140,11 +142,12 @@ impl Search {
         text
     }
 
-    /// `all 64 points`, with the exceptions.
+    /// Summarises how many injection points were tested (`all 64 injection points`), with any
+    /// exceptions.
     fn coverage(&self) -> String {
         use PointOutcome::*;
         let with = |outcome| self.points.iter().filter(move |point| point.outcome == outcome);
-        let all = pluralize(self.points.len() as u64, "point", "points");
+        let all = pluralize(self.points.len() as u64, "injection point", "injection points");
         let mut text = match with(NotTried).chain(with(Skipped)).count() {
             0 => format!("all {all}"),
             left => format!("{} of {all}", self.points.len() - left),

@@ -1,10 +1,10 @@
-//! Tables for terminals. Cells are wrapped between words only, so that every name can be found and
-//! copied. If the words are too long for that, each row becomes a paragraph.
+//! Terminal tables. Cells wrap only between words, so that every name can be searched for and
+//! copied. If the words are too long for the columns, each row is printed as a paragraph.
 
 use comfy_table::{ColumnConstraint, ContentArrangement, LineStyle, Table, TableStyle, Width};
 use report::style::{Style, wrap_words};
 
-/// A space on either side of a cell.
+/// One space on either side of a cell.
 const PADDING: usize = 2;
 
 /// A table with a line below the heading and no other borders.
@@ -17,7 +17,7 @@ pub fn table(
     render(&columns, &rows, &longest_words(&columns, &rows), style)
 }
 
-/// A table whose first and last columns are only wrapped if nothing else helps.
+/// A table whose first and last columns are wrapped only as a last resort.
 pub fn table_with_fixed_ends(
     columns: Vec<String>,
     rows: Vec<Vec<String>>,
@@ -47,7 +47,7 @@ fn wrapped_length(text: &str, room: usize) -> usize {
     lines.map(|line| length(&line)).max().unwrap_or(0)
 }
 
-/// The highest measure of any cell in each column.
+/// The maximum of `measure` over the cells of each column.
 fn widths(columns: &[String], rows: &[Vec<String>], measure: impl Fn(&str) -> usize) -> Vec<usize> {
     let width = |(place, heading): (usize, &String)| {
         let cells = rows.iter().filter_map(|row| row.get(place));
@@ -60,7 +60,8 @@ fn longest_words(columns: &[String], rows: &[Vec<String>]) -> Vec<usize> {
     widths(columns, rows, |cell| cell.split_whitespace().map(length).max().unwrap_or(0))
 }
 
-/// Lines begin with a space, columns have one between them, and the last padding is not printed.
+/// Whether the columns fit the terminal. Each line starts with a space, columns are separated by
+/// one space, and trailing padding is not printed.
 fn fits(widths: &[usize], style: &Style) -> bool {
     widths.iter().map(|width| width + PADDING + 1).sum::<usize>() <= style.columns()
 }
@@ -91,7 +92,8 @@ fn render(columns: &[String], rows: &[Vec<String>], narrowest: &[usize], style: 
     lines.map(|line| format!("{}\n", line.trim_end())).collect()
 }
 
-/// The first cell of each row on a line of its own, and the others below it with their headings.
+/// Formats each row as a paragraph: the first cell on its own line, and the other cells below it
+/// with their column headings.
 fn paragraphs(columns: &[String], rows: &[Vec<String>], style: &Style) -> String {
     let mut text = String::new();
     let mut previous = None;

@@ -1,14 +1,14 @@
-//! Reports about hand-written runs, as text and as JSON.
+//! Tests the text and JSON reports of hand-written runs.
 
 use insta::assert_snapshot;
 use render::summary::Tally;
 use render::text;
 use report::known::ViolationKind;
-use report::recording;
 use report::run::{
     AllowedLoss, ClientSummary, ExecutedStep, Expectation, ExpectationKind, ExpectationStatus,
     InconclusiveKind, Outage, Run, Symptom, Table, Verdict, Violation, Work,
 };
+use report::run_data;
 use report::style::Style;
 use report::time::duration;
 use report::timeline::{Timeline, TimelineEntry, TimelineKind};
@@ -31,7 +31,7 @@ fn expectation(condition: &str, status: ExpectationStatus, explanation: &str) ->
 fn passed() -> Run {
     let outage = |operation: &str, from, to: Option<u64>, expected: &str| {
         let mut outage =
-            Outage::new(operation.to_owned(), duration(from), Work::ZooKeeper, Symptom::NoAnswer);
+            Outage::new(operation.to_owned(), duration(from), Work::ZooKeeper, Symptom::NoResponse);
         outage.to = to.map(duration);
         outage.expected = Some(expected.to_owned());
         outage
@@ -59,12 +59,12 @@ fn passed() -> Run {
     )];
     run.expectations =
         vec![expectation("eventually zk.quorum", ExpectationStatus::Held, "came true at 20.401s")];
-    run.marks = vec!["connection-loss".to_owned(), "leader-elected".to_owned()];
-    *recording::timeline_mut(&mut run) = Timeline::from_iter([
+    run.coverage_points = vec!["connection-loss".to_owned(), "leader-elected".to_owned()];
+    *run_data::timeline_mut(&mut run) = Timeline::from_iter([
         line(612_000, TimelineKind::KeyEvent, "zk-3", "leads epoch 1"),
         line(613_000, TimelineKind::Event, "zk-1", "follows 3 in epoch 1"),
         line(20_000_000, TimelineKind::Fault, "down", "kill zk-3"),
-        line(20_000_250, TimelineKind::Outage, "write(w1)", "is interrupted"),
+        line(20_000_250, TimelineKind::Outage, "write(w1)", "outage starts"),
         line(20_400_100, TimelineKind::KeyEvent, "zk-2", "leads epoch 2"),
     ]);
     run.final_state = vec![Table {
@@ -85,7 +85,7 @@ fn passed() -> Run {
     run
 }
 
-/// A server returns to an old epoch, and there is an unexpected interruption.
+/// A server reverts to an older epoch, and there is an unexpected outage.
 fn failed() -> Run {
     let mut run = passed();
     run.seed = 8;
@@ -103,7 +103,7 @@ fn failed() -> Run {
     run
 }
 
-fn undecided() -> Run {
+fn inconclusive() -> Run {
     let mut run = passed();
     run.seed = 9;
     run.inconclusive_reasons =
@@ -115,63 +115,63 @@ fn undecided() -> Run {
 }
 
 #[test]
-fn the_answer_fits_on_one_screen() {
-    assert_snapshot!(text::answer(&failed(), &Style { colour: false, width: 80 }), @r"
+fn the_short_report_fits_on_one_screen() {
+    assert_snapshot!(text::short(&failed(), &Style { colour: false, width: 80 }), @r"
     FAIL  lose-the-leader  seed 8
     1 failure in 123,456 events: zookeeper-epoch-order.
-    From 20 s to the end, clients could not use ZooKeeper.
+    From 20 s until the end of the run, ZooKeeper was unavailable to clients.
 
-    Clients were interrupted
-      operation     from       length       noticed            expected
-     ───────────────────────────────────────────────────────────────────
-      session(r1)   20.000 s   to the end   gets no response   yes
-      write(w1)     19.990 s   4.522 s      gets no response   NO
+    Outages
+      operation     start      duration    symptom       expected
+     ─────────────────────────────────────────────────────────────
+      session(r1)   20.000 s   until end   no response   yes
+      write(w1)     19.990 s   4.522 s     no response   NO
 
-    What clients did
-      write(w1)  1,200 acknowledged of 1,205, 5 given up without an answer, longest
-                 wait 4.522 s
+    Clients
+      write(w1)  1,200 of 1,205 acknowledged, 5 abandoned without a response,
+                 longest wait 4.522 s
 
-    Lost records
-      - orders: lost 84 acknowledged records, as acks=1 allows
+    Data loss
+      - orders: lost 84 acknowledged records (allowed by rule acks=1)
 
-    What failed
+    Failures
       zookeeper-epoch-order at 20.000 s
         rule      A server never goes back to an older epoch.
         observed  zk-3 had accepted epoch 2 and now has 1
 
-    Decisive events
+    Key events
        0.612 s   zk-3  leads epoch 1
       20.000 s ! down  kill zk-3
       20.400 s   zk-2  leads epoch 2
 
-    FAIL  Run it again (--verbose shows every event)
-      rehearsal run lose-the-leader --seed 8
+    Result: FAIL (--verbose shows every event)
+    Replay: rehearsal run lose-the-leader --seed 8
     ");
 }
 
 #[test]
-fn the_whole_report_has_every_part() {
+fn the_verbose_report_has_every_section() {
     let text = text::everything(&failed(), &Style::default());
     for part in [
-        "leading up to it\n      20.000s ! down kill zk-3",
-        "held  eventually zk.quorum: came true at 20.401s",
-        "not expected by the scenario",
+        "preceding events\n      20.000s ! down kill zk-3",
+        "met      eventually zk.quorum: came true at 20.401s",
+        "not expected",
         "0.613 s   zk-1       follows 3 in epoch 1",
         "zk-2     leading",
         "compaction is not simulated",
-        "123,456 events, in 0.250 s of CPU time",
+        "123,456 events, 0.250 s of CPU time",
         "fingerprint 00a1b2c3d4e5f607",
-        "Run it again\n  rehearsal run lose-the-leader --seed 8\n",
+        "\nReplay: rehearsal run lose-the-leader --seed 8\n",
     ] {
         assert!(text.contains(part), "no `{part}` in:\n{text}");
     }
 }
 
 #[test]
-fn text_fits_the_terminal_and_colour_adds_only_colour() {
-    for run in [passed(), failed(), undecided()] {
+fn text_fits_the_terminal_and_colour_does_not_change_it() {
+    for run in [passed(), failed(), inconclusive()] {
         for width in [80, 100] {
-            for render in [text::answer, text::everything] {
+            for render in [text::short, text::everything] {
                 let plain = render(&run, &Style { colour: false, width });
                 let painted = render(&run, &Style { colour: true, width });
                 assert_ne!(painted, plain);
@@ -193,19 +193,19 @@ fn without_escapes(text: &str) -> String {
 }
 
 #[test]
-fn of_many_decisive_events_those_before_the_failure_are_shown() {
+fn truncated_key_events_end_at_the_failure() {
     let mut run = failed();
     let event = |n: u64| line(n * 100_000, TimelineKind::KeyEvent, "zk-1", &format!("elects {n}"));
-    *recording::timeline_mut(&mut run) = (0..400).map(event).collect();
-    let text = text::answer(&run, &Style::default());
-    assert!(text.contains("Decisive events  375 more are not shown"), "{text}");
+    *run_data::timeline_mut(&mut run) = (0..400).map(event).collect();
+    let text = text::short(&run, &Style::default());
+    assert!(text.contains("Key events  375 more not shown"), "{text}");
     assert!(text.contains("elects 176\n") && text.contains("elects 200\n"), "{text}");
 }
 
 #[test]
-fn names_from_files_do_not_steer_the_terminal() {
+fn control_characters_in_names_are_escaped() {
     let mut run = passed();
-    recording::timeline_mut(&mut run).add(line(
+    run_data::timeline_mut(&mut run).add(line(
         0,
         TimelineKind::Event,
         "zk-1",
@@ -217,7 +217,7 @@ fn names_from_files_do_not_steer_the_terminal() {
 #[test]
 fn one_line_has_the_first_reason() {
     let lines =
-        [passed(), failed(), undecided()].map(|run| text::one_line(&run, &Style::default()));
+        [passed(), failed(), inconclusive()].map(|run| text::one_line(&run, &Style::default()));
     assert_snapshot!(lines.join("\n"), @"
     PASS  lose-the-leader  seed 7  00a1b2c3d4e5f607
     FAIL  lose-the-leader  seed 8  00a1b2c3d4e5f607  zookeeper-epoch-order at 20.000 s: zk-3 had accepted epoch 2 and now has 1
@@ -227,14 +227,15 @@ fn one_line_has_the_first_reason() {
 
 #[test]
 fn json_has_times_in_seconds() {
-    let run: serde_json::Value = serde_json::from_str(&failed().to_json()).expect("it is JSON");
+    let run: serde_json::Value =
+        serde_json::from_str(&failed().to_json()).expect("the output is valid JSON");
     assert_eq!(run["verdict"], "fail");
-    assert_eq!(run["violations"][0]["check"], "zookeeper-epoch-order");
+    assert_eq!(run["violations"][0]["invariant"], "zookeeper-epoch-order");
     assert_eq!(
         run["impact"]["outages"][0],
         json!({
             "operation": "write(w1)", "from": 19.99025, "to": 24.512345, "expected": null,
-            "work": "zookeeper", "symptom": "no-answer",
+            "work": "zookeeper", "symptom": "no-response",
             "topic": null, "partitions": [], "topic_partitions": 0,
         })
     );
@@ -247,48 +248,47 @@ fn json_has_times_in_seconds() {
 }
 
 #[test]
-fn many_runs_are_summed_up_with_failures_first() {
+fn the_summary_of_many_runs_lists_failures_first() {
     let mut tally = Tally::default();
     let wanted = ["connection-loss".to_owned(), "session-resumed".to_owned()];
-    for run in [passed(), undecided(), failed()] {
+    for run in [passed(), inconclusive(), failed()] {
         tally.add(&run, &wanted);
     }
     assert_eq!(tally.verdict(), Verdict::Fail);
     assert_snapshot!(tally.render(&Style::default()), @r"
-    FAIL  3 runs: 1 failed, 1 could not be judged, 1 passed; 1 mark never reached
+    FAIL  3 runs: 1 failed, 1 inconclusive, 1 passed; 1 coverage point never reached
 
     FAIL  lose-the-leader  seed 8
       zookeeper-epoch-order at 20.000 s: zk-3 had accepted epoch 2 and now has 1
-      rehearsal run lose-the-leader --seed 8
+      Replay: rehearsal run lose-the-leader --seed 8
 
     INCONCLUSIVE  lose-the-leader  seed 9
       step `down` never fired
-      rehearsal run lose-the-leader --seed 9
+      Replay: rehearsal run lose-the-leader --seed 9
 
-      scenario          runs   pass   fail   inconclusive   first seed   checks
+      scenario          runs   pass   fail   inconclusive   first seed   failures
      ──────────────────────────────────────────────────────────────────────────────────────────
       lose-the-leader   3      1      1      1              8            zookeeper-epoch-order
 
     Impact
       - 2 runs had an outage
-      - 2 runs ended with a client unavailable
+      - 2 runs ended during an outage
 
-    Clients were interrupted
-      scenario          operation     runs     shortest   median     longest      expected
+    Outages
+      scenario          operation     runs     shortest   median     longest     expected
      ───────────────────────────────────────────────────────────────────────────────────────────────────
-      lose-the-leader   session(r1)   2 of 3   39.999 s   39.999 s   to the end   opens down..down +
-                                                                                  2s, never closes
-      lose-the-leader   write(w1)     1 of 3   4.522 s    4.522 s    4.522 s      not expected by the
-                                                                                  scenario
-      lose-the-leader   write(w1)     1 of 3   4.522 s    4.522 s    4.522 s      opens down..down + 2s
+      lose-the-leader   session(r1)   2 of 3   39.999 s   39.999 s   until end   opens down..down + 2s,
+                                                                                 never closes
+      lose-the-leader   write(w1)     1 of 3   4.522 s    4.522 s    4.522 s     not expected
+      lose-the-leader   write(w1)     1 of 3   4.522 s    4.522 s    4.522 s     opens down..down + 2s
 
-    Marks  and how many runs reached them
+    Coverage points  with the number of runs that reached each
       lose-the-leader: `session-resumed` NEVER, `connection-loss` 3×
     ");
 }
 
 #[test]
-fn runs_that_fail_the_same_checks_are_one_kind_of_failure() {
+fn runs_that_violate_the_same_invariants_are_grouped() {
     let mut tally = Tally::default();
     for seed in 1..=30 {
         let mut run = if seed % 2 == 0 { failed() } else { passed() };
@@ -296,7 +296,7 @@ fn runs_that_fail_the_same_checks_are_one_kind_of_failure() {
         if seed == 20 {
             run.violations
                 .iter_mut()
-                .for_each(|violation| violation.check = "committed-write-lost".to_owned());
+                .for_each(|violation| violation.invariant = "committed-write-lost".to_owned());
         }
         tally.add(&run, &[]);
     }
@@ -305,33 +305,34 @@ fn runs_that_fail_the_same_checks_are_one_kind_of_failure() {
     let kinds: Vec<_> = text.lines().filter(|line| line.starts_with("FAIL")).collect();
     assert_snapshot!(kinds.join("\n"), @"
     FAIL  30 runs: 15 failed, 15 passed
-    FAIL  lose-the-leader  seed 2, and 13 more: 4, 6, 8, 10, 12, 14, 16, 18, 22, …
+    FAIL  lose-the-leader  seed 2 and 13 more: 4, 6, 8, 10, 12, 14, 16, 18, 22, …
     FAIL  lose-the-leader  seed 20
     ");
     assert_snapshot!(
         tally.lines(&style).join("\n"),
-        @"FAIL  lose-the-leader  seeds 1..30  15 failed, 15 passed  first seed 2: zookeeper-epoch-order"
+        @"FAIL  lose-the-leader  seeds 1..30  15 failed, 15 passed  first seed 2: \
+             zookeeper-epoch-order"
     );
     assert_eq!(tally.reproduce_commands(), ["rehearsal run lose-the-leader --seed 8"]);
 }
 
 #[test]
-fn a_mark_that_no_run_reaches_makes_many_runs_inconclusive() {
+fn an_unreached_coverage_point_makes_many_runs_inconclusive() {
     let wanted = ["session-resumed".to_owned()];
     let mut tally = Tally::default();
     tally.add(&passed(), &wanted);
-    assert_eq!(tally.verdict(), Verdict::Pass, "one run alone is not asked");
+    assert_eq!(tally.verdict(), Verdict::Pass, "a single run need not reach the point");
     tally.add(&passed(), &wanted);
     assert_eq!(tally.verdict(), Verdict::Inconclusive);
     assert_eq!(
-        tally.unreached_marks(),
-        ["lose-the-leader: none of 2 runs reached the mark `session-resumed`"]
+        tally.unreached_points(),
+        ["lose-the-leader: none of 2 runs reached the coverage point `session-resumed`"]
     );
-    assert_eq!(tally.reproduce_commands(), Vec::<String>::new(), "each run alone has passed");
+    assert_eq!(tally.reproduce_commands(), Vec::<String>::new(), "each run passed on its own");
 }
 
 #[test]
-fn runs_that_were_interrupted_have_not_passed() {
+fn an_interrupted_command_does_not_pass() {
     let mut tally = Tally::default();
     tally.add(&passed(), &[]);
     tally.interrupted(1_000);

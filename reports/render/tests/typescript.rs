@@ -1,5 +1,5 @@
-//! Keeps the TypeScript types of the page's data equal to the Rust types. With
-//! `INSTA_UPDATE=always`, as for snapshots, the test writes them.
+//! Checks that the TypeScript types of the HTML report's data match the Rust types. As with
+//! snapshots, `INSTA_UPDATE=always` regenerates them.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-//! What a run says about the user's application.
+//! The part of a run's report that covers the application under test.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,68 +8,73 @@ use serde::Serialize;
 use crate::style::Style;
 use crate::time::seconds;
 
-const SIMULATED_CLOCK: &str = "simulated: waiting takes time, and computing takes none";
-const REAL_CLOCK: &str = "real: the same seed gives the same faults, but not the same run";
+const SIMULATED_CLOCK: &str = "simulated (time advances only while the application waits)";
+const REAL_CLOCK: &str = "real (a seed reproduces the faults, but not the exact run)";
 
 /// The results of the application under test.
 #[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
 pub struct ApplicationReport {
-    /// Its name in the scenario.
+    /// The name of the application in the scenario.
     pub name: String,
-    /// Whether it ran on the real clock, so that the run is not reproducible.
+    /// Whether the application ran on the real clock, which makes the run non-reproducible.
     pub has_real_clock: bool,
-    /// Why the simulated clock could not hold the program.
+    /// The reason why the application could not run on the simulated clock, if any.
     pub escape: Option<String>,
-    /// `243 records of orders have 250 results in invoices`
+    /// A one-line summary: `243 records in orders produced 250 results in invoices`.
     pub summary: String,
-    /// How many inputs it was given; without an input, how many records it has announced.
+    /// The number of input records. Without an input topic, the number of records that the
+    /// application reported sending.
     pub records: u64,
-    /// What the wire shows about the first record of the first violation.
+    /// The cause of the first violation, inferred from the Kafka requests for the first affected
+    /// record.
     pub reason: Option<String>,
-    /// The setting that has decided, or the habit to change.
-    pub remedy: Option<String>,
-    /// Whether a known bug of its client library has kept it from getting going again.
+    /// The suggested fix: a setting or a code change.
+    pub mitigation: Option<String>,
+    /// Whether a known bug in the client library prevented the application from recovering.
     pub is_stalled_by_library: bool,
-    /// Ids of records, by the name of the check that they fail.
+    /// The ids of the affected records, keyed by the name of the violated invariant.
     pub failed_records: BTreeMap<&'static str, Vec<String>>,
-    /// How often it has exited with an error without being asked to stop.
+    /// The number of times the application exited with an error without receiving SIGTERM.
     pub crashes: u64,
-    /// Further observations, and limits of the result.
+    /// Additional observations and caveats.
     pub notes: Vec<String>,
-    /// Its Kafka client and settings.
+    /// The application's Kafka client library and settings.
     pub client: ClientProfile,
-    /// Its last lines.
+    /// The last lines of the application's output.
     pub output: Vec<OutputLine>,
 }
 
-/// What the requests of a program tell about it.
+/// The client library and settings, as inferred from the application's requests.
 #[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
 pub struct ClientProfile {
-    /// `apache-kafka-java 4.4.0`. Of a client that does not say that (KIP-511), its `client.id`.
+    /// The library name and version (`apache-kafka-java 4.4.0`), or the `client.id` if the client
+    /// does not report them (KIP-511).
     pub library: Option<String>,
-    /// Of the producer of its results.
+    /// The `acks` setting of the producer that writes the results.
     pub acks: Option<i16>,
-    /// Whether that producer uses `enable.idempotence`.
+    /// Whether the producer that writes the results uses `enable.idempotence`.
     pub is_idempotent: bool,
     /// `transactional.id`
     pub transactional_id: Option<String>,
     /// `group.id`
     pub group: Option<String>,
     /// `session.timeout.ms`
+    #[serde(rename = "session_timeout", serialize_with = "crate::time::millis_as_seconds")]
     pub session_timeout_ms: Option<i32>,
     /// `max.poll.interval.ms`
+    #[serde(rename = "max_poll_interval", serialize_with = "crate::time::millis_as_seconds")]
     pub max_poll_interval_ms: Option<i32>,
     /// Whether `isolation.level` is `read_committed`; `None` if unknown.
     pub reads_committed: Option<bool>,
-    /// How many of each API.
+    /// The number of requests, keyed by API name.
     pub requests: BTreeMap<&'static str, u64>,
-    /// How many Produce requests were for its output.
+    /// The number of Produce requests that carried results.
     pub output_requests: u64,
-    /// The topics that it used.
+    /// The topics that the application used.
     pub topics: BTreeSet<String>,
-    /// Whether it has called `REHEARSAL_URL`.
+    /// Whether the application sent a request to `REHEARSAL_URL`.
     pub reports_by_http: bool,
 }
 
@@ -77,24 +82,24 @@ pub struct ClientProfile {
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct OutputLine {
-    /// When it was printed, since the start of the run.
+    /// The time at which the line was printed, relative to the start of the run.
     #[serde(serialize_with = "seconds")]
     pub at: Duration,
-    /// The instance that printed it.
+    /// The application instance that printed the line.
     pub node: String,
     /// The content of the line.
     pub text: String,
 }
 
 impl OutputLine {
-    /// A line of an instance.
+    /// A line printed by the instance `node`.
     pub fn new(at: Duration, node: String, text: String) -> Self {
         Self { at, node, text }
     }
 }
 
 impl ClientProfile {
-    /// The library, and its settings by their Java names.
+    /// The library and its settings, using the Java client's property names.
     fn words(&self) -> String {
         let mut words: Vec<_> = self.library.iter().cloned().collect();
         if let Some(acks) = self.acks {
@@ -114,11 +119,11 @@ impl ClientProfile {
 }
 
 impl ApplicationReport {
-    /// Labels with their texts, for the terminal and the page.
+    /// Labelled fields for the terminal and the HTML report.
     pub fn facts(&self) -> Vec<(&'static str, String)> {
         let mut facts = vec![
-            ("why", self.reason.clone().unwrap_or_default()),
-            ("to mend", self.remedy.clone().unwrap_or_default()),
+            ("cause", self.reason.clone().unwrap_or_default()),
+            ("fix", self.mitigation.clone().unwrap_or_default()),
             ("results", self.summary.clone()),
             ("client", self.client.words()),
         ];
@@ -129,15 +134,14 @@ impl ApplicationReport {
         facts
     }
 
-    /// The facts, and so many last lines of the program.
+    /// Formats the labelled fields, followed by the last `shown` lines of output.
     pub fn render(&self, shown: usize, style: &Style) -> String {
         let mut text: String =
             self.facts().iter().map(|(label, text)| labelled(label, text, style)).collect();
         let last = &self.output[self.output.len().saturating_sub(shown)..];
         for (index, line) in last.iter().enumerate() {
             let start: String = line.text.chars().take(240).collect();
-            text +=
-                &labelled(if index == 0 { "printed" } else { "" }, &format!("| {start}"), style);
+            text += &labelled(if index == 0 { "output" } else { "" }, &format!("| {start}"), style);
         }
         text
     }

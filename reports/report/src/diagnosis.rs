@@ -1,4 +1,4 @@
-//! Why a client was interrupted or a check failed. Times are written as seconds in JSON.
+//! The diagnosis of an outage or a violation. Times are serialised as seconds in JSON.
 
 use std::time::Duration;
 
@@ -8,24 +8,25 @@ use crate::origin::Origin;
 use crate::style::{format_length, pluralize};
 use crate::time::seconds;
 
-/// Why an outage or a violation happened, as found by repeating the run with changes.
+/// The cause of an outage or a violation, found by re-running the scenario with changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Diagnosis {
-    /// What is explained.
+    /// The outage or violation that is diagnosed.
     pub subject: Subject,
-    /// The steps that caused it.
+    /// The steps that caused the outage or violation.
     pub cause: Cause,
-    /// What decided the length of an interruption, in the order in which it did.
+    /// The settings and conditions that determined the duration of an outage, in chronological
+    /// order.
     pub reasons: Vec<Reason>,
-    /// Settings that seemed to decide it, but whose change has left it as it was.
+    /// Settings that appeared to determine the duration, but made no difference when changed.
     #[serde(skip)]
     pub refuted_settings: Vec<String>,
-    /// The way from the cause to the effect, as indices into the timeline.
+    /// The chain of events from cause to effect, as indices into the timeline.
     #[serde(skip)]
     pub chain: Vec<usize>,
-    /// Changes with which the run was repeated, and was better.
-    pub remedies: Vec<Remedy>,
+    /// Changes that improved the outcome when the scenario was re-run with them.
+    pub mitigations: Vec<Mitigation>,
 }
 
 /// An index into the outages or the violations of a run.
@@ -38,18 +39,20 @@ pub enum Subject {
     Violation(usize),
 }
 
-/// What repeating the run without steps has shown. Steps are indices into the steps of the run.
+/// The result of re-running the scenario with steps removed. Steps are indices into the steps of
+/// the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Cause {
-    /// Without any one of these it is gone or shorter. The most direct one comes first.
+    /// Removing any one of these steps prevents the problem or shortens the outage. The most direct
+    /// cause comes first.
     Steps(Vec<CausingStep>),
-    /// It is gone only without all of these.
+    /// The problem disappears only if all of these steps are removed.
     Together(Vec<usize>),
-    /// It also happens without any step.
+    /// The problem also occurs with all steps removed.
     NoStep,
-    /// The run is too large to be repeated for every step.
+    /// The run is too large to be re-run once per step.
     NotTried,
 }
 
@@ -59,7 +62,7 @@ pub enum Cause {
 pub struct CausingStep {
     /// An index into [`Run::steps`](crate::run::Run::steps).
     pub step: usize,
-    /// How much of an interruption is left without the step.
+    /// The duration of the outage without the step.
     #[serde(serialize_with = "seconds")]
     pub left: Duration,
 }
@@ -71,21 +74,21 @@ impl CausingStep {
     }
 }
 
-/// A setting or a fact about the cluster that decides whether or how long clients wait.
+/// A setting or cluster condition that determines whether, or how long, clients wait.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct DecidingSetting {
-    /// The setting with its value (`min.insync.replicas=2`), or a fact about the cluster.
+    /// The setting and its value (`min.insync.replicas=2`), or a cluster condition.
     pub setting: String,
-    /// The origin of the setting; `None` for a fact.
+    /// The origin of the setting; `None` for a condition.
     pub origin: Option<Origin>,
     /// The effect of the setting in this case.
     pub effect: String,
 }
 
 impl DecidingSetting {
-    /// A setting with an origin, or a fact without one.
+    /// A setting with an origin, or a condition without one.
     pub fn new(setting: String, origin: Option<Origin>, effect: String) -> Self {
         Self { setting, origin, effect }
     }
@@ -104,14 +107,14 @@ impl std::fmt::Display for DecidingSetting {
     }
 }
 
-/// A part of an outage, and the setting that decided its length.
+/// One phase of an outage, and the setting that determined its duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Reason {
-    /// The setting or fact.
+    /// The setting or condition.
     #[serde(flatten)]
     pub rule: DecidingSetting,
-    /// For how long it kept the client waiting, to half a second.
+    /// The duration of the phase, accurate to half a second.
     #[serde(serialize_with = "seconds")]
     pub lasted: Duration,
 }
@@ -123,29 +126,29 @@ impl Reason {
     }
 }
 
-/// A mitigation that was verified by repeating the run with it.
+/// A mitigation that was verified by re-running the scenario with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
-pub struct Remedy {
-    /// `min.insync.replicas=2 for orders`
+pub struct Mitigation {
+    /// A description of the change: `min.insync.replicas=2 for topic orders`.
     pub change: String,
     /// The impact in the original run.
     pub before: Outcome,
     /// The impact with the change.
     pub after: Outcome,
-    /// What the change risks, also if this run does not show it.
-    pub price: Option<&'static str>,
+    /// The trade-off of the change, even if this run does not show it.
+    pub trade_off: Option<&'static str>,
 }
 
-impl Remedy {
+impl Mitigation {
     /// A change, its effect and its trade-off.
     pub fn new(
         change: String,
         before: Outcome,
         after: Outcome,
-        price: Option<&'static str>,
+        trade_off: Option<&'static str>,
     ) -> Self {
-        Self { change, before, after, price }
+        Self { change, before, after, trade_off }
     }
 }
 
@@ -153,22 +156,23 @@ impl Remedy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Outcome {
-    /// For how long the client was interrupted at about that time; 0 for a violation.
+    /// How long the client was unavailable around the time of the original outage; 0 for a
+    /// violation.
     #[serde(serialize_with = "seconds")]
-    pub interrupted: Duration,
+    pub unavailable: Duration,
     /// Acknowledged records that were lost in the whole run.
     pub lost: u64,
 }
 
 impl Outcome {
-    /// An outage of this length, and this number of lost records.
-    pub fn new(interrupted: Duration, lost: u64) -> Self {
-        Self { interrupted, lost }
+    /// An outcome with the given outage duration and number of lost records.
+    pub fn new(unavailable: Duration, lost: u64) -> Self {
+        Self { unavailable, lost }
     }
 }
 
 impl Diagnosis {
-    /// A diagnosis without reasons, events and mitigations.
+    /// A diagnosis with no reasons, events or mitigations.
     pub fn new(subject: Subject, cause: Cause) -> Self {
         Self {
             subject,
@@ -176,39 +180,43 @@ impl Diagnosis {
             reasons: Vec::new(),
             chain: Vec::new(),
             refuted_settings: Vec::new(),
-            remedies: Vec::new(),
+            mitigations: Vec::new(),
         }
     }
 
-    /// The steps that cause it, the most direct one first.
+    /// The indices of the causing steps, with the most direct cause first.
     pub fn steps(&self) -> Vec<usize> {
         match &self.cause {
-            Cause::Steps(steps) => steps.iter().map(|one| one.step).collect(),
+            Cause::Steps(steps) => steps.iter().map(|cause| cause.step).collect(),
             Cause::Together(steps) => steps.clone(),
             Cause::NoStep | Cause::NotTried => Vec::new(),
         }
     }
 }
 
-impl std::fmt::Display for Remedy {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { change, before, after, price } = self;
-        let was = format_length(before.interrupted);
-        match (before.interrupted, after.interrupted) {
-            (Duration::ZERO, _) => {
-                write!(f, "{change}: the same run then does not fail like this")?
-            }
-            (_, Duration::ZERO) => {
-                write!(f, "{change}: no interruption instead of {was} in the same run")?
-            }
+impl Mitigation {
+    /// The change and its measured effect, without the trade-off.
+    pub(crate) fn summary(&self) -> String {
+        let Self { change, before, after, .. } = self;
+        let original = format_length(before.unavailable);
+        let mut text = match (before.unavailable, after.unavailable) {
+            (Duration::ZERO, _) => format!("{change} prevents this failure"),
+            (_, Duration::ZERO) => format!("{change} avoids the {original} outage"),
             (_, left) => {
-                write!(f, "{change}: {} instead of {was} in the same run", format_length(left))?
+                format!("{change} reduces the outage from {original} to {}", format_length(left))
             }
-        }
+        };
         if after.lost > before.lost {
             let lost = pluralize(after.lost, "acknowledged record is", "acknowledged records are");
-            write!(f, ", but {lost} LOST instead of {}", before.lost)?;
+            text += &format!(", but {lost} LOST (up from {})", before.lost);
         }
-        price.map_or(Ok(()), |price| write!(f, ". The price: {price}"))
+        text
+    }
+}
+
+impl std::fmt::Display for Mitigation {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.summary())?;
+        self.trade_off.map_or(Ok(()), |trade_off| write!(f, ". Trade-off: {trade_off}"))
     }
 }

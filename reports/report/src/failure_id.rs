@@ -5,13 +5,13 @@ use std::panic::Location;
 
 use crate::known::ViolationKind;
 
-/// Equal for violations that are the same failure, whatever their nodes, partitions and times.
-/// Shrinking preserves it, and a sweep groups its runs by it.
+/// Identifies a failure independently of the nodes, partitions and times involved. Shrinking
+/// preserves the id, and a sweep groups its runs by it.
 ///
 /// Like fingerprints, ids are only comparable within one version of this program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailureId {
-    pub(crate) check: String,
+    pub(crate) invariant: String,
     pub(crate) kind: ViolationKind,
     pub(crate) reason: FailureReason,
 }
@@ -20,8 +20,8 @@ pub struct FailureId {
 impl fmt::Display for FailureId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.reason.0 {
-            "" => f.write_str(&self.check),
-            reason => write!(f, "{} {reason}", self.check),
+            "" => f.write_str(&self.invariant),
+            reason => write!(f, "{} {reason}", self.invariant),
         }
     }
 }
@@ -32,7 +32,7 @@ impl fmt::Display for FailureId {
 pub struct FailureReason(String);
 
 impl FailureReason {
-    /// A reason with a name, which must not depend on the seed of the run.
+    /// A named reason. The name must not depend on the seed of the run.
     pub fn named(name: impl Into<String>) -> Self {
         Self(name.into())
     }
@@ -42,8 +42,8 @@ impl FailureReason {
         &self.0
     }
 
-    /// The statement that detected the violation. Most invariants report each way to violate them
-    /// in a separate statement, so they need no names.
+    /// A reason identified by the source location that detected the violation. Most invariants
+    /// report each type of violation from a separate statement, so they do not need named reasons.
     pub fn detected_at(location: &Location<'_>) -> Self {
         // The directory depends on where the program was built.
         let file = location.file().rsplit(['/', '\\']).next().unwrap_or_default();

@@ -1,5 +1,5 @@
-//! What a cluster and its clients suffered in a run. These are facts: they are reported whether or
-//! not Kafka behaved as designed, and no exemption or expectation changes them.
+//! The impact of a run on the cluster and its clients. Impact is reported whether or not Kafka
+//! behaved as designed, and no exemption or expectation changes it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,33 +14,33 @@ use crate::time::{optional_seconds, seconds};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Impact {
-    /// The periods in which clients could not work, ordered by their start.
+    /// The client outages, ordered by start time.
     pub outages: Vec<Outage>,
-    /// Acknowledged records that are gone, by topic and cause.
+    /// Lost acknowledged records, by topic and cause.
     pub lost: Vec<RecordLoss>,
-    /// Partitions that began with data (`size`), of which no complete copy is left.
+    /// Partitions that started with existing data (`size`) and have no complete replica left.
     pub lost_old_data: Vec<String>,
-    /// Partitions whose loss is unknown: all their copies are on disks that have lost power or were
-    /// corrupted, and none of those brokers has started since.
+    /// Partitions that may have lost records: all of their replicas are on disks that lost power or
+    /// were corrupted, and none of those brokers has restarted since.
     pub may_have_lost: Vec<String>,
-    /// Whether ZooKeeper or the KRaft quorum has lost committed metadata with its disks.
+    /// Whether ZooKeeper or the KRaft quorum lost committed metadata because of disk loss.
     pub lost_metadata: bool,
     /// Records that were sent with acks=0 and never stored, by topic.
     pub never_stored: BTreeMap<String, u64>,
-    /// Records that a producer's retry stored more than once.
+    /// Records duplicated by producer retries.
     pub duplicated: u64,
-    /// Committed records that a consumer or group has passed without reading them.
+    /// Committed records that a consumer or group skipped.
     pub skipped: u64,
     /// Records that a group received again, for example after a rebalance.
     pub redelivered: u64,
-    /// The periods of a second or more in which a partition was offline or under its minimum ISR,
-    /// ordered by their start and precise to half a second.
+    /// The periods of at least one second in which a partition was offline or under min ISR,
+    /// ordered by start time and accurate to half a second.
     pub partitions: Vec<PartitionOutage>,
     /// The lowest redundancy that any partition had, however briefly.
     pub lowest_redundancy: Option<LowestRedundancy>,
-    /// How often the stored ISR of a partition became smaller.
+    /// The number of ISR shrinks recorded in the cluster metadata.
     pub isr_shrinks: u64,
-    /// How often the stored leader of a partition changed.
+    /// The number of partition leader changes recorded in the cluster metadata.
     pub leader_changes: u64,
 }
 
@@ -50,23 +50,23 @@ pub struct Impact {
 pub struct RecordLoss {
     /// The name of the topic.
     pub topic: String,
-    /// Whether it is one of Kafka's own, such as `__consumer_offsets`.
+    /// Whether this is an internal topic, such as `__consumer_offsets`.
     #[serde(rename = "internal")]
     pub is_internal: bool,
-    /// The rule of `allowed-losses` that describes it (`E2`, `acks=1`), [`NO_COPY_LEFT`], or
-    /// [`UNEXPLAINED_LOSS`].
+    /// The `allowed-losses` rule that matches the loss (`disk-loss`, `acks=1`), [`NO_COPY_LEFT`],
+    /// or [`UNEXPLAINED_LOSS`].
     pub cause: String,
     /// The number of records.
     pub records: u64,
 }
 
-/// The cause of a loss in a partition without a leader: no replica has the records any more.
+/// The loss cause for a leaderless partition in which no replica still has the records.
 pub const NO_COPY_LEFT: &str = "no-copy-left";
-/// The cause of a loss that none of Kafka's rules allows.
+/// The loss cause if no loss rule applies.
 pub const UNEXPLAINED_LOSS: &str = "unexplained";
 
 impl RecordLoss {
-    /// A loss of so many records.
+    /// A loss of `records` acknowledged records.
     pub fn new(topic: String, is_internal: bool, cause: String, records: u64) -> Self {
         Self { topic, is_internal, cause, records }
     }
@@ -76,14 +76,14 @@ impl RecordLoss {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct PartitionOutage {
-    /// `orders-0`
+    /// The partition name: `orders-0`.
     pub partition: String,
-    /// What was wrong.
+    /// The state of the partition during the period.
     pub state: PartitionState,
-    /// When it began.
+    /// The start of the period.
     #[serde(serialize_with = "seconds")]
     pub from: Duration,
-    /// When it ended; `None` if it lasted to the end of the run.
+    /// The end of the period; `None` if it lasted until the end of the run.
     #[serde(serialize_with = "optional_seconds")]
     pub to: Option<Duration>,
 }
@@ -100,41 +100,42 @@ impl PartitionOutage {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum PartitionState {
-    /// It has no running leader. That includes the time until a dead one is replaced.
+    /// The partition has no running leader. This includes the time until a dead leader is replaced.
     Offline,
-    /// Its ISR is smaller than `min.insync.replicas`, so it rejects writes with acks=all.
+    /// The ISR is smaller than `min.insync.replicas`, so writes with acks=all are rejected.
     UnderMinIsr,
 }
 
-/// How far a partition was from having enough replicas, according to its stored state. Greater is
-/// worse.
+/// The degree of redundancy loss of a partition, according to the cluster metadata. Greater values
+/// are worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Redundancy {
-    /// Of three or more replicas only one was in sync, and it accepted writes.
+    /// Only one of three or more replicas was in sync, and the partition accepted writes.
     OneReplica,
-    /// Its ISR was smaller than `min.insync.replicas`.
+    /// The ISR was smaller than `min.insync.replicas`.
     UnderMinIsr,
-    /// It had no leader.
+    /// The partition had no leader.
     Offline,
 }
 
 /// The partition with the lowest redundancy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LowestRedundancy {
-    /// The first one that reached this state; `None` if all brokers were stopping at once.
+    /// The first partition to reach this state; `None` if all brokers were shutting down at the
+    /// same time.
     pub partition: Option<String>,
-    /// The state that it reached.
+    /// The state that the partition reached.
     pub state: Redundancy,
 }
 
 impl Impact {
-    /// The losses of records that applications have written.
+    /// The record losses in user topics.
     pub fn data_losses(&self) -> impl Iterator<Item = &RecordLoss> {
         self.lost.iter().filter(|loss| !loss.is_internal)
     }
 
-    /// The number of acknowledged records that applications have lost.
+    /// The number of acknowledged records lost from user topics.
     pub fn lost_records(&self) -> u64 {
         self.data_losses().map(|loss| loss.records).sum()
     }
@@ -142,7 +143,7 @@ impl Impact {
     /// [`Self::lost_old_data`] as a phrase; `None` if it is empty.
     pub fn lost_old_data_text(&self) -> Option<String> {
         (!self.lost_old_data.is_empty())
-            .then(|| format!("old data lost in {}", first_names(&self.lost_old_data, 3)))
+            .then(|| format!("pre-existing data lost in {}", first_names(&self.lost_old_data, 3)))
     }
 
     /// [`Self::may_have_lost`] as a sentence; `None` if it is empty.
@@ -150,7 +151,7 @@ impl Impact {
         (!self.may_have_lost.is_empty()).then(|| {
             let partitions = first_names(&self.may_have_lost, 3);
             format!(
-                "{partitions} may have lost records: all copies are on disks that lost power or \
+                "{partitions} may have lost records: all replicas are on disks that lost power or \
                  were corrupted, and none of those brokers has restarted"
             )
         })

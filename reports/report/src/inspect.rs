@@ -1,15 +1,15 @@
-//! The report of `rehearsal check`: the state of the cluster in a simulation without failures,
-//! the problems in its files, and the origin of every setting.
+//! The report of `rehearsal check`: the state of the cluster in a fault-free simulation, the
+//! problems in its files, and the origin of every setting.
 //!
-//! The data is in [`Inspection`] and can be shown as JSON ([`json`]), or as text by the crate
-//! `inspect`.
+//! An [`Inspection`] can be serialised as JSON, or formatted as text by the `inspect` crate.
 
 use serde::Serialize;
 
 use crate::origin::{Location, Origin};
 use crate::style::Paint;
 
-/// Field names are those of `rehearsal check --json`. New fields may be added.
+/// The result of inspecting a cluster. The field names are the keys of `rehearsal check --json`.
+/// New fields may be added.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Inspection {
     /// The files that describe the cluster.
@@ -22,36 +22,37 @@ pub struct Inspection {
     pub ensembles: Vec<Ensemble>,
     /// The nodes with KRaft's controller role.
     pub controllers: Vec<KRaftController>,
-    /// In file order.
+    /// The brokers, in file order.
     pub brokers: Vec<Broker>,
-    /// For each broker, the brokers that it reaches at their advertised addresses.
+    /// Connectivity from each broker to the advertised addresses of the brokers.
     pub broker_routes: Vec<Route>,
-    /// What clients on the Docker host reach at the advertised addresses; empty if no port is
+    /// Connectivity from the Docker host to the advertised addresses; empty if no port is
     /// published.
     pub client_routes: Vec<Route>,
-    /// The number of Kafka clusters that the brokers form, if that is random.
+    /// The possible numbers of Kafka clusters that the brokers form, with their probabilities, if
+    /// the outcome is random.
     pub cluster_splits: Vec<ClusterSplit>,
     /// Nodes whose process has exited.
     pub exits: Vec<ExitedNode>,
     /// Services in the files that are not simulated, with the reason.
     pub not_deployed: Vec<String>,
-    /// The most severe first.
+    /// The findings, most severe first.
     pub findings: Vec<Finding>,
     pub settings: Vec<SettingsGroup>,
     /// Settings in the files that have no effect.
     pub ignored_settings: Vec<IgnoredSetting>,
-    /// Settings that are not simulated, and checks that failed during the simulation.
+    /// Settings that are not simulated, and invariants that were violated during the simulation.
     pub remarks: Vec<String>,
 }
 
 /// ZooKeeper servers that list each other, or one standalone server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Ensemble {
-    /// From 1.
+    /// The ensemble number, starting at 1.
     pub number: usize,
     pub servers: Vec<ZooKeeperServer>,
     pub has_quorum: bool,
-    /// The Kafka clusters in its data tree: one for each chroot.
+    /// The Kafka clusters in the ensemble's data tree, one per chroot.
     pub clusters: Vec<KafkaCluster>,
 }
 
@@ -84,11 +85,11 @@ pub struct KRaftController {
     pub version: String,
     /// `node.id`
     pub id: Option<i32>,
-    /// Whether it runs in combined mode.
+    /// Whether the node runs in combined mode.
     pub is_broker: bool,
     pub state: ControllerState,
     pub epoch: Option<i32>,
-    /// The address of its controller listener.
+    /// The address of the controller listener.
     pub address: Option<String>,
 }
 
@@ -99,7 +100,7 @@ pub enum ControllerState {
     /// The active controller.
     Leader,
     Follower,
-    /// It follows the leader, and is not a voter.
+    /// Follows the leader, but is not a voter.
     Observer,
     /// Unattached, prospective, candidate or resigned.
     Leaderless,
@@ -109,7 +110,7 @@ pub enum ControllerState {
 /// A Kafka cluster, as registered in ZooKeeper.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct KafkaCluster {
-    /// `/` if there is no chroot.
+    /// The chroot path; `/` if there is none.
     pub chroot: String,
     pub controller: Option<i32>,
     pub registered_brokers: Vec<RegisteredBroker>,
@@ -118,9 +119,9 @@ pub struct KafkaCluster {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RegisteredBroker {
     pub id: i32,
-    /// `None` if no running broker has this registration.
+    /// The node that owns the registration; `None` if no running broker does.
     pub node: Option<String>,
-    /// `INTERNAL://kafka-1:29092`
+    /// The registered endpoints: `INTERNAL://kafka-1:29092`.
     pub endpoints: Vec<String>,
 }
 
@@ -130,15 +131,15 @@ pub struct Broker {
     pub version: String,
     /// `broker.id`
     pub id: Option<i32>,
-    /// `controller`, `serving`, `exited`, or the current step of its startup.
+    /// `controller`, `serving`, `exited`, or the current startup phase.
     pub state: String,
-    /// The number of the ensemble that holds its session.
+    /// The number of the ensemble that holds the broker's session.
     pub ensemble: Option<usize>,
-    /// The ZooKeeper server or the KRaft controller that holds its session.
+    /// The ZooKeeper server or KRaft controller that holds the broker's session.
     pub session: Option<String>,
     pub listeners: Vec<String>,
     pub advertised_listeners: Vec<String>,
-    /// The brokers in its metadata cache, which it sends to clients.
+    /// The brokers in this broker's metadata cache, which it returns to clients.
     pub alive_brokers: Vec<i32>,
 }
 
@@ -151,12 +152,12 @@ pub struct Route {
     /// `localhost:9093`
     pub address: String,
     pub is_reachable: bool,
-    /// The broker that answers there, or the reason why none does.
+    /// The broker that responds at the address, or the reason why none does.
     pub found: String,
 }
 
-/// The number of combinations, all equally likely, in which the brokers form this number of
-/// clusters.
+/// The brokers form `clusters` separate clusters in `cases` out of `total_cases` equally likely
+/// combinations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClusterSplit {
     pub clusters: usize,
@@ -167,7 +168,8 @@ pub struct ClusterSplit {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ExitedNode {
     pub name: String,
-    /// In µs of simulated time.
+    /// The exit time, in µs of simulated time.
+    #[serde(serialize_with = "crate::time::seconds")]
     pub at: u64,
     pub code: i32,
     pub reason: String,
@@ -179,7 +181,7 @@ pub struct ExitedNode {
 pub enum Severity {
     /// A node does not start, or the nodes do not form one cluster.
     Error,
-    /// It works, but probably not as intended.
+    /// The cluster works, but probably not as intended.
     Warning,
     /// Additional information.
     Information,
@@ -203,7 +205,7 @@ impl Severity {
     }
 }
 
-/// A problem or remark about the files of a cluster.
+/// A problem or remark concerning a cluster's configuration files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
     /// The code of the rule (`Z01`), explained by `rehearsal explain`.
@@ -212,10 +214,11 @@ pub struct Finding {
     pub location: Location,
     /// A description of the problem, in one sentence.
     pub message: String,
-    /// How to fix it. Empty if the message says everything; such findings take one line.
+    /// The suggested fix. Empty if the message is sufficient; such findings are printed on one
+    /// line.
     pub help: String,
-    /// Whether the problem shows in a simulation. Images that cannot be pulled do not, and neither
-    /// does data that is lost when containers are replaced.
+    /// Whether the problem is visible in a simulation. It is not, for example, if an image cannot
+    /// be pulled or if data is lost when containers are replaced.
     pub is_simulated: bool,
 }
 
@@ -232,16 +235,17 @@ pub struct SettingsGroup {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Setting {
     pub key: String,
-    /// One value if it is the same on all nodes.
+    /// The distinct values. There is only one if all nodes agree.
     pub values: Vec<SettingValue>,
-    /// Whether it is set by a file or an image.
+    /// Whether a file or an image sets the key.
     pub is_set: bool,
     /// Whether all nodes use the default value and no file sets it.
     pub is_default: bool,
     /// Whether the setting affects the outcome of failures.
     pub affects_failures: bool,
     pub modelled: Modelled,
-    /// What is not simulated, or why it has no effect; empty if it is fully supported.
+    /// The aspects that are not simulated, or the reason why the setting has no effect; empty if it
+    /// is fully supported.
     pub limitation: String,
 }
 
@@ -254,27 +258,27 @@ pub struct SettingValue {
     pub origins: Vec<Origin>,
 }
 
-/// How far the simulator models a setting.
+/// The extent to which the simulator models a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Modelled {
     Fully,
     Partly,
-    /// It has no effect in the simulation.
+    /// The setting has no effect in the simulation.
     Not,
-    /// It also has no effect on a real cluster: the key does not exist, or a later line overrides
-    /// it.
+    /// The setting has no effect on a real cluster either: the key does not exist, or a later line
+    /// overrides it.
     Ignored,
 }
 
-/// A variable, key or field without effect. All of them are reported, so that nothing is silently
-/// ignored.
+/// A variable, key or field that has no effect. All of them are reported, so that nothing is
+/// silently ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct IgnoredSetting {
-    /// Empty if it concerns the whole file.
+    /// The node name; empty if the entry applies to the whole file.
     pub node: String,
     pub name: String,
-    /// Empty if it is more than one word.
+    /// The value; empty if it is longer than one word.
     pub value: String,
     pub location: Location,
     pub reason: String,
@@ -284,9 +288,4 @@ impl Inspection {
     pub fn has_error(&self) -> bool {
         self.findings.iter().any(|finding| finding.severity == Severity::Error)
     }
-}
-
-/// One JSON object on one line, without the newline.
-pub fn json(inspection: &Inspection) -> String {
-    serde_json::to_string(inspection).expect("text, numbers and lists of them are always JSON")
 }

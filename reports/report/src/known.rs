@@ -1,90 +1,95 @@
-//! What all reports say about a known behaviour of Kafka, and about a failure that none explains.
+//! The text that all reports use for known Kafka issues and for unexplained failures.
 
 use serde::{Deserialize, Serialize};
 
 use crate::style::Style;
 
-/// Why a check has failed, as far as the run can tell.
+/// The classification of a violation, as far as it can be determined from the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", content = "known", rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum ViolationKind {
-    /// The scenario accounts for it: it is one of its expectations, or it has changed the
-    /// mechanisms of a release.
+    /// The scenario explains the violation: one of its expectations was not met, or it overrides
+    /// the mechanisms of a release.
     Scenario,
-    /// A known behaviour of the release explains it.
-    Known(Box<KnownBehaviourInfo>),
-    /// It comes after a known behaviour that has left a server with wrong data.
+    /// A known issue in the simulated release explains the violation.
+    Known(Box<KnownIssueInfo>),
+    /// The violation follows a known issue that left a server with incorrect data.
     Consequence,
-    /// A new finding, or a bug of the simulator.
+    /// A new finding, or a simulator bug.
     Unexplained,
 }
 
 impl ViolationKind {
-    /// The known behaviour, if one explains the violation.
-    pub fn known(&self) -> Option<&KnownBehaviourInfo> {
+    /// The known issue that explains the violation, if any.
+    pub fn known(&self) -> Option<&KnownIssueInfo> {
         match self {
-            Self::Known(behaviour) => Some(behaviour),
+            Self::Known(issue) => Some(issue),
             Self::Scenario | Self::Consequence | Self::Unexplained => None,
         }
     }
 }
 
-/// A rule or a bug of a real release that breaks a check.
+/// A design limitation or bug in a real release that violates an invariant.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct KnownBehaviourInfo {
-    /// `hanging-transaction`
+pub struct KnownIssueInfo {
+    /// The name of the issue: `hanging-transaction`.
     pub name: String,
-    /// A description of the behaviour.
+    /// A description of the issue.
     pub what_happens: String,
-    /// The simulated releases that have it.
+    /// The affected releases among those that are simulated.
     pub affects: String,
     /// The ticket, the KIP or the Java method.
     pub source: String,
-    /// The setting, release or practice that avoids it.
-    pub avoided_by: String,
-    /// The real releases on which it was reproduced.
+    /// The setting, release or practice that avoids the issue.
+    pub workaround: String,
+    /// The real releases on which the issue was reproduced.
     pub seen_on: Vec<String>,
-    /// That in words, or why there are none.
+    /// A description of how the issue was reproduced, or of why it was not.
     #[serde(default)]
     pub evidence: String,
 }
 
-impl KnownBehaviourInfo {
-    /// What there is to know besides what happens, each with its label.
+impl KnownIssueInfo {
+    /// The labelled fields that follow the description.
     pub fn facts(&self) -> [(&'static str, String); 4] {
         [
             ("affects", self.affects.clone()),
             ("source", self.source.clone()),
             ("evidence", self.evidence.clone()),
-            ("to avoid", self.avoided_by.clone()),
+            ("workaround", self.workaround.clone()),
         ]
     }
 
-    /// What happens and all facts, for a terminal. Each line begins with `indent`.
+    /// Formats the description and the labelled fields for a terminal. Each line starts with
+    /// `indent`.
     pub fn render(&self, indent: &str, style: &Style) -> String {
         let mut text = style.wrap_after(indent, &self.what_happens);
         for (label, fact) in self.facts() {
-            text.push_str(&style.wrap_after(&format!("{indent}{label:10}"), &fact));
+            text.push_str(&style.wrap_after(&format!("{indent}{label:12}"), &fact));
         }
         text
     }
 
-    /// The same as one paragraph.
+    /// The description and the labelled fields as a single paragraph.
     pub fn paragraph(&self) -> String {
-        let [affects, source, evidence, avoided_by] = self.facts().map(|(_, fact)| fact);
+        let [affects, source, evidence, workaround] = self.facts().map(|(_, fact)| fact);
         let what = &self.what_happens;
-        format!("{what} Affects {affects}. Source: {source}; {evidence}. To avoid it: {avoided_by}")
+        format!("{what} Affects {affects}. Source: {source}; {evidence}. Workaround: {workaround}")
     }
 
-    /// How a scenario accepts it.
+    /// Instructions for accepting the issue in a scenario.
     pub fn how_to_accept(&self) -> String {
-        format!("To accept it, add `known = [\"{}\"]` to the scenario's [expect] table.", self.name)
+        format!(
+            "To accept it, add `known-issues = [\"{}\"]` to the scenario's [expect] table.",
+            self.name
+        )
     }
 }
 
-/// What to make of a failure that no known behaviour explains. The command follows it.
-pub const UNEXPLAINED: &str = "No known behaviour of Kafka or ZooKeeper explains this. Unless the \
-    scenario or the settings of the cluster do, it is either a new finding or a bug of the \
-    simulator. To report it, shrink the run and attach the file to an issue of this project:";
+/// The advice for a failure that matches no known issue. Reports print the shrink command after it.
+pub const UNEXPLAINED: &str = "This failure matches no known Kafka or ZooKeeper issue. Unless \
+     the scenario or the cluster configuration explains it, it is either a new finding or a \
+     simulator bug. To report it, shrink the run and attach the resulting file to a rehearsal \
+     issue:";

@@ -1,12 +1,12 @@
 //! The results of runs and inspections as plain data, and the text primitives that diagnostics
-//! share with reports. This crate does not depend on Kafka or ZooKeeper. The crate `render` formats
-//! its types.
+//! share with reports. This crate does not depend on Kafka or ZooKeeper. The `render` crate formats
+//! these types.
 //!
-//! Events reach the [`timeline`] as their `Display` text, with the node, the partition, the rule
-//! and the targets of a step as separate fields. The events themselves would make this crate depend
-//! on every protocol crate.
+//! The [`timeline`] stores each event as its `Display` text, with the node, the partition, the rule
+//! and the targets of a step as separate fields. Storing the typed events would make this crate
+//! depend on every protocol crate.
 //!
-//! The crate `rehearsal` exports the types of the modules that warn about missing documentation.
+//! The modules marked `#[warn(missing_docs)]` are re-exported by the `rehearsal` crate.
 
 #[warn(missing_docs)]
 pub mod application;
@@ -26,7 +26,7 @@ mod outage;
 pub mod recording;
 #[warn(missing_docs)]
 pub mod run;
-pub mod story;
+pub mod run_data;
 pub mod style;
 pub mod time;
 pub mod timeline;

@@ -1,5 +1,5 @@
-//! Settings and behaviours of Kafka that matter for a run and are not simulated. They stand beside
-//! its verdict.
+//! Kafka settings and features that affect a run but are not simulated. Reports list them directly
+//! below the verdict.
 
 use std::fmt;
 
@@ -7,14 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::style::first_names;
 
-/// A setting or behaviour of Kafka that matters for a run and is not simulated.
+/// A Kafka setting or feature that affects a run but is not simulated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum NotSimulated {
-    /// The files tell of nodes that are down, or of replicas that are not in sync.
+    /// The imported files show nodes that are down or replicas that are out of sync.
     StateOfCluster,
-    /// A zone is lost, and it is not known in which one these nodes are.
+    /// A step restarts a node, and the imported files show a container that cannot restart.
+    ContainerRestartFailure,
+    /// A zone fails, and the zones of these nodes are unknown.
     UnknownZones {
         /// The names of the nodes.
         nodes: Vec<String>,
@@ -26,22 +28,22 @@ pub enum NotSimulated {
     },
     /// These settings throttle replication (KIP-73).
     ReplicationThrottles {
-        /// The settings in question.
+        /// The affected settings.
         settings: Vec<String>,
     },
-    /// These settings limit the throughput of clients (KIP-13).
+    /// These settings define client quotas (KIP-13).
     ClientQuotas {
-        /// The settings in question.
+        /// The affected settings.
         settings: Vec<String>,
     },
-    /// These settings let brokers set the timestamps of records (KIP-32).
+    /// These settings make brokers overwrite record timestamps (KIP-32).
     LogAppendTime {
-        /// The settings in question.
+        /// The affected settings.
         settings: Vec<String>,
     },
-    /// These settings let brokers refuse records because of their timestamps (KIP-937).
+    /// These settings make brokers reject records based on their timestamps (KIP-937).
     TimestampLimits {
-        /// The settings in question.
+        /// The affected settings.
         settings: Vec<String>,
     },
     /// These producers send records without keys while a broker is slow (KIP-794).
@@ -51,62 +53,102 @@ pub enum NotSimulated {
     },
     /// These broker settings have no effect in the simulation.
     IgnoredSettings {
-        /// The settings in question.
+        /// The affected settings.
         settings: Vec<String>,
     },
-    /// A step upgrades all features of a release.
+    /// These producer or consumer properties have no effect in the simulation.
+    IgnoredClientProperties {
+        /// The names of the properties.
+        properties: Vec<String>,
+    },
+    /// The scenario names a version that has no model of its own.
+    Version {
+        /// `Kafka` or `ZooKeeper`.
+        software: String,
+        /// The version in the scenario.
+        version: String,
+        /// The version that is simulated instead.
+        model: String,
+    },
+    /// A step upgrades all features to a release version, including features that are not
+    /// simulated.
     OtherFeatures,
+}
+
+impl NotSimulated {
+    /// Whether this concerns the user's cluster or clients, rather than the steps of one run.
+    pub fn is_setting(&self) -> bool {
+        !matches!(self, Self::AdaptivePartitioning { .. } | Self::OtherFeatures)
+    }
 }
 
 impl fmt::Display for NotSimulated {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::StateOfCluster => f.write_str(
-                "the state in the files (K35): here all nodes are up and all replicas in sync at \
-                 first",
+                "the cluster state in the files (K35). The simulation starts with all nodes up \
+                 and all replicas in sync",
+            ),
+            Self::ContainerRestartFailure => f.write_str(
+                "the failure of a container to restart (K32). The simulated node restarts \
+                 normally, but the real one stays down",
             ),
             Self::UnknownZones { nodes } => write!(
                 f,
-                "the zones of {}, which are not known: they are assumed to survive. At worst they \
-                 are in the lost zone, and without a quorum nothing recovers",
+                "the zones of {}, which are unknown. These nodes are assumed to survive. In the \
+                 worst case they are in the failed zone, the quorum is lost, and the cluster \
+                 cannot recover",
                 first_names(nodes, 5)
             ),
             Self::SeveralLogDirs { brokers } => write!(
                 f,
-                "several `log.dirs` ({}): here a broker has one disk, and a fault of it hits all \
-                 replicas. A real broker goes on with its other data directories",
+                "multiple `log.dirs` ({}). A simulated broker has one disk, so a disk fault \
+                 affects all of its replicas. A real broker keeps running with its other log \
+                 directories",
                 first_names(brokers, 3)
             ),
             Self::ReplicationThrottles { settings } => write!(
                 f,
-                "replication throttles ({}): here only a reassignment's `throttle` sets a rate",
+                "replication throttles ({}). Only the `throttle` of a reassignment limits the \
+                 replication rate",
                 first_names(settings, 3)
             ),
             Self::ClientQuotas { settings } => {
-                write!(f, "quotas ({}): here no client is throttled", first_names(settings, 3))
+                write!(f, "quotas ({}). Clients are never throttled", first_names(settings, 3))
             }
             Self::LogAppendTime { settings } => write!(
                 f,
-                "`LogAppendTime` ({}): here records keep the time of their producer, and \
-                 retention and compaction count from that",
+                "`LogAppendTime` ({}). Records keep their producer timestamps, which retention \
+                 and compaction then use",
                 first_names(settings, 3)
             ),
             Self::TimestampLimits { settings } => write!(
                 f,
-                "limits of timestamps ({}): here no record is refused for its time",
+                "timestamp limits ({}). Records are never rejected because of their timestamps",
                 first_names(settings, 3)
             ),
             Self::IgnoredSettings { settings } => {
-                write!(f, "{}: the brokers run as if that were not set", first_names(settings, 5))
+                write!(f, "{} (ignored by the simulated brokers)", first_names(settings, 5))
             }
+            Self::IgnoredClientProperties { properties } => write!(
+                f,
+                "client properties that have no effect in the simulation: {}",
+                properties.join(", ")
+            ),
+            Self::Version { software, version, model } => write!(
+                f,
+                "{software} {version}. It runs as {software} {model}, with that version's defaults \
+                 and bug fixes"
+            ),
             Self::OtherFeatures => f.write_str(
-                "the upgrade of kraft.version, share.version and streams.version: since Kafka 4.1, \
+                "the upgrade of kraft.version, share.version and streams.version. Since Kafka 4.1, \
                  `--release-version` also makes a static quorum dynamic",
             ),
             Self::AdaptivePartitioning { producers } => write!(
                 f,
-                "adaptive partitioning ({}): here records without keys go to all partitions in \
-                 turn. Since Kafka 3.3 the Java producer sends fewer to a slow broker (KIP-794)",
+                "adaptive partitioning ({}). Records without keys are distributed round-robin. \
+                 Since Kafka 3.3, the Java producer sends fewer records to a slow broker \
+                 (KIP-794)",
                 first_names(producers, 3)
             ),
         }

@@ -1,4 +1,4 @@
-//! The origin of a setting. It is passed as a value from the parsed files to every report.
+//! The origin of a setting, which is carried from the parsed files through to every report.
 
 use std::fmt;
 
@@ -9,9 +9,9 @@ use serde::Serialize;
 pub struct Location {
     /// The file name, as given by the user.
     pub path: String,
-    /// The line, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// In characters.
+    /// The column, counted in characters.
     pub column: usize,
 }
 
@@ -33,18 +33,18 @@ impl fmt::Display for Location {
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum Origin {
-    /// It is set in a file.
+    /// Set in a configuration file.
     File(Location),
-    /// It is set by a container image: by its start script, or in a file of the image.
+    /// Set by a container image, either by its start script or in one of its files.
     Image {
         /// The name of the image.
         name: String,
         /// The file in the image; `None` for its start script.
         file: Option<&'static str>,
     },
-    /// The default of this software (`Kafka 2.5`).
+    /// The default value in the named software (`Kafka 2.5`).
     Default(String),
-    /// It is derived from something else (`topic orders`, `assumed: …`).
+    /// Derived from another source, which the string describes (`topic orders`, `assumed: …`).
     Derived(String),
 }
 
@@ -73,8 +73,8 @@ impl fmt::Display for Origin {
         match self {
             Self::File(location) => write!(f, "{}:{}", location.path, location.line),
             Self::Image { name, file: None } => write!(f, "image {name}"),
-            Self::Image { name, file: Some(file) } => write!(f, "{file} of the image {name}"),
-            Self::Default(software) => write!(f, "default of {software}"),
+            Self::Image { name, file: Some(file) } => write!(f, "{file} in image {name}"),
+            Self::Default(software) => write!(f, "{software} default"),
             Self::Derived(text) => f.write_str(text),
         }
     }

@@ -1,4 +1,4 @@
-//! A period in which a client could not do its work.
+//! Client outages: periods in which a client's requests failed or stalled.
 
 use std::time::Duration;
 
@@ -7,27 +7,27 @@ use serde::Serialize;
 
 use crate::time::{optional_seconds, seconds};
 
-/// A period in which a client could not do its work.
+/// A period in which a client's requests failed or stalled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Outage {
-    /// `write(w1)`, `session(w1)`, `produce(p1)`
+    /// The workload and client id: `write(w1)`, `session(w1)`, `produce(p1)`.
     pub operation: String,
-    /// When it began, since the start of the run.
+    /// The start of the outage, relative to the start of the run.
     #[serde(serialize_with = "seconds")]
     pub from: Duration,
-    /// When it ended; `None` if it lasted to the end of the run.
+    /// The end of the outage; `None` if it lasted until the end of the run.
     #[serde(serialize_with = "optional_seconds")]
     pub to: Option<Duration>,
-    /// What the client does.
+    /// The client's workload type.
     pub work: Work,
-    /// What the client noticed.
+    /// The symptom that the client observed.
     pub symptom: Symptom,
     /// The topic of the client, if it has one.
     pub topic: Option<String>,
-    /// The partitions for which it waited (`orders-0`), those that it waited for last first.
+    /// The partitions that the client waited for (`orders-0`), most recent first.
     pub partitions: Vec<String>,
-    /// How many partitions the topic has at the end.
+    /// The topic's partition count at the end of the run.
     pub topic_partitions: usize,
     /// The matching expectation of the scenario, if there is one.
     pub expected: Option<String>,
@@ -50,71 +50,73 @@ impl Outage {
     }
 }
 
-/// What a client does.
+/// The workload type of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum Work {
-    /// It writes records to Kafka.
+    /// Produces records to Kafka.
     Produce,
-    /// It reads records from Kafka.
+    /// Consumes records from Kafka.
     Consume,
-    /// It uses ZooKeeper.
+    /// Sends requests to ZooKeeper.
     ZooKeeper,
 }
 
-/// What the application notices while it waits, the most severe first.
+/// The symptom that an application observes during an outage, ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Symptom {
-    /// The process has ended with an error of its own.
+    /// The client process exited with a fatal error.
     Exited,
-    /// Records or operations end with an error.
+    /// Records or operations fail with an error.
     Fails,
     /// A ZooKeeper client has no connection.
     Disconnected,
-    /// Records, operations or the end of a transaction wait for their answer.
-    NoAnswer,
+    /// Records, operations or a transaction commit or abort are waiting for a response.
+    NoResponse,
     /// The producer accepts no records.
     SendBlocks,
-    /// A consumer that has started, or has polled too late, has no assignment yet.
+    /// A consumer has no assignment yet, after starting or after polling too late.
     NotInGroup,
-    /// Records arrive in a partition whose member of the group is dead or paused.
+    /// Records arrive in a partition that is assigned to a dead or paused group member.
     NoMemberReads,
-    /// Fetches fail or are not answered.
+    /// Fetches fail or get no response.
     CannotRead,
-    /// Fetches succeed, but the records that the leader has are not committed.
+    /// Fetches succeed, but the leader's new records are not being committed.
     NothingCommitted,
     /// Records are read more than a second after they were written.
     ReadsLate,
 }
 
 impl Symptom {
-    /// Whether it is an interruption however short it is.
+    /// Whether the symptom counts as an outage regardless of its duration.
     pub fn is_failure(self) -> bool {
         matches!(self, Self::Exited | Self::Fails | Self::Disconnected)
     }
 
-    /// A description that follows the name of the client: `cannot read`.
+    /// A short label for the symptom, such as `no response`.
     pub fn words(self) -> &'static str {
         self.phrase().english()
     }
 
     pub(crate) fn phrase(self) -> Phrase {
         match self {
-            Self::Exited => phrase!("symptom-exited", "has exited"),
-            Self::NoMemberReads => phrase!("symptom-no-member", "a partition has no live consumer"),
-            Self::Fails => phrase!("symptom-errors", "gets errors"),
-            Self::Disconnected => phrase!("symptom-disconnected", "is disconnected"),
-            Self::NoAnswer => phrase!("symptom-no-response", "gets no response"),
-            Self::SendBlocks => phrase!("symptom-send-blocks", "blocks in send()"),
-            Self::NotInGroup => phrase!("symptom-not-in-group", "waits for a rebalance"),
+            Self::Exited => phrase!("symptom-exited", "client exited"),
+            Self::NoMemberReads => {
+                phrase!("symptom-no-member", "partition without a live consumer")
+            }
+            Self::Fails => phrase!("symptom-errors", "errors"),
+            Self::Disconnected => phrase!("symptom-disconnected", "disconnected"),
+            Self::NoResponse => phrase!("symptom-no-response", "no response"),
+            Self::SendBlocks => phrase!("symptom-send-blocks", "blocked in send()"),
+            Self::NotInGroup => phrase!("symptom-not-in-group", "waiting for a rebalance"),
             Self::CannotRead => phrase!("symptom-cannot-read", "cannot read"),
             Self::NothingCommitted => {
-                phrase!("symptom-nothing-committed", "nothing new is committed")
+                phrase!("symptom-nothing-committed", "no new committed records")
             }
-            Self::ReadsLate => phrase!("symptom-lags", "lags behind"),
+            Self::ReadsLate => phrase!("symptom-lags", "consumer lag"),
         }
     }
 }

@@ -1,30 +1,463 @@
-//! Access to the recordings in a [`Run`]: the timeline and the data of the HTML report. These are
-//! functions and not methods, so that they are not part of the API of the crate `rehearsal`.
+//! The recording behind the HTML report: the state of every node, client and partition at every
+//! point in a run, as plain data.
+//!
+//! Times are in µs. States are recorded in a [`Track`] whenever they change. Log offsets and
+//! counters change with every record, so they are recorded in a [`Column`], only at the sample
+//! times in [`Recording::samples`]. Both are delta-encoded to keep the JSON small.
 
-use locales::Phrase;
+use locales::Message;
+use serde::{Serialize, Serializer};
 
-use crate::run::Run;
-use crate::story::Story;
-use crate::timeline::Timeline;
+use crate::timeline::{Timeline, TimelineKind};
+use crate::traffic::Traffic;
 
-pub fn timeline(run: &Run) -> &Timeline {
-    &run.timeline
+/// The format version. Increment it whenever a field is removed or changes its meaning.
+pub const RECORDING_VERSION: u32 = 2;
+
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Recording {
+    pub version: u32,
+    /// The scenario's description.
+    pub description: String,
+    /// The time at which the run ended.
+    pub end: u64,
+    /// In KRaft mode, `servers` are the controllers, and the metadata log takes the place of
+    /// ZooKeeper in all other fields. A combined node is both a server and a broker.
+    pub is_kraft: bool,
+    pub servers: Vec<Server>,
+    pub ensembles: Vec<Ensemble>,
+    pub brokers: Vec<Broker>,
+    /// The id of the controller, according to ZooKeeper.
+    pub controller: Track<Option<i32>>,
+    /// All partitions that ever existed.
+    pub partitions: Vec<Partition>,
+    pub clients: Vec<Client>,
+    pub steps: Vec<Step>,
+    pub cuts: Vec<Cut>,
+    /// The sample times that each [`Column`] refers to.
+    #[serde(serialize_with = "differences")]
+    pub samples: Vec<u64>,
+    pub events: Events,
+    /// The zones, each with the names of its nodes.
+    pub zones: Vec<(String, Vec<String>)>,
+    /// The network traffic, if requested. While traffic is recorded, a sample is taken at every log
+    /// change.
+    pub traffic: Option<Traffic>,
 }
 
-pub fn timeline_mut(run: &mut Run) -> &mut Timeline {
-    &mut run.timeline
+/// A ZooKeeper server.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Server {
+    pub name: String,
+    /// `myid`
+    pub id: u64,
+    pub host: u32,
+    pub state: Track<ServerState>,
+    pub epoch: Track<u32>,
+    /// Whether the server is a voter, as opposed to an observer.
+    pub is_voter: Track<bool>,
+    /// The zxid of the last logged transaction, or the end offset of the metadata log.
+    pub zxid: Column,
+    /// The number of entries in the log. `committed` counts those that the server knows are
+    /// committed.
+    pub log_end: Column,
+    pub committed: Column,
 }
 
-/// What the HTML report shows, if it was recorded.
-pub fn story(run: &Run) -> Option<&Story> {
-    run.story.as_deref()
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+#[serde(rename_all = "lowercase")]
+pub enum ServerState {
+    Down,
+    Paused,
+    Starting,
+    Looking,
+    /// Elected or following, but not serving yet.
+    Synchronizing,
+    Following,
+    Leading,
+    Standalone,
 }
 
-pub fn story_mut(run: &mut Run) -> &mut Option<Box<Story>> {
-    &mut run.story
+/// A ZooKeeper ensemble or KRaft quorum.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Ensemble {
+    /// Whether this is a KRaft quorum. A migrating cluster has both a quorum and an ensemble.
+    #[serde(default)]
+    pub is_kraft: bool,
+    /// Indices into [`Recording::servers`].
+    pub servers: Vec<usize>,
+    /// The number of voters.
+    pub voters: usize,
+    pub state: Track<EnsembleState>,
 }
 
-/// What a client notices during an outage, for the timeline.
-pub fn symptom_phrase(symptom: crate::outage::Symptom) -> Phrase {
-    symptom.phrase()
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct EnsembleState {
+    /// The leader, if it is connected to a quorum.
+    pub leader: Option<usize>,
+    /// The number of running voters. `is_quorum` says whether they form a quorum.
+    pub up: usize,
+    /// The current number of voters.
+    pub voters: usize,
+    pub is_quorum: bool,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Broker {
+    pub name: String,
+    /// `broker.id`
+    pub id: i32,
+    pub host: u32,
+    pub state: Track<BrokerState>,
+    /// Whether the broker is registered in ZooKeeper. The registration ends when the session ends,
+    /// not when the process exits.
+    pub registered: Track<bool>,
+    /// Whether the broker is connected to ZooKeeper.
+    pub connected: Track<bool>,
+    /// The negotiated timeout of the broker's last ZooKeeper session, in ms.
+    pub session_timeout_ms: u64,
+    /// The broker's controller epoch, while it considers itself the controller.
+    pub controller_epoch: Track<Option<i32>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+#[serde(rename_all = "lowercase")]
+pub enum BrokerState {
+    Down,
+    Paused,
+    Starting,
+    Serving,
+    Stopping,
+}
+
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Partition {
+    /// `orders-0`
+    pub name: String,
+    /// Whether the partition belongs to an internal topic. Internal partitions are listed last.
+    pub is_internal: bool,
+    /// `min.insync.replicas`; since Kafka 3.7, at most the number of replicas.
+    pub min_insync_replicas: usize,
+    /// The partition state in ZooKeeper; `None` while the partition does not exist.
+    pub state: Track<Option<PartitionState>>,
+    /// The running broker that is the leader according to both ZooKeeper and its own state.
+    pub served_by: Track<Option<i32>>,
+    pub replicas: Vec<Replica>,
+    pub losses: Vec<Loss>,
+    pub markers: Vec<Marker>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct PartitionState {
+    /// The leader's broker id, or -1 if there is no leader.
+    pub leader: i32,
+    pub epoch: i32,
+    pub isr: Vec<i32>,
+    /// The eligible leader replicas (KIP-966).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "typescript", ts(as = "Option<_>", optional))]
+    pub elr: Vec<i32>,
+}
+
+/// A partition replica, as seen by the broker that hosts it.
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Replica {
+    /// An index into [`Recording::brokers`].
+    pub broker: usize,
+    /// Whether the replica is the leader, and the leader epoch; `None` while the broker does not
+    /// know its role.
+    pub role: Track<Option<(bool, i32)>>,
+    /// True from the replica's first role assignment until its deletion.
+    pub exists: Track<bool>,
+    /// The leader epochs in the log, each with its start offset.
+    pub epochs: Track<Vec<(i32, i64)>>,
+    pub log_end: Column,
+    pub high_watermark: Column,
+    /// The offset up to which the replica, as leader, has acknowledged records to producers.
+    pub acknowledged: Column,
+    pub truncations: Vec<Truncation>,
+}
+
+/// A transaction marker in a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Marker {
+    pub offset: i64,
+    /// The leader that wrote the marker, as an index into [`Recording::brokers`].
+    pub broker: usize,
+    pub is_commit: bool,
+}
+
+/// The records `from..to` were removed from a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Truncation {
+    pub at: u64,
+    pub from: i64,
+    pub to: i64,
+}
+
+/// Acknowledged records `from..to` that a new leader does not have.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Loss {
+    pub at: u64,
+    pub from: i64,
+    pub to: i64,
+    pub records: u64,
+    /// The loss rule that allows the loss; `None` if the loss is a violation.
+    pub allowed_by: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Client {
+    /// `produce(p1)`
+    pub operation: String,
+    /// `p1`
+    pub name: String,
+    /// The client's earliest start time.
+    pub start: u64,
+    pub host: u32,
+    pub topic: Option<String>,
+    /// The broker to which a producer sends the records for each partition.
+    pub sends: Vec<Destination>,
+    /// The number of records or operations acknowledged or read.
+    pub done: Column,
+    /// The number of the producer's records that are duplicated in a log.
+    pub duplicated: Column,
+    pub state: Track<ClientState>,
+    /// The partitions assigned to the consumer by its group.
+    pub assigned: Track<Vec<i32>>,
+    /// The widest time windows in which the scenario expects outages.
+    pub expected: Vec<(u64, u64)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+#[serde(rename_all = "lowercase")]
+pub enum ClientState {
+    /// The client is running, or has not started yet.
+    Running,
+    Paused,
+    Down,
+    /// The client finished its workload or was stopped.
+    Ended,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Destination {
+    pub partition: String,
+    pub to: Track<i32>,
+}
+
+/// A scenario step and the period in which it is in effect.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Step {
+    pub id: String,
+    /// `kill kafka-1`
+    #[cfg_attr(feature = "typescript", ts(type = "Localizable"))]
+    pub action: Message,
+    /// A single word for what happened to the target nodes (`killed`), if there is one.
+    #[serde(skip)]
+    pub participle: Option<&'static str>,
+    pub kind: StepKind,
+    /// Whether the disks of the target nodes are full while the step is in effect.
+    pub fills_disk: bool,
+    /// The names of the target nodes.
+    pub nodes: Vec<String>,
+    pub at: u64,
+    /// The time at which the fault was fully healed. Equal to `at` for admin commands and for steps
+    /// that end a fault.
+    pub until: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+#[serde(rename_all = "lowercase")]
+pub enum StepKind {
+    /// A process fault: the target nodes are not running.
+    Process,
+    /// A network fault: the target nodes cannot reach other nodes.
+    Network,
+    /// A disk fault, a clock fault or a slow link.
+    Condition,
+    Repair,
+    Command,
+}
+
+/// A one-way network partition between two hosts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Cut {
+    pub from: u32,
+    pub to: u32,
+    pub at: u64,
+    pub until: u64,
+}
+
+/// The timeline, as columns.
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Events {
+    #[serde(serialize_with = "differences")]
+    at: Vec<u64>,
+    /// One character per event: `!` for a scenario step, `.` for an ordinary event, `*` for a key
+    /// event, `~` for the start or end of an outage, `x` for a violation.
+    kinds: String,
+    /// Indices into `names`.
+    who: Vec<usize>,
+    names: Vec<String>,
+    #[cfg_attr(feature = "typescript", ts(type = "Array<Localizable>"))]
+    texts: Vec<Message>,
+    /// Indices into `rules`, with -1 for none.
+    rule: Vec<i64>,
+    #[cfg_attr(feature = "typescript", ts(type = "Array<Localizable>"))]
+    rules: Vec<Message>,
+    /// The partition of each event, as an index into `names`, or -1 for none.
+    partition: Vec<i64>,
+    /// The direct causes of each event, as distances back from that event's index.
+    causes: Vec<Vec<usize>>,
+}
+
+impl Events {
+    pub fn new(timeline: &Timeline) -> Self {
+        let mut events = Self::default();
+        for (index, (line, causes)) in timeline.iter().zip(timeline.direct_causes()).enumerate() {
+            events.at.push(line.at);
+            events.kinds.push(match line.kind {
+                TimelineKind::Fault | TimelineKind::IdleStep => '!',
+                TimelineKind::Event => '.',
+                TimelineKind::KeyEvent => '*',
+                TimelineKind::Outage => '~',
+                TimelineKind::Violation => 'x',
+            });
+            events.who.push(index_of(&mut events.names, &line.node));
+            events.texts.push(line.message.clone());
+            let rule = line.rule.map(|rule| index_of(&mut events.rules, &rule.message()) as i64);
+            events.rule.push(rule.unwrap_or(-1));
+            let partition = line.partition.as_ref().map(|name| index_of(&mut events.names, name));
+            events.partition.push(partition.map_or(-1, |index| index as i64));
+            let before = causes.into_iter().filter_map(|cause| index.checked_sub(cause));
+            events.causes.push(before.filter(|distance| *distance > 0).collect());
+        }
+        events
+    }
+}
+
+/// Returns the index of `item` in a short list, appending the item if it is new.
+fn index_of<T: Clone + PartialEq>(list: &mut Vec<T>, item: &T) -> usize {
+    list.iter().position(|known| known == item).unwrap_or_else(|| {
+        list.push(item.clone());
+        list.len() - 1
+    })
+}
+
+/// A value that changes at certain times.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Track<T> {
+    #[serde(serialize_with = "differences")]
+    at: Vec<u64>,
+    #[serde(rename = "is")]
+    values: Vec<T>,
+}
+
+impl<T> Default for Track<T> {
+    fn default() -> Self {
+        Self { at: Vec::new(), values: Vec::new() }
+    }
+}
+
+impl<T: PartialEq> Track<T> {
+    /// Sets the value from time `at` onwards. Times must not decrease.
+    pub fn set(&mut self, at: u64, value: T) {
+        if self.values.last() == Some(&value) {
+            return;
+        }
+        if self.at.last() == Some(&at) {
+            // Only the last value set for a timestamp is kept.
+            self.at.pop();
+            self.values.pop();
+            if self.values.last() == Some(&value) {
+                return;
+            }
+        }
+        self.at.push(at);
+        self.values.push(value);
+    }
+
+    pub fn last(&self) -> Option<&T> {
+        self.values.last()
+    }
+
+    pub fn at(&self, at: u64) -> Option<&T> {
+        self.values.get(self.at.partition_point(|from| *from <= at).checked_sub(1)?)
+    }
+
+    /// Returns all values, each with the start and end of the interval in which it applies.
+    pub fn intervals(&self, end: u64) -> impl Iterator<Item = (u64, u64, &T)> {
+        let ends = self.at.iter().skip(1).copied().chain([end]);
+        let times = self.at.iter().copied().zip(ends);
+        times.zip(&self.values).map(|((from, to), value)| (from, to, value))
+    }
+}
+
+/// A number for each sample time in [`Recording::samples`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(type = "number[]"))]
+pub struct Column(Vec<(usize, i64)>);
+
+impl Column {
+    /// Sets the value from this sample onwards.
+    pub fn set(&mut self, sample: usize, value: i64) {
+        if self.last() != value {
+            self.0.pop_if(|(last, _)| *last == sample);
+            self.0.push((sample, value));
+        }
+    }
+
+    /// Returns the value at time `at`. `samples` is [`Recording::samples`].
+    pub fn at(&self, samples: &[u64], at: u64) -> i64 {
+        self.0.iter().rfind(|(sample, _)| samples[*sample] <= at).map_or(0, |(_, value)| *value)
+    }
+
+    /// The index of the first sample with a non-zero value.
+    pub fn first_change(&self) -> Option<usize> {
+        self.0.first().map(|(sample, _)| *sample)
+    }
+
+    /// The latest value, or 0 if none was set.
+    pub fn last(&self) -> i64 {
+        self.0.last().map_or(0, |(_, value)| *value)
+    }
+}
+
+/// `[samples since the last change, difference, …]`
+impl Serialize for Column {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut before = (0, 0);
+        serializer.collect_seq(self.0.iter().flat_map(|(sample, value)| {
+            let change = [(*sample - before.0) as i64, *value - before.1];
+            before = (*sample, *value);
+            change
+        }))
+    }
+}
+
+fn differences<S: Serializer>(times: &[u64], serializer: S) -> Result<S::Ok, S::Error> {
+    let before = [0].into_iter().chain(times.iter().copied());
+    serializer.collect_seq(times.iter().zip(before).map(|(at, before)| at - before))
 }

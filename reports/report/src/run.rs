@@ -1,6 +1,7 @@
-//! The data of a report about one finished run. Times are simulated time since the start of the
-//! run, and are written as seconds in JSON.
+//! The results of one finished run. Times are simulated time since the start of the run, and are
+//! serialised as seconds in JSON.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -9,10 +10,10 @@ use crate::application::ApplicationReport;
 use crate::diagnosis::{Diagnosis, Subject};
 use crate::failure_id::{FailureId, FailureReason};
 use crate::impact::Impact;
-use crate::known::{KnownBehaviourInfo, ViolationKind};
+use crate::known::{KnownIssueInfo, ViolationKind};
 use crate::not_simulated::NotSimulated;
 pub use crate::outage::{Outage, Symptom, Work};
-use crate::story::Story;
+use crate::recording::Recording;
 use crate::style::Style;
 use crate::time::{optional_seconds, seconds};
 use crate::timeline::Timeline;
@@ -23,8 +24,8 @@ use crate::timeline::Timeline;
 pub enum Verdict {
     /// No invariant was violated, and all expectations were met.
     Pass,
-    /// Nothing failed, but the run is not the one that the scenario describes, or an expectation
-    /// could not be evaluated: for example, a step never fired or had no effect.
+    /// Nothing failed, but the run deviated from the scenario, or an expectation could not be
+    /// evaluated. For example, a step never fired or had no effect.
     Inconclusive,
     /// An invariant was violated, or an expectation was not met.
     Fail,
@@ -42,7 +43,7 @@ pub struct Run {
     pub seed: u64,
     /// The overall result. Only [`Self::conclude`] sets it.
     pub verdict: Verdict,
-    /// Whether the run ended as its scenario says, and was not aborted.
+    /// Whether the run reached the end of its scenario without being aborted.
     #[serde(rename = "complete")]
     pub is_complete: bool,
     /// The rolling hash over all steps, as 16 hex digits. The same seed gives the same hash on
@@ -50,48 +51,52 @@ pub struct Run {
     pub fingerprint: String,
     /// The violated invariants and unmet expectations that fail the run.
     pub violations: Vec<Violation>,
-    /// Violations by known behaviours that the scenario accepts. They do not fail the run.
+    /// Violations caused by known issues that the scenario accepts. They do not fail the run.
     pub accepted: Vec<Violation>,
-    /// Why the run cannot pass, even without violations.
+    /// The reasons why the run cannot pass even if it has no violations.
     pub inconclusive_reasons: Vec<InconclusiveReason>,
-    /// Where real Kafka would behave differently in this run.
+    /// The settings and features that affect this run but are not simulated.
     pub not_simulated: Vec<NotSimulated>,
-    /// `kafka-4.1-kraft`, if the platform was asked for.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub platform: Option<String>,
-    /// What the cluster and its clients suffered, whatever the verdict.
+    /// The Kafka version and mode (`4.1-kraft`), if one was requested explicitly.
+    #[serde(skip)]
+    pub kafka_variant: Option<String>,
+    /// The Kafka model and mode with which the run started (`4.1-kraft`); `None` if the cluster has
+    /// only ZooKeeper.
+    pub kafka_version: Option<String>,
+    /// The impact on the cluster and its clients, regardless of the verdict.
     pub impact: Impact,
     /// The record accounting of each client.
     pub clients: Vec<ClientSummary>,
-    /// The record accounting of each consumer group, and of each consumer without one.
+    /// The record accounting of each consumer group and standalone consumer.
     pub readers: Vec<ReaderSummary>,
     /// The results of the application under test, if the scenario has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub application: Option<Box<ApplicationReport>>,
-    /// One for each interruption and for each check that failed, if reasons were asked for.
+    /// One diagnosis per outage and per violated invariant, if diagnosis was requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub diagnoses: Vec<Diagnosis>,
     /// The result of each invariant.
     pub invariants: InvariantResults,
-    /// The exemptions that kept a violation from failing the run, in order.
-    pub exemptions: Vec<Suspension>,
-    /// When invariants were not evaluated, in order.
-    pub suspensions: Vec<Suspension>,
+    /// The exemptions that prevented a violation from failing the run, in chronological order.
+    pub exemptions: Vec<ExemptPeriod>,
+    /// The periods in which invariants were not evaluated, in chronological order.
+    pub exempt_periods: Vec<ExemptPeriod>,
     /// The steps that were executed, in order.
     pub steps: Vec<ExecutedStep>,
     /// The result of each expectation.
     pub expectations: Vec<Expectation>,
-    /// The coverage marks that were reached, sorted.
+    /// The coverage points that were reached, sorted.
     #[serde(skip)]
-    pub marks: Vec<String>,
+    pub coverage_points: Vec<String>,
     /// One entry per transition, ordered by time.
     #[serde(skip)]
     pub(crate) timeline: Timeline,
     /// The final state of the servers and brokers.
     #[serde(skip)]
     pub final_state: Vec<Table>,
-    /// What a client could read back after the end: `partitions: 3, records: 1200, …`. `None` if
-    /// nothing was tried: without brokers, with guests, and after a violation.
+    /// A summary of the data that a client read back after the run: `partitions: 3, records: 1200,
+    /// …`. `None` if no read-back was attempted, which is the case without brokers, with guest
+    /// programs, and after a violation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_back: Option<String>,
     /// The topics at the end of the run, in the format of `kafka-topics --describe`.
@@ -99,7 +104,7 @@ pub struct Run {
     pub topics: String,
     /// The losses that the scenario allows, with the number of records that were lost.
     pub losses: Vec<AllowedLoss>,
-    /// `None` unless the scenario allows the loss of the metadata.
+    /// The outcome of an allowed metadata loss; `None` unless the scenario allows one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata_loss: Option<AllowedMetadataLoss>,
     /// Additional remarks: assumptions, and settings that are not simulated.
@@ -110,35 +115,36 @@ pub struct Run {
     /// The command that reproduces the run.
     #[serde(skip)]
     pub reproduce: String,
-    /// The command that shrinks it, if it was started from the command line.
+    /// The command that shrinks the run, if the run was started from the command line.
     #[serde(skip)]
     pub shrink: Option<String>,
-    /// The command that plays it on real Kafka, if it has failed and real Kafka can play it.
+    /// The command that runs the scenario on real Kafka, if the run failed and its faults can be
+    /// injected there.
     #[serde(skip)]
     pub confirm: Option<String>,
-    /// What the HTML report shows, if it was recorded.
+    /// The data for the HTML report, if it was recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) story: Option<Box<Story>>,
+    pub(crate) recording: Option<Box<Recording>>,
 }
 
-/// A check or an expectation that failed.
+/// A violated invariant or an unmet expectation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Violation {
-    /// The check's id (`committed-write-lost`, `outage`, `expect`).
-    pub check: String,
-    /// The rule that was broken, in one sentence.
+    /// The name of the invariant or expectation type (`committed-write-lost`, `outage`, `expect`).
+    pub invariant: String,
+    /// The property that was violated, in one sentence.
     #[serde(rename = "rule")]
     pub property: String,
-    /// When it was detected.
+    /// The time at which the violation was detected.
     #[serde(serialize_with = "seconds")]
     pub at: Duration,
-    /// What was observed.
+    /// A description of the observed behaviour.
     pub message: String,
-    /// Whether the scenario or a known behaviour of Kafka explains it.
+    /// Whether the scenario or a known Kafka issue explains the violation.
     #[serde(flatten)]
     pub kind: ViolationKind,
-    /// Which of the ways to violate the invariant this is. See [`Self::identity`].
+    /// Distinguishes different ways of violating the same invariant. See [`Self::identity`].
     #[serde(skip)]
     pub reason: FailureReason,
     /// The events that led to the violation, oldest first.
@@ -146,22 +152,25 @@ pub struct Violation {
     pub preceding_steps: Vec<String>,
 }
 
-/// The names of all invariants, by their result.
+/// The names of all invariants, grouped by result.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct InvariantResults {
-    /// The run met their premise, and they held for every subject.
+    /// Invariants whose precondition was met and that held for every subject (node, partition,
+    /// etc.).
     pub held: Vec<&'static str>,
-    /// They held where they were evaluated. [`Run::suspensions`] and [`Run::exemptions`] have the
-    /// other subjects, with intervals and reasons.
+    /// Invariants that held wherever they were evaluated. [`Run::exempt_periods`] and
+    /// [`Run::exemptions`] list the skipped subjects, with intervals and reasons.
     pub partly_evaluated: Vec<&'static str>,
-    /// They have a violation in [`Run::violations`] or [`Run::accepted`], or an allowed loss.
+    /// Invariants with an entry in [`Run::violations`] or [`Run::accepted`], or with an allowed
+    /// loss.
     pub violated: Vec<&'static str>,
-    /// The run never met their premise: it had no transaction, no election, no ZooKeeper.
+    /// Invariants whose precondition was never met, for example because the run had no
+    /// transactions, no election or no ZooKeeper.
     pub not_evaluated: Vec<&'static str>,
 }
 
-/// Why a run is inconclusive. In JSON it is only the message.
+/// A reason why a run is inconclusive. Only the message is serialised to JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 #[non_exhaustive]
@@ -191,7 +200,7 @@ pub enum InconclusiveKind {
     StepHadNoEffect,
     /// The admin tool of a step failed or did not finish.
     StepFailed,
-    /// A step changed less than it describes.
+    /// A step had only part of its intended effect.
     StepIncomplete,
     /// A rolling restart did not finish.
     RollUnfinished,
@@ -201,11 +210,11 @@ pub enum InconclusiveKind {
     ReadBackFailed,
     /// The run did not cover the time window of an expectation.
     ExpectationNotEvaluated,
-    /// Repeated faults kept restarting the time limit of an invariant.
+    /// Repeated faults kept resetting the timer for an invariant's time limit.
     TimeLimitRestarted,
     /// A client started too late to observe the steps, or not at all.
     ClientStartedLate,
-    /// A guest program was still running at the end.
+    /// A guest program (user code inside the simulation) was still running at the end.
     GuestUnfinished,
     /// The results of the application could not be evaluated.
     Application,
@@ -222,53 +231,53 @@ impl InconclusiveKind {
     }
 }
 
-/// A time in which some checks did not apply to a node, a partition or the cluster.
+/// A period in which some invariants did not apply to a node, a partition or the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
-pub struct Suspension {
+pub struct ExemptPeriod {
     /// The name of the exemption (`slow-quorum`).
     pub exemption: &'static str,
-    /// `controller-1`, `orders-0`; `None` for the whole cluster.
+    /// The exempt node or partition (`controller-1`, `orders-0`); `None` for the whole cluster.
     pub subject: Option<String>,
     /// Why the invariants did not apply.
     pub reason: &'static str,
-    /// When it began.
+    /// The start of the period.
     #[serde(serialize_with = "seconds")]
     pub from: Duration,
-    /// `None` if it lasted to the end of the run.
+    /// The end of the period; `None` if it lasted until the end of the run.
     #[serde(serialize_with = "optional_seconds")]
     pub to: Option<Duration>,
     /// The names of the invariants that did not apply.
-    pub checks: Vec<&'static str>,
-    /// Whether it limits no result: it only means that nothing is demanded of a broken node, or its
-    /// invariant was not evaluated at all.
+    pub invariants: Vec<&'static str>,
+    /// Whether the period has no bearing on the result: either it only exempts a failed node from
+    /// making progress, or the invariant was not evaluated at all.
     #[serde(skip)]
     pub is_routine: bool,
 }
 
-impl Suspension {
-    /// An exemption of the whole cluster that lasts to the end of the run.
+impl ExemptPeriod {
+    /// A cluster-wide exemption that lasts until the end of the run.
     pub fn new(
         exemption: &'static str,
         reason: &'static str,
         from: Duration,
-        checks: Vec<&'static str>,
+        invariants: Vec<&'static str>,
     ) -> Self {
-        Self { exemption, subject: None, reason, from, to: None, checks, is_routine: false }
+        Self { exemption, subject: None, reason, from, to: None, invariants, is_routine: false }
     }
 }
 
 impl Violation {
     /// A violation with the default reason and without preceding events.
     pub fn new(
-        check: String,
+        invariant: String,
         property: String,
         at: Duration,
         message: String,
         kind: ViolationKind,
     ) -> Self {
         Self {
-            check,
+            invariant,
             property,
             at,
             message,
@@ -278,128 +287,133 @@ impl Violation {
         }
     }
 
-    /// Equal for violations that are the same failure.
+    /// An id that is equal for all violations that represent the same failure.
     pub fn identity(&self) -> FailureId {
         FailureId {
-            check: self.check.clone(),
+            invariant: self.invariant.clone(),
             kind: self.kind.clone(),
             reason: self.reason.clone(),
         }
     }
 
-    /// Whether it only says that an interruption was not as expected.
+    /// Whether the violation only reports that outages did not match the scenario's expectations.
     pub fn is_about_outages(&self) -> bool {
-        self.check == "outage"
+        self.invariant == "outage"
     }
 }
 
-/// The books of a consumer group, or of a consumer without one, in records:
-/// `committed` = `read` + `skipped` + `unread`.
+/// The record accounting of a consumer group or standalone consumer: `committed` = `read` +
+/// `skipped` + `unread`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct ReaderSummary {
-    /// The id of the group or of the client.
+    /// The group id, or the client id of a standalone consumer.
     pub name: String,
-    /// Whether it is a consumer group.
+    /// Whether the reader is a consumer group.
     pub is_group: bool,
-    /// The topic that it reads.
+    /// The topic that is consumed.
     pub topic: String,
-    /// `auto.offset.reset=latest`
+    /// Whether the reader uses `auto.offset.reset=latest`.
     pub resets_to_end: bool,
-    /// Since the place at which it first started.
+    /// Committed records from the reader's initial position onwards.
     pub committed: u64,
-    /// Delivered to a consumer.
+    /// Records delivered to a consumer.
     pub read: u64,
-    /// It has gone past them, and will never read them.
+    /// Records that the reader's position moved past without reading them.
     pub skipped: u64,
-    /// Still to read at the end of the run.
+    /// Records not yet read at the end of the run (the consumer lag).
     pub unread: u64,
-    /// Those of `unread` in partitions that were added later, and that it has not found yet.
+    /// The subset of `unread` in newly added partitions that the reader has not discovered yet.
     pub unnoticed: u64,
-    /// Delivered to a group more than once. These count only once in `read`.
+    /// Records delivered to the group more than once. Each counts only once in `read`.
     pub redelivered: u64,
-    /// Whether committed offsets of the group have expired (`offsets.retention.minutes`).
+    /// Whether any of the group's committed offsets expired (`offsets.retention.minutes`).
     pub offsets_expired: bool,
 }
 
-/// What one client has done in the whole run. Kafka's clients count records, ZooKeeper's clients
-/// count operations: `offered` = `acknowledged` + `refused` + `given_up` + `stranded` + `waiting`.
+/// One client's totals for the whole run. Kafka clients count records, and ZooKeeper clients count
+/// operations: `offered` = `acknowledged` + `rejected` + `given_up` + `stranded` + `waiting`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct ClientSummary {
-    /// `produce(p1)`
+    /// The workload and client id: `produce(p1)`.
     pub operation: String,
     /// The id of the client in the scenario: `p1`.
     #[serde(skip)]
     pub id: String,
-    /// The topic that it writes or reads.
+    /// The topic that the client produces to or consumes from.
     #[serde(skip)]
     pub topic: Option<String>,
-    /// What it does; `None` in an empty summary.
+    /// The type of workload; `None` in an empty summary.
     #[serde(skip)]
     pub work: Option<Work>,
-    /// Whether it is a client of Kafka.
+    /// Whether this is a Kafka client, as opposed to a ZooKeeper client.
     #[serde(skip)]
     pub counts_records: bool,
-    /// Passed to `send`, or requested.
+    /// Records passed to `send`, or operations requested.
     pub offered: u64,
-    /// Confirmed by the cluster.
+    /// Records or operations acknowledged by the cluster.
     pub acknowledged: u64,
-    /// Refused by the broker with an error that is not retried.
-    pub refused: u64,
-    /// Without a response in time. They may have been stored.
+    /// Records that the broker rejected with an error that the client does not retry.
+    pub rejected: u64,
+    /// Records or operations abandoned without a response. They may still have been stored.
     pub given_up: u64,
-    /// Those of `given_up` whose `delivery.timeout.ms` has passed.
+    /// The subset of `given_up` that exceeded `delivery.timeout.ms`.
     pub expired: u64,
-    /// Still in the client when its process ended. They may have been stored.
+    /// The `rejected` and `given_up` records of a producer, by the exception that the Java client
+    /// reports for them, such as `NotEnoughReplicasException`.
+    pub exceptions: BTreeMap<String, u64>,
+    /// Records or operations still pending when the client process exited. They may have been
+    /// stored.
     pub stranded: u64,
-    /// Still without an answer at the end of the run.
+    /// Records or operations still awaiting a response at the end of the run.
     pub waiting: u64,
-    /// The age of the oldest of those.
+    /// The age of the oldest record or operation in `waiting`.
     #[serde(serialize_with = "seconds")]
     pub oldest_waiting: Duration,
-    /// Those of `acknowledged` that were sent with acks=0, and that the cluster does not have.
+    /// The subset of `acknowledged` that was sent with acks=0 and never stored.
     pub never_arrived: u64,
-    /// Acknowledged, and lost later.
+    /// Records that were acknowledged and later lost.
     pub lost: u64,
-    /// Consumed, each counted once.
+    /// Distinct records consumed.
     pub read: u64,
-    /// Stored or consumed more than once.
+    /// Records stored or consumed more than once.
     pub duplicated: u64,
-    /// The longest time from `send` to the answer, or from the storage of a record to its
-    /// consumption.
+    /// The longest time from `send` to the response, or from a record being stored to being
+    /// consumed.
     #[serde(serialize_with = "seconds")]
     pub longest_wait: Duration,
 }
 
-/// Acknowledged records that were lost by a rule of Kafka, as the scenario allows.
+/// A loss of acknowledged records that Kafka's design permits and the scenario allows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct AllowedLoss {
     /// The topic that may lose records.
     pub topic: String,
-    /// The rule (`E2`, `acks=1`).
+    /// The loss rule that allows the loss (`disk-loss`, `acks=1`).
     pub allowed_by: String,
-    /// 0 if no records were lost.
+    /// The number of records lost, which may be 0.
     pub records: u64,
 }
 
 impl AllowedLoss {
-    /// An allowed loss that has not happened.
+    /// An allowed loss with no records lost so far.
     pub fn new(topic: String, allowed_by: String) -> Self {
         Self { topic, allowed_by, records: 0 }
     }
 }
 
-/// What became of the metadata in a scenario that may destroy it.
+/// The outcome of a scenario that allows metadata loss.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct AllowedMetadataLoss {
-    /// When a leader first served without committed metadata; `None` if none did.
+    /// The time at which a leader first served while missing committed metadata; `None` if that
+    /// never happened.
     #[serde(serialize_with = "optional_seconds")]
     pub at: Option<Duration>,
-    /// The checks that would have failed because of it.
-    pub excused_checks: Vec<String>,
+    /// The invariants that the metadata loss would otherwise have violated.
+    pub exempted_invariants: Vec<String>,
 }
 
 /// A step of the scenario that was executed.
@@ -408,29 +422,30 @@ pub struct AllowedMetadataLoss {
 pub struct ExecutedStep {
     /// The id of the step in the scenario.
     pub id: String,
-    /// When it was executed.
+    /// The time at which the step was executed.
     #[serde(serialize_with = "seconds")]
     pub at: Duration,
     /// A description with the affected nodes (`kill zk-1`).
     pub action: String,
     /// The nodes to which the step was applied.
     pub nodes: Vec<String>,
-    /// What it changed.
+    /// Whether the step had its intended effect.
     pub effect: StepEffect,
 }
 
-/// What a step has changed, with the reason if that is less than it says.
+/// The effect of a step, with the reason if it was less than intended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", content = "reason", rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum StepEffect {
-    /// It did everything that it describes.
+    /// The step had its full effect.
     Full,
-    /// It changed only some of its nodes.
+    /// The step affected only some of its target nodes.
     Partial(String),
-    /// Its admin tool failed or did not end. The cluster may have acted on its request.
+    /// The step's admin tool failed or did not finish. The cluster may still have executed the
+    /// request.
     Unknown(String),
-    /// It changed nothing.
+    /// The step had no effect.
     None(String),
 }
 
@@ -440,7 +455,7 @@ impl ExecutedStep {
         Self { id, at, action, nodes, effect: StepEffect::Full }
     }
 
-    /// Whether it may have changed anything.
+    /// Whether the step may have changed anything.
     pub fn had_effect(&self) -> bool {
         !matches!(self.effect, StepEffect::None(_))
     }
@@ -450,17 +465,18 @@ impl ExecutedStep {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Expectation {
-    /// What kind of expectation it is.
+    /// The type of expectation.
     #[serde(skip)]
     pub kind: ExpectationKind,
     /// The expectation with its keyword: `eventually zk.quorum`.
     pub condition: String,
-    /// Whether it held.
+    /// Whether the expectation was met.
     pub status: ExpectationStatus,
-    /// Whether it was violated only by known issues that the scenario accepts.
+    /// Whether the expectation was violated only by known issues that the scenario accepts.
     #[serde(rename = "accepted")]
     pub is_accepted: bool,
-    /// How far into its window an `eventually` or `recovers` was met.
+    /// For `eventually` and `recovers`, the time from the start of the window until the expectation
+    /// was met.
     #[serde(skip)]
     pub after: Option<Duration>,
     /// When the expectation was met, or the reason why it was not.
@@ -485,9 +501,9 @@ pub enum ExpectationKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ExpectationStatus {
-    /// It was evaluated, and met.
+    /// The expectation was evaluated and met.
     Held,
-    /// It was evaluated, and not met.
+    /// The expectation was evaluated and not met.
     Violated,
     /// The run has no evidence either way, so it cannot pass.
     NotEvaluated,
@@ -504,7 +520,7 @@ impl Expectation {
         Self { kind, condition, status, is_accepted: false, after: None, explanation }
     }
 
-    /// Whether it was evaluated, and met.
+    /// Whether the expectation was evaluated and met.
     pub fn has_held(&self) -> bool {
         self.status == ExpectationStatus::Held
     }
@@ -523,7 +539,7 @@ pub struct Table {
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Statistics {
-    /// The length of the run. See also [`Run::end`].
+    /// The duration of the run. See also [`Run::end`].
     pub simulated_seconds: f64,
     /// The number of inputs processed by all nodes.
     pub events: u64,
@@ -550,7 +566,8 @@ impl Run {
             accepted: Vec::new(),
             inconclusive_reasons: Vec::new(),
             not_simulated: Vec::new(),
-            platform: None,
+            kafka_variant: None,
+            kafka_version: None,
             impact: Impact::default(),
             clients: Vec::new(),
             readers: Vec::new(),
@@ -558,10 +575,10 @@ impl Run {
             diagnoses: Vec::new(),
             invariants: InvariantResults::default(),
             exemptions: Vec::new(),
-            suspensions: Vec::new(),
+            exempt_periods: Vec::new(),
             steps: Vec::new(),
             expectations: Vec::new(),
-            marks: Vec::new(),
+            coverage_points: Vec::new(),
             timeline: Timeline::default(),
             final_state: Vec::new(),
             read_back: None,
@@ -573,14 +590,14 @@ impl Run {
             reproduce: String::new(),
             shrink: None,
             confirm: None,
-            story: None,
+            recording: None,
         }
     }
 
-    /// The scenario, with the platform if one was asked for.
+    /// The scenario name, followed by the Kafka version and mode if one was requested.
     pub fn title(&self) -> String {
-        match &self.platform {
-            Some(platform) => format!("{} on {platform}", self.scenario),
+        match &self.kafka_variant {
+            Some(kafka_variant) => format!("{} on {kafka_variant}", self.scenario),
             None => self.scenario.clone(),
         }
     }
@@ -590,26 +607,35 @@ impl Run {
         crate::timeline::to_text(&self.timeline, &Style { colour: false, width: 160 })
     }
 
-    /// Whether its seed gives this run again: not with an application on the real clock.
-    pub fn is_repeatable(&self) -> bool {
+    /// Whether the same seed reproduces this run. That is not the case if an application ran on the
+    /// real clock.
+    pub fn is_reproducible(&self) -> bool {
         self.application.as_ref().is_none_or(|application| !application.has_real_clock)
     }
 
     /// The diagnosis of an outage or a violation, if there is one.
     pub fn diagnosis(&self, subject: Subject) -> Option<&Diagnosis> {
-        self.diagnoses.iter().find(|one| one.subject == subject)
+        self.diagnoses.iter().find(|diagnosis| diagnosis.subject == subject)
     }
 
-    /// What a reader wants explained first: the first failure, or else the interruption that
-    /// lasts, or else the longest one. Kafka's clients come before ZooKeeper's.
+    /// The most important thing to explain: the first failure, otherwise an outage that lasts until
+    /// the end of the run, otherwise the longest outage. Kafka clients take precedence over
+    /// ZooKeeper clients.
     pub fn main_subject(&self) -> Option<Subject> {
         let mut violations = self.violations.iter();
-        let main = violations.clone().position(|one| Some(one) == self.main_violation());
+        let main =
+            violations.clone().position(|violation| Some(violation) == self.main_violation());
         let main = main.filter(|index| !self.violations[*index].is_about_outages());
-        let violation = main.or_else(|| violations.position(|one| !one.is_about_outages()));
+        let violation =
+            main.or_else(|| violations.position(|violation| !violation.is_about_outages()));
         let outages = self.impact.outages.iter().enumerate().rev();
-        let outage = outages.max_by_key(|(_, one)| {
-            (self.is_failure(one), one.to.is_none(), one.topic.is_some(), self.length_of(one))
+        let outage = outages.max_by_key(|(_, outage)| {
+            (
+                self.is_failure(outage),
+                outage.to.is_none(),
+                outage.topic.is_some(),
+                self.length_of(outage),
+            )
         });
         violation.map(Subject::Violation).or(outage.map(|(index, _)| Subject::Outage(index)))
     }
@@ -619,18 +645,22 @@ impl Run {
         serde_json::to_string(self).expect("text, numbers and lists of them are always JSON")
     }
 
-    /// The violation to look at first: the earliest that fails the run, but an unexplained one
-    /// before a known one. In a run that does not fail, the earliest accepted one.
+    /// The violation to investigate first: the earliest one that fails the run, except that
+    /// unexplained violations take precedence over known issues. If the run did not fail, this is
+    /// the earliest accepted violation.
     pub fn main_violation(&self) -> Option<&Violation> {
         let first = self.violations.first().or(self.accepted.first())?;
         if first.kind.known().is_none() {
             return Some(first);
         }
-        self.violations.iter().find(|one| one.kind == ViolationKind::Unexplained).or(Some(first))
+        self.violations
+            .iter()
+            .find(|violation| violation.kind == ViolationKind::Unexplained)
+            .or(Some(first))
     }
 
-    /// The known behaviours that the run has shown, each once.
-    pub fn known_behaviours(&self) -> Vec<&KnownBehaviourInfo> {
+    /// The distinct known issues that occurred in the run.
+    pub fn known_issues(&self) -> Vec<&KnownIssueInfo> {
         let mut found = Vec::new();
         for violation in self.violations.iter().chain(&self.accepted) {
             found.extend(violation.kind.known().filter(|known| !found.contains(known)));
@@ -638,29 +668,35 @@ impl Run {
         found
     }
 
-    /// Whether the scenario accepts a known behaviour that the run has shown.
-    pub fn accepts(&self, behaviour: &KnownBehaviourInfo) -> bool {
-        self.accepted.iter().any(|one| one.kind.known() == Some(behaviour))
+    /// Whether the scenario accepts a known issue that occurred in the run.
+    pub fn accepts(&self, issue: &KnownIssueInfo) -> bool {
+        self.accepted.iter().any(|violation| violation.kind.known() == Some(issue))
     }
 
-    /// The command with which to report the run, if it has an unexplained violation.
+    /// The command that shrinks the run for a bug report, if the run has an unexplained violation.
     pub fn report_command(&self) -> Option<&str> {
         let command = self.shrink.as_deref().unwrap_or("rehearsal shrink FILE --seed N");
-        self.violations.iter().any(|one| one.kind == ViolationKind::Unexplained).then_some(command)
+        self.violations
+            .iter()
+            .any(|violation| violation.kind == ViolationKind::Unexplained)
+            .then_some(command)
     }
 
-    /// Whether an interruption is a failure. It is not in a scenario without expectations.
+    /// Whether an outage fails the run. Outages never fail a scenario that has no expectations.
     pub fn is_failure(&self, outage: &Outage) -> bool {
         outage.expected.is_none()
-            && self.violations.iter().any(|one| one.is_about_outages() && one.at <= outage.from)
+            && self
+                .violations
+                .iter()
+                .any(|violation| violation.is_about_outages() && violation.at <= outage.from)
     }
 
-    /// How long an outage lasted, at most until the end of the run.
+    /// The duration of an outage, capped at the end of the run.
     pub fn length_of(&self, outage: &Outage) -> Duration {
         outage.to.unwrap_or(self.end()).saturating_sub(outage.from)
     }
 
-    /// When the run ended.
+    /// The time at which the run ended.
     pub fn end(&self) -> Duration {
         Duration::from_micros((self.statistics.simulated_seconds * 1e6).round() as u64)
     }

@@ -9,7 +9,7 @@ use crate::time::Micros;
 pub struct Style {
     /// Whether to add colour (ANSI escapes).
     pub colour: bool,
-    /// How many columns a line may have, at least 40.
+    /// The maximum line width in columns. Values below 40 are treated as 40.
     pub width: usize,
 }
 
@@ -69,7 +69,10 @@ impl Style {
     }
 }
 
-/// Wraps `text` into lines of at most `room` columns. Words are not split, not even at hyphens.
+const NO_BREAK_SPACE: char = '\u{a0}';
+
+/// Wraps `text` into lines of at most `room` columns. Words are not split, not even at hyphens, and
+/// a number stays on the same line as its unit.
 pub fn wrap_words(text: &str, room: usize) -> Vec<String> {
     let words: Vec<_> = text.split_whitespace().map(escape_control_chars).collect();
     if words.is_empty() {
@@ -81,7 +84,14 @@ pub fn wrap_words(text: &str, room: usize) -> Vec<String> {
         .word_separator(WordSeparator::AsciiSpace)
         .break_words(false)
         .word_splitter(WordSplitter::NoHyphenation);
-    textwrap::wrap(&words.join(" "), options).into_iter().map(String::from).collect()
+    let mut joined = words[0].clone();
+    for (previous, word) in words.iter().zip(&words[1..]) {
+        let is_unit = previous.ends_with(|last: char| last.is_ascii_digit())
+            && matches!(word.trim_end_matches([',', '.', ';', ':', ')']), "s" | "ms" | "%");
+        joined.push(if is_unit { NO_BREAK_SPACE } else { ' ' });
+        joined.push_str(word);
+    }
+    textwrap::wrap(&joined, options).iter().map(|line| line.replace(NO_BREAK_SPACE, " ")).collect()
 }
 
 /// Escapes control characters in `text`, so that names from users' files cannot send control
@@ -111,11 +121,11 @@ pub fn group_digits(number: u64) -> String {
 }
 
 /// Formats `1 run`, `2 runs`.
-pub fn pluralize(number: u64, one: &str, many: &str) -> String {
-    format!("{} {}", group_digits(number), if number == 1 { one } else { many })
+pub fn pluralize(number: u64, singular: &str, plural: &str) -> String {
+    format!("{} {}", group_digits(number), if number == 1 { singular } else { plural })
 }
 
-/// `66 s`, `4.5 s`, `0 s`
+/// Formats a rounded duration: `66 s`, `4.5 s`, `0 s`.
 pub fn format_length(time: impl Micros) -> String {
     let micros = time.micros();
     let tenths = (micros + 50_000) / 100_000;
@@ -126,7 +136,7 @@ pub fn format_length(time: impl Micros) -> String {
     }
 }
 
-/// `a, b and 7 more`
+/// Formats a list of names, truncating a long one after `max` names: `a, b and 7 more`.
 pub fn first_names<T: AsRef<str>>(names: &[T], max: usize) -> String {
     let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
     match &names[..] {
@@ -144,7 +154,7 @@ mod tests {
     use super::wrap_words;
 
     #[test]
-    fn lines_are_filled_with_whole_words_by_their_width_in_a_terminal() {
+    fn wrapping_keeps_words_whole_and_uses_their_display_width() {
         assert_eq!(wrap_words("a  →\nb c kafka-10", 5), ["a → b", "c", "kafka-10"]);
         assert_eq!(wrap_words("주문 주문", 5), ["주문", "주문"]);
         assert_eq!(wrap_words("\u{7} a", 5), ["\\u{7}", "a"]);

@@ -1,11 +1,11 @@
-//! Converts between the [`Duration`]s of results, the microseconds of the simulation and of its
-//! recordings, and the seconds of JSON.
+//! Converts between the [`Duration`]s used in results, the microseconds used by the simulation and
+//! its recordings, and the seconds used in JSON.
 
 use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-/// A time that can be expressed in microseconds. A `u64` is one already.
+/// A time that can be expressed in microseconds. A `u64` is taken to be in microseconds already.
 pub trait Micros: Copy {
     fn micros(self) -> u64;
 }
@@ -22,7 +22,8 @@ impl Micros for Duration {
     }
 }
 
-/// [`Duration::from_micros`], for modules in which `Duration` is the type of the simulation.
+/// An alias of [`Duration::from_micros`], for modules in which `Duration` refers to the simulator's
+/// own type.
 pub const fn duration(micros: u64) -> Duration {
     Duration::from_micros(micros)
 }
@@ -43,4 +44,39 @@ pub(crate) fn optional_seconds<S: Serializer>(
     to: S,
 ) -> Result<S::Ok, S::Error> {
     time.map(as_seconds).serialize(to)
+}
+
+/// A value that consists of times in milliseconds.
+pub trait Millis {
+    /// The value with the same shape, in seconds.
+    fn in_seconds(&self) -> impl Serialize;
+}
+
+impl Millis for u64 {
+    fn in_seconds(&self) -> impl Serialize {
+        *self as f64 / 1e3
+    }
+}
+
+impl Millis for i32 {
+    fn in_seconds(&self) -> impl Serialize {
+        f64::from(*self) / 1e3
+    }
+}
+
+impl<T: Millis> Millis for (T, T) {
+    fn in_seconds(&self) -> impl Serialize {
+        (self.0.in_seconds(), self.1.in_seconds())
+    }
+}
+
+impl<T: Millis> Millis for Option<T> {
+    fn in_seconds(&self) -> impl Serialize {
+        self.as_ref().map(T::in_seconds)
+    }
+}
+
+/// Writes milliseconds as seconds in JSON.
+pub fn millis_as_seconds<S: Serializer>(time: &impl Millis, to: S) -> Result<S::Ok, S::Error> {
+    time.in_seconds().serialize(to)
 }

@@ -1,8 +1,8 @@
-//! The timeline of a run: everything that people would tell about it, and what led to what.
+//! The timeline of a run: its notable events and the causal links between them.
 //!
-//! A step of the simulated world follows from the step that caused it (the sender of a message, the
-//! one that set a timer) and from what its node had learnt before. [`Timeline::lead_up`] goes back
-//! along both, from one event to the events behind it.
+//! Each simulation step depends on the step that triggered it (by sending a message or setting a
+//! timer) and on earlier steps of the same node. [`Timeline::lead_up`] follows both kinds of link
+//! backwards to find the causes of an event.
 
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::ops::Deref;
@@ -16,25 +16,25 @@ pub const NODE_WIDTH_MAX: usize = 24;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimelineEntry {
-    /// In µs.
+    /// The time of the entry, in µs.
     pub at: u64,
     pub kind: TimelineKind,
-    /// A node, a step of the scenario, a client's operation or a check.
+    /// The name of a node, scenario step, client operation or invariant.
     pub node: String,
-    /// What happened, as the end of a sentence that starts with `node`.
+    /// The predicate of a sentence whose subject is `node`.
     pub message: Message,
-    /// The step of the simulated world in which it happened; 0 if it was not one.
+    /// The simulation step in which the event happened; 0 if it happened outside a step.
     pub step: u32,
-    /// The rule of Kafka or ZooKeeper behind it.
+    /// The Kafka or ZooKeeper protocol rule that explains the event.
     pub rule: Option<Phrase>,
-    /// The partition that it is about (`orders-0`).
+    /// The partition that the entry refers to (`orders-0`).
     pub partition: Option<String>,
-    /// The nodes to which a step of the scenario was applied.
+    /// The target nodes of a scenario step.
     pub targets: Vec<String>,
 }
 
 impl TimelineEntry {
-    /// An entry without a step, a rule or a subject.
+    /// An entry with no simulation step, rule, partition or targets.
     pub fn new(at: u64, kind: TimelineKind, node: &str, message: Message) -> Self {
         let node = node.to_owned();
         Self { at, kind, node, message, step: 0, rule: None, partition: None, targets: Vec::new() }
@@ -44,7 +44,7 @@ impl TimelineEntry {
         matches!(self.kind, TimelineKind::Event | TimelineKind::KeyEvent)
     }
 
-    /// Whether it is not about another partition than this one.
+    /// Returns false only if the entry refers to a different partition than `partition`.
     pub fn may_concern(&self, partition: Option<&str>) -> bool {
         self.partition.as_deref().zip(partition).is_none_or(|(own, wanted)| own == wanted)
     }
@@ -52,17 +52,17 @@ impl TimelineEntry {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimelineKind {
-    /// A step of the scenario.
+    /// A scenario step.
     Fault,
-    /// A step of the scenario that had no effect.
+    /// A scenario step that had no effect.
     IdleStep,
-    /// An event of a node.
+    /// A node event.
     Event,
-    /// An event of a node that affects clients: an election, an ISR change, an expired session.
+    /// A node event that affects clients, such as an election, an ISR change or a session expiry.
     KeyEvent,
-    /// A client's operation was interrupted, or works again.
+    /// The start or end of a client outage.
     Outage,
-    /// A check failed.
+    /// A violated invariant or unmet expectation.
     Violation,
 }
 
@@ -83,19 +83,19 @@ impl TimelineKind {
 pub struct Timeline {
     entries: Vec<TimelineEntry>,
     steps: Vec<StepLinks>,
-    /// The last step with an entry, by node.
+    /// The last simulation step that has an entry, indexed by node.
     last_notable: Vec<u32>,
 }
 
-/// Where a step comes from. Steps are numbered from 1; 0 stands for none.
+/// The causal predecessors of a simulation step. Steps are numbered from 1; 0 means none.
 #[derive(Clone, Copy, Debug)]
 struct StepLinks {
     cause: u32,
-    /// The last step of the same node with an entry before this one.
+    /// The most recent earlier step of the same node that has an entry.
     notable_before: u32,
 }
 
-/// Up to four different steps, latest first; 0 stands for none.
+/// Up to four distinct steps, latest first; 0 stands for none.
 #[derive(Clone, Copy, Default)]
 struct NearestSteps([u32; 4]);
 
@@ -125,7 +125,7 @@ impl FromIterator<TimelineEntry> for Timeline {
 }
 
 impl Timeline {
-    /// Adds the next step of the simulated world.
+    /// Adds the next simulation step.
     #[inline]
     pub fn add_step(&mut self, node: u32, cause: Option<u64>) {
         let notable_before = self.last_notable.get(node as usize).copied().unwrap_or(0);
@@ -133,7 +133,7 @@ impl Timeline {
         self.steps.push(StepLinks { cause, notable_before });
     }
 
-    /// The current step has an entry that others of its node depend on.
+    /// Records that the current step has an entry on which later steps of the same node depend.
     pub fn mark_notable(&mut self, node: u32) {
         let index = node as usize;
         if self.last_notable.len() <= index {
@@ -148,19 +148,19 @@ impl Timeline {
         u32::try_from(self.steps.len()).unwrap_or(u32::MAX)
     }
 
-    /// Adds an entry at its time. Most are the latest; some describe what only became certain
-    /// later.
+    /// Inserts an entry in time order. Most entries are appended, but some describe events that
+    /// were only confirmed later.
     pub fn add(&mut self, entry: TimelineEntry) {
         let index = self.index_after(entry.at);
         self.entries.insert(index, entry);
     }
 
-    /// Their times must not be changed.
+    /// Callers must not change the times of the entries.
     pub fn entries_mut(&mut self) -> impl Iterator<Item = &mut TimelineEntry> {
         self.entries.iter_mut()
     }
 
-    /// The index after the last entry of this time.
+    /// The index after the last entry with a time of at most `at`.
     fn index_after(&self, at: u64) -> usize {
         match self.entries.last() {
             Some(last) if last.at > at => self.entries.partition_point(|line| line.at <= at),
@@ -168,9 +168,10 @@ impl Timeline {
         }
     }
 
-    /// What led to the step `from` at the time `at`, oldest first and by index: the events on the
-    /// way back along its causes, and the faults that hit their nodes. Events about other
-    /// partitions than `partition` are left out. Without a step, the last entries before `at`.
+    /// Returns the indices of the entries that led to step `from` at time `at`, oldest first: the
+    /// events in its causal chain, and the faults injected into the nodes of those events. Events
+    /// for partitions other than `partition` are omitted. If `from` is `None`, returns the last
+    /// entries up to `at`.
     pub fn lead_up(
         &self,
         from: Option<u32>,
@@ -182,9 +183,10 @@ impl Timeline {
         let mut lines: Vec<_> = before.filter(|(_, line)| line.may_concern(partition)).collect();
         if let Some(from) = from {
             let events = || lines.iter().map(|(_, line)| *line).filter(|line| line.is_event());
-            let found = self.steps_behind(from, max, &events().map(|line| line.step).collect());
-            let on_the_way = events().filter(|line| found.contains(&line.step));
-            let nodes: BTreeSet<&String> = on_the_way.map(|line| &line.node).collect();
+            let found =
+                self.causal_predecessors(from, max, &events().map(|line| line.step).collect());
+            let in_chain = events().filter(|line| found.contains(&line.step));
+            let nodes: BTreeSet<&String> = in_chain.map(|line| &line.node).collect();
             lines.retain(|(_, line)| match line.kind {
                 TimelineKind::Fault => line.targets.iter().any(|node| nodes.contains(node)),
                 _ => line.is_event() && found.contains(&line.step),
@@ -193,9 +195,9 @@ impl Timeline {
         lines[lines.len().saturating_sub(max)..].iter().map(|(index, _)| *index).collect()
     }
 
-    /// The events from which each entry follows directly, by index: the first ones on the way back
-    /// along its causes, and the last fault that has hit their nodes. An outage or a violation
-    /// without such a cause gets the last fault of any node.
+    /// Returns the indices of each entry's direct causes: the nearest events in its causal chain,
+    /// and the last fault injected into their nodes. An outage or violation without such a fault is
+    /// attributed to the last fault on any node.
     pub fn direct_causes<'a>(&'a self) -> Vec<Vec<usize>> {
         let mut event_of_step = vec![None; self.steps.len() + 1];
         for (index, line) in self.entries.iter().enumerate() {
@@ -203,7 +205,8 @@ impl Timeline {
                 event_of_step[line.step as usize] = Some(index);
             }
         }
-        // The last steps with events behind each step, including itself.
+        // For each step, the nearest steps in its causal chain that have events, including the step
+        // itself.
         let mut nearest = vec![NearestSteps::default(); self.steps.len() + 1];
         let behind = |nearest: &[NearestSteps], step: usize| match step.checked_sub(1) {
             Some(index) => {
@@ -238,8 +241,8 @@ impl Timeline {
         self.entries.iter().enumerate().map(causes).collect()
     }
 
-    /// The last `max` of these steps on the way back from a step.
-    fn steps_behind(&self, from: u32, max: usize, wanted: &BTreeSet<u32>) -> BTreeSet<u32> {
+    /// Returns the latest `max` steps from `wanted` in the causal chain of step `from`.
+    fn causal_predecessors(&self, from: u32, max: usize, wanted: &BTreeSet<u32>) -> BTreeSet<u32> {
         let mut found = BTreeSet::new();
         let mut seen = BTreeSet::new();
         let mut open = BinaryHeap::from([from]);

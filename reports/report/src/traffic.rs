@@ -1,5 +1,5 @@
-//! What moves in the picture of a run: the messages that nodes have sent, and the timeouts that
-//! have run down. A run has far too many of both, so only a window of its time is recorded.
+//! The data for the animation of a run: the messages that nodes sent and the timeouts that were
+//! running. A run has far too many of both, so only a time window is recorded.
 //!
 //! Times are in µs. Nodes are indices into [`Traffic::nodes`].
 
@@ -8,18 +8,19 @@ use serde::{Deserialize, Serialize, Serializer};
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Traffic {
-    /// The messages were sent in `from..until`.
+    /// The recorded messages were sent in `from..until`.
     pub from: u64,
     pub until: u64,
-    /// Of the routine ones on a link, only one of each type in this time is here.
+    /// Routine messages are sampled: at most one per link and type is recorded in each interval of
+    /// this length.
     pub spacing: u64,
     pub nodes: Vec<String>,
     pub types: Vec<MessageType>,
-    /// In the order in which they were sent.
+    /// The messages, ordered by send time.
     pub messages: Vec<Message>,
-    /// In the order in which they began.
+    /// The timeouts, ordered by start time.
     pub countdowns: Vec<Countdown>,
-    /// In the order of time: from when on a node counts which votes.
+    /// Changes to each node's vote tally as (node, time, tally), in chronological order.
     pub tallies: Vec<(u32, u64, Option<Tally>)>,
 }
 
@@ -34,17 +35,17 @@ pub struct Message {
     pub from: u32,
     pub to: u32,
     pub sent: u64,
-    /// When the receiver's process got it.
+    /// The time at which the receiving process got the message.
     pub arrived: Option<u64>,
-    /// Whether the network did not lead there when it was sent. TCP may deliver it later.
+    /// Whether the link was partitioned when the message was sent. TCP may still deliver it later.
     pub meets_cut: bool,
     /// An index into [`Traffic::types`].
     pub message_type: usize,
-    /// See [`MessageKind`].
+    /// A number whose meaning depends on the [`MessageKind`].
     pub number: Option<i64>,
 }
 
-/// `[from, to, sent, time on the way or null, 1 if it meets a cut, type, number]`
+/// `[from, to, sent, flight time or null, 1 if the link was partitioned, type, number]`
 impl Serialize for Message {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let flight = self.arrived.map(|at| at - self.sent);
@@ -59,25 +60,25 @@ impl Serialize for Message {
 pub struct MessageType {
     pub kind: MessageKind,
     pub purpose: Purpose,
-    /// What the protocol calls it, or the request that it answers: `Fetch`, `PROPOSAL`.
+    /// The protocol name of the message or, for a response, of its request: `Fetch`, `PROPOSAL`.
     pub name: &'static str,
     pub is_answer: bool,
-    /// The name of the error with which a request is refused.
+    /// The error name, if the message is an error response.
     pub error: Option<String>,
 }
 
-/// What a message says, and the meaning of its number.
+/// The meaning of a message and of its [`Message::number`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "kebab-case")]
 pub enum MessageKind {
-    /// An attempt to connect that has failed.
+    /// A failed connection attempt.
     Connect,
-    /// The vote of a ZooKeeper server, for the server with this id.
+    /// A ZooKeeper vote. The number is the id of the proposed leader.
     Ballot,
-    /// A ZooKeeper server has a leader already: the one with this id.
+    /// A ZooKeeper server reports an existing leader. The number is the leader's id.
     KnownLeader,
-    /// These five have the epoch.
+    /// For this and the next four kinds, the number is the epoch.
     AskPreVote,
     AskVote,
     Yes,
@@ -86,20 +87,20 @@ pub enum MessageKind {
     Resign,
     /// A follower and its new leader compare their logs.
     CatchUp,
-    /// These three have the counter of the zxid.
+    /// For this and the next two kinds, the number is the counter part of the zxid.
     Proposal,
     Ack,
     Commit,
     Heartbeat,
     Write,
     Read,
-    /// Something has changed in ZooKeeper that the receiver watches.
+    /// A ZooKeeper watch notification.
     Notice,
-    /// With the number of records, as [`Self::Records`].
+    /// The number is the record count, as for [`Self::Records`].
     Produce,
-    /// From Kafka, with the offset of the first record.
+    /// A write acknowledgement. For Kafka, the number is the base offset.
     Written,
-    /// With the offset, if it is for one partition.
+    /// The number is the fetch offset, if the request is for a single partition.
     Fetch,
     Records,
     NoRecords,
@@ -109,7 +110,7 @@ pub enum MessageKind {
     IsrChange,
     Register,
     Join,
-    /// Asks for the partitions of a member.
+    /// A group member requests its assignment.
     Assign,
     Assignment,
     Leave,
@@ -119,30 +120,30 @@ pub enum MessageKind {
     CommitTransaction,
     AbortTransaction,
     Marker,
-    /// Asks who leads or coordinates.
+    /// A leader or coordinator lookup.
     Lookup,
     Request,
     Answer,
     Refusal,
 }
 
-/// What a message serves. A lesson names those that it shows in slow motion.
+/// The purpose of a message. A lesson lists the purposes that it shows in slow motion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "kebab-case")]
 pub enum Purpose {
-    /// Elections of ZooKeeper and of the controllers.
+    /// ZooKeeper and KRaft leader elections.
     Votes,
-    /// The replication of ZooKeeper's transactions and of the metadata log.
+    /// Replication of ZooKeeper transactions and of the metadata log.
     Quorum,
-    /// Signs of life.
+    /// Heartbeats and pings.
     Heartbeats,
-    /// Fetches that find nothing.
+    /// Fetches that return no records.
     Idle,
-    /// Registrations, and changes of leaders and ISRs.
+    /// Broker registrations, leader changes and ISR changes.
     Control,
     Writes,
-    /// Followers copy from leaders.
+    /// Partition replication from leaders to followers.
     Replication,
     Reads,
     Groups,
@@ -159,14 +160,14 @@ pub struct Tally {
     pub is_pre_vote: bool,
 }
 
-/// A timeout, from when it was started until it was restarted, was stopped or has acted.
+/// The interval from the start of a timeout until it fired, was reset or was cancelled.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Countdown {
     pub kind: CountdownKind,
-    /// The node that waits.
+    /// The node that owns the timer.
     pub owner: u32,
-    /// The node that it concerns: the owner, or the one whose session or lag it is.
+    /// The node that the timeout refers to: the owner, or the node whose session or lag is tracked.
     pub subject: u32,
     pub from: u64,
     pub deadline: u64,

@@ -1,4 +1,4 @@
-//! The one function that derives the verdict of a run from its evidence.
+//! Derives the verdict of a run from its evidence. No other code sets the verdict.
 
 use crate::run::{ExpectationStatus, InconclusiveKind, Run, Verdict};
 use crate::style::format_seconds;
@@ -7,8 +7,8 @@ impl Run {
     /// Sets [`Run::verdict`] from the other fields. Call it again after adding evidence.
     ///
     /// A run passes only if it is complete, no invariant was violated, every expectation was
-    /// evaluated and held, and there is no other reason for doubt. An accepted known issue counts
-    /// as no violation. Whatever is missing is added to [`Run::inconclusive_reasons`].
+    /// evaluated and met, and no other reason makes it inconclusive. An accepted known issue does
+    /// not count as a violation. Missing evidence is added to [`Run::inconclusive_reasons`].
     pub fn conclude(&mut self) {
         let mut missing = Vec::new();
         if !self.is_complete {

@@ -1,56 +1,72 @@
-//! A diagnosis in words. The terminal, `explain` and the web page all print these.
+//! Formats a diagnosis as labelled fields, which the terminal report, `explain` and the HTML report
+//! share.
 
 use std::time::Duration;
 
-use crate::diagnosis::{Cause, CausingStep, Diagnosis, Reason, Subject};
+use crate::diagnosis::{Cause, CausingStep, DecidingSetting, Diagnosis, Reason, Subject};
 use crate::run::Run;
 use crate::style::{first_names, format_length};
 
-/// What a sentence of a diagnosis tells.
+/// The label of a field in a diagnosis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Label {
     Cause,
     FurtherCause,
+    /// A setting that determined the duration of an outage.
     Rule,
-    Remedy,
+    /// A cluster condition that determined the duration of an outage.
+    Condition,
+    Mitigation,
+    /// The trade-off of the preceding mitigation.
+    TradeOff,
 }
 
 impl Label {
-    /// For a column of the terminal.
+    /// The label for a deciding setting or condition.
+    pub fn of(rule: &DecidingSetting) -> Self {
+        let is_setting = rule.origin.is_some() || rule.setting.contains('=');
+        if is_setting { Self::Rule } else { Self::Condition }
+    }
+
+    /// The label in terminal output.
     pub fn words(self) -> &'static str {
         match self {
-            Self::Cause => "caused by",
-            Self::FurtherCause => "and by",
-            Self::Rule => "decided by",
-            Self::Remedy => "would help",
+            Self::Cause | Self::FurtherCause => "cause",
+            Self::Rule => "setting",
+            Self::Condition => "reason",
+            Self::Mitigation => "mitigation",
+            Self::TradeOff => "trade-off",
         }
     }
 
-    /// For the page.
-    pub fn question(self) -> &'static str {
+    /// The label in the HTML report.
+    pub fn title(self) -> &'static str {
         match self {
-            Self::Cause => "What caused it",
-            Self::FurtherCause => "What else it took",
-            Self::Rule => "Why it lasted",
-            Self::Remedy => "What would have helped",
+            Self::Cause => "Cause",
+            Self::FurtherCause => "Contributing cause",
+            Self::Rule | Self::Condition => "Deciding factors",
+            Self::Mitigation => "Verified mitigation",
+            Self::TradeOff => "Trade-off",
         }
     }
 }
 
 impl Diagnosis {
-    /// `Why produce(p1) was interrupted for 17 s`
+    /// The section title: `Cause of the produce(p1) outage (17 s, starting at 16 s)`.
     pub fn heading(&self, run: &Run) -> String {
         match self.subject {
-            Subject::Violation(index) => format!("Why {} failed", run.violations[index].check),
+            Subject::Violation(index) => {
+                format!("Cause of the failure ({})", run.violations[index].invariant)
+            }
             Subject::Outage(index) => {
                 let outage = &run.impact.outages[index];
                 let name = &outage.operation;
                 let from = format_length(outage.from);
                 match outage.to {
-                    None => format!("Why {name} is interrupted from {from} to the end"),
+                    None => format!("Cause of the {name} outage (from {from} until the end)"),
                     Some(to) => {
                         let length = format_length(to - outage.from);
-                        format!("Why {name} was interrupted for {length}, from {from} on")
+                        format!("Cause of the {name} outage ({length}, starting at {from})")
                     }
                 }
             }
@@ -66,49 +82,64 @@ impl Diagnosis {
                     steps.iter().map(|step| &run.steps[*step].action[..]).collect();
                 first_names(&actions, 2)
             }
-            Cause::NoStep => "no step".to_owned(),
-            Cause::NotTried => "not looked into".to_owned(),
+            Cause::NoStep => "not caused by a step".to_owned(),
+            Cause::NotTried => "not analysed".to_owned(),
         }
     }
 
-    /// The diagnosis as labelled sentences.
+    /// The diagnosis as labelled fields. Mitigations and their trade-offs come last.
     pub fn lines(&self, run: &Run) -> Vec<(Label, String)> {
         let mut lines = Vec::new();
         let step = |index: usize| {
             let step = &run.steps[index];
             format!("{} at {} (step `{}`)", step.action, format_length(step.at), step.id)
         };
+        let problem = match self.subject {
+            Subject::Outage(_) => "outage",
+            Subject::Violation(_) => "failure",
+        };
         match &self.cause {
             Cause::Steps(steps) => {
                 for (place, CausingStep { step: index, left }) in steps.iter().enumerate() {
                     let without = match left {
-                        &Duration::ZERO => "this does not happen".to_owned(),
-                        left => format!("the wait is {}", format_length(*left)),
+                        &Duration::ZERO => format!("the {problem} does not occur"),
+                        left => format!("the outage lasts {}", format_length(*left)),
                     };
                     let label = if place == 0 { Label::Cause } else { Label::FurtherCause };
-                    lines.push((label, format!("{}: without it {without}", step(*index))));
+                    lines.push((label, format!("{}; without this step, {without}", step(*index))));
                 }
             }
             Cause::Together(steps) => {
                 let steps: Vec<_> = steps.iter().map(|index| step(*index)).collect();
                 let steps = steps.join(", and ");
-                lines.push((Label::Cause, format!("{steps}: it is only gone without all of them")));
+                let text =
+                    format!("{steps}; only removing all of these steps prevents the {problem}");
+                lines.push((Label::Cause, text));
             }
             Cause::NoStep => {
-                lines.push((Label::Cause, "no step: it also happens without any".to_owned()));
+                let text = format!(
+                    "not caused by a step: the {problem} also occurs with all steps removed"
+                );
+                lines.push((Label::Cause, text));
             }
             Cause::NotTried => {
-                let why = "not looked into: the run is too large to repeat it without each step";
+                let why = "not analysed; the run is too large to re-run once per step";
                 lines.push((Label::Cause, why.to_owned()));
             }
         }
         for Reason { rule, lasted } in &self.reasons {
-            let several = self.reasons.len() > 1;
-            let time =
-                if several { format!("for {}, ", format_length(*lasted)) } else { String::new() };
-            lines.push((Label::Rule, format!("{time}{rule}")));
+            let mut text = rule.to_string();
+            if self.reasons.len() > 1 {
+                text += &format!(" ({} of the outage)", format_length(*lasted));
+            }
+            lines.push((Label::of(rule), text));
         }
-        lines.extend(self.remedies.iter().map(|remedy| (Label::Remedy, remedy.to_string())));
+        for mitigation in &self.mitigations {
+            lines.push((Label::Mitigation, mitigation.summary()));
+            lines.extend(
+                mitigation.trade_off.map(|trade_off| (Label::TradeOff, trade_off.to_owned())),
+            );
+        }
         lines
     }
 }

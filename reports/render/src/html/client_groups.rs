@@ -1,25 +1,25 @@
-//! Puts many clients into a few groups, by what they have noticed. The table of clients and the
-//! timeline show the same groups, what lasts before what passes.
+//! Groups clients by impact when there are too many to list. The client table and the timeline show
+//! the same groups, with clients that never recovered first.
 
+use report::recording::Recording;
 use report::run::{Outage, Run};
-use report::story::Story;
 
-/// Up to this number, each client has its own row and lane.
+/// The maximum number of clients that are listed individually, each with its own row and lane.
 const CLIENTS_MAX: usize = 8;
-/// Up to this number, each topic that stays interrupted has a group of its own.
+/// Each topic that never recovers gets its own group, unless there are more than this many.
 const LASTING_TOPICS_MAX: usize = 4;
-/// How many topics a group names.
+/// The maximum number of topics in a group's name.
 const NAMED_TOPICS_MAX: usize = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Impact {
-    /// Still interrupted at the end of the run.
+    /// Still unavailable at the end of the run.
     Lasting,
-    Passing,
+    Temporary,
     None,
 }
 
-/// A client, or the session of one.
+/// A client, or a ZooKeeper client's session.
 pub struct ClientRow<'r> {
     /// `produce(p1)`
     pub operation: &'r str,
@@ -34,17 +34,19 @@ pub struct ClientGroup<'g, 'r> {
 
 impl ClientRow<'_> {
     pub fn impact(&self) -> Impact {
-        let impact =
-            |one: &&Outage| if one.to.is_none() { Impact::Lasting } else { Impact::Passing };
+        let impact = |outage: &&Outage| {
+            if outage.to.is_none() { Impact::Lasting } else { Impact::Temporary }
+        };
         self.outages.iter().map(impact).min().unwrap_or(Impact::None)
     }
 }
 
-/// All clients. If they are many, in the order of their impact.
-pub fn rows<'r>(run: &'r Run, story: &'r Story) -> Vec<ClientRow<'r>> {
+/// Returns one row per client. If there are many, they are sorted by impact.
+pub fn rows<'r>(run: &'r Run, recording: &'r Recording) -> Vec<ClientRow<'r>> {
     let row = |operation, topic| ClientRow { operation, topic, outages: Vec::new() };
-    let clients = story.clients.iter();
-    let mut rows: Vec<_> = clients.map(|one| row(&one.operation, one.topic.as_deref())).collect();
+    let clients = recording.clients.iter();
+    let mut rows: Vec<_> =
+        clients.map(|client| row(&client.operation, client.topic.as_deref())).collect();
     for outage in &run.impact.outages {
         let known = rows.iter().position(|row| row.operation == outage.operation);
         let place = known.unwrap_or(rows.len());
@@ -59,12 +61,12 @@ pub fn rows<'r>(run: &'r Run, story: &'r Story) -> Vec<ClientRow<'r>> {
     rows
 }
 
-/// Whether a client's name alone does not tell its topic.
+/// Whether the clients use several topics, so that each row must name its topic.
 pub fn has_several_topics(rows: &[ClientRow<'_>]) -> bool {
     topics(rows).len() > 1
 }
 
-/// Empty if there are few clients.
+/// Returns the client groups, or nothing if there are few enough clients to list.
 pub fn groups<'g, 'r>(rows: &'g [ClientRow<'r>]) -> Vec<ClientGroup<'g, 'r>> {
     if rows.len() <= CLIENTS_MAX {
         return Vec::new();
@@ -85,7 +87,7 @@ pub fn groups<'g, 'r>(rows: &'g [ClientRow<'r>]) -> Vec<ClientGroup<'g, 'r>> {
     groups
 }
 
-/// Each topic once.
+/// The distinct topics of the rows.
 fn topics<'g, 'r: 'g>(rows: impl IntoIterator<Item = &'g ClientRow<'r>>) -> Vec<&'r str> {
     let mut topics = Vec::new();
     for topic in rows.into_iter().filter_map(|row| row.topic) {
@@ -101,7 +103,7 @@ impl<'r> ClientGroup<'_, 'r> {
         self.members.iter().flat_map(|row| row.outages.iter().copied())
     }
 
-    /// `orders +34`, for a lane.
+    /// The name of the group's timeline lane: `orders +34`.
     pub fn short_name(&self) -> String {
         match self.topics()[..] {
             [only] => only.to_owned(),
@@ -109,7 +111,7 @@ impl<'r> ClientGroup<'_, 'r> {
         }
     }
 
-    /// `orders, payments and 33 more`
+    /// The name of the group's table row: `orders, payments and 33 more`.
     pub fn name(&self) -> String {
         let topics = self.topics();
         match topics.len().saturating_sub(NAMED_TOPICS_MAX) {
@@ -118,7 +120,7 @@ impl<'r> ClientGroup<'_, 'r> {
         }
     }
 
-    /// ZooKeeper stands for its own clients.
+    /// The group's topics, plus `ZooKeeper` if the group contains ZooKeeper clients.
     fn topics(&self) -> Vec<&'r str> {
         let mut topics = topics(self.members.iter().copied());
         if self.members.iter().any(|row| row.topic.is_none()) {

@@ -1,65 +1,109 @@
-//! The words of a report, for readers who do not know Kafka.
+//! The glossary in the HTML report, for readers who do not know Kafka.
 
-/// Those that the findings cannot do without.
+/// The terms needed to understand the summary.
 const BASIC: [(&str, &str); 5] = [
-    ("broker", "a server of Kafka. Clients write records to it (produce) and read them (consume)."),
+    ("broker", "a Kafka server. Producers write records to brokers, and consumers read them."),
     (
         "partition",
-        "a part of a topic, a named stream of records (the first part of orders is orders-0). \
-         Several brokers have a copy, and one of them, its leader, serves the clients.",
+        "one shard of a topic, which is a named stream of records (orders-0 is the first \
+         partition of orders). Several brokers hold replicas of it, and the leader replica \
+         serves clients.",
     ),
-    ("ZooKeeper", "separate servers that record which brokers are alive, and which one leads."),
-    ("quorum", "more than half of the ZooKeeper servers. Fewer can decide nothing."),
-    ("session", "a broker counts as alive until ZooKeeper has not heard from it for a while."),
+    (
+        "ZooKeeper",
+        "a separate service that stores cluster metadata, such as the live brokers and the \
+         partition leaders.",
+    ),
+    ("quorum", "a majority of the ZooKeeper servers. Without a quorum, metadata cannot change."),
+    (
+        "session",
+        "a broker's lease in ZooKeeper. The broker is considered alive until it sends no \
+         heartbeat for the session timeout.",
+    ),
 ];
 
 const FURTHER: [(&str, &str); 9] = [
-    ("acknowledged", "the client was told that its record is stored."),
-    ("in-sync replicas (ISR)", "the copies of a partition that keep up with its leader."),
-    ("committed", "on all in-sync replicas. Only such records can be read."),
-    ("offset", "the number of a record in its partition."),
-    ("controller", "the broker that appoints the leaders of partitions."),
-    ("leader", "each partition has one. The ZooKeeper servers also elect one of their own."),
-    ("epoch", "a number that grows with each new leader, so that old ones can be ignored."),
-    ("0x…", "the number of a change in ZooKeeper (zxid), or of a session."),
-    ("seed", "the number that decides everything that the simulation leaves to chance."),
+    ("acknowledged", "the broker confirmed to the producer that the record was written."),
+    ("in-sync replicas (ISR)", "the replicas of a partition that are caught up with its leader."),
+    ("committed", "replicated to all in-sync replicas. Consumers can only read committed records."),
+    ("offset", "the position of a record in its partition."),
+    ("controller", "the broker that elects partition leaders."),
+    (
+        "leader",
+        "the replica that handles the writes to a partition. The ZooKeeper ensemble also elects \
+         its own leader.",
+    ),
+    (
+        "epoch",
+        "a counter that increases with each new leader, so that requests from stale leaders can \
+         be rejected.",
+    ),
+    ("0x…", "a ZooKeeper transaction id (zxid) or session id."),
+    ("seed", "the number that determines every random choice in the simulation."),
 ];
 
-/// The entries that are different on KRaft, each after the word that it replaces.
+/// The entries that differ in KRaft mode, each keyed by the term that it replaces.
 const ON_KRAFT: [(&str, (&str, &str)); 6] = [
     (
         "ZooKeeper",
-        ("controllers", "servers that record which brokers are alive, and which one leads."),
+        (
+            "controllers",
+            "the servers that store cluster metadata, such as the live brokers and the partition \
+             leaders.",
+        ),
     ),
-    ("quorum", ("quorum", "more than half of the voting controllers. Fewer can decide nothing.")),
-    ("session", ("fenced", "a broker that has been silent for a whole session. It may not lead.")),
-    ("controller", ("active controller", "the one that appoints the leaders of partitions.")),
-    ("leader", ("leader", "each partition has one. That of the controllers is the active one.")),
-    ("0x…", ("metadata log", "the decisions of the controllers. Every broker reads them.")),
+    (
+        "quorum",
+        (
+            "quorum",
+            "a majority of the voting controllers. Without a quorum, metadata cannot change.",
+        ),
+    ),
+    (
+        "session",
+        (
+            "fenced",
+            "the state of a broker that sent no heartbeat for the session timeout. A fenced \
+             broker cannot lead partitions.",
+        ),
+    ),
+    ("controller", ("active controller", "the controller that elects partition leaders.")),
+    (
+        "leader",
+        (
+            "leader",
+            "the replica that handles the writes to a partition. The leader of the controller \
+             quorum is the active controller.",
+        ),
+    ),
+    (
+        "0x…",
+        (
+            "metadata log",
+            "the log of metadata changes that the controllers write and every broker fetches.",
+        ),
+    ),
 ];
 
-fn on_platform(
-    entry: (&'static str, &'static str),
-    is_kraft: bool,
-) -> (&'static str, &'static str) {
-    ON_KRAFT.iter().find(|(word, _)| is_kraft && *word == entry.0).map_or(entry, |(_, new)| *new)
+fn for_mode(entry: (&'static str, &'static str), is_kraft: bool) -> (&'static str, &'static str) {
+    ON_KRAFT.iter().find(|(term, _)| is_kraft && *term == entry.0).map_or(entry, |(_, new)| *new)
 }
 
-/// The basic words that a text uses, as a note in the margin.
-pub fn beside(text: &str, is_kraft: bool) -> String {
-    let basic = BASIC.map(|entry| on_platform(entry, is_kraft));
-    let used = basic.iter().filter(|(word, _)| text.contains(word));
-    let used: String = used.map(|(word, meaning)| entry(word, meaning)).collect();
-    let more = if used.is_empty() { "" } else { "<p><a href=\"#words\">More words</a></p>" };
+/// Formats the basic terms that occur in `text` as a margin note.
+pub fn margin_note(text: &str, is_kraft: bool) -> String {
+    let basic = BASIC.map(|entry| for_mode(entry, is_kraft));
+    let used = basic.iter().filter(|(term, _)| text.contains(term));
+    let used: String = used.map(|(term, definition)| entry(term, definition)).collect();
+    let more = if used.is_empty() { "" } else { "<p><a href=\"#words\">Full glossary</a></p>" };
     format!("<aside>{used}{more}</aside>")
 }
 
 pub fn all(is_kraft: bool) -> String {
-    let entries = BASIC.into_iter().chain(FURTHER).map(|one| on_platform(one, is_kraft));
-    let entries = entries.map(|(word, meaning)| entry(word, meaning));
+    let entries = BASIC.into_iter().chain(FURTHER).map(|term| for_mode(term, is_kraft));
+    let entries = entries.map(|(term, definition)| entry(term, definition));
     format!("<div>{}</div>", entries.collect::<String>())
 }
 
-fn entry(word: &str, meaning: &str) -> String {
-    format!("<p><b>{word}</b>: {meaning}</p>")
+fn entry(term: &str, definition: &str) -> String {
+    format!("<p><b>{term}</b>: {definition}</p>")
 }

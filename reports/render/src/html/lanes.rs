@@ -1,20 +1,21 @@
-//! The lanes of the timeline: what each node, client and partition did, as bars from left to right.
-//! The static picture and the interactive page draw the same lanes.
+//! The timeline lanes, which show the state of each node, client and partition as horizontal bars.
+//! The static SVG and the interactive report render the same lanes.
 
 use locales::{Message, Phrase, message, phrase};
-use report::run::{Outage, Run};
-use report::story::{
-    Broker, BrokerState, Ensemble, Loss, Partition, Server, ServerState, Step, StepKind, Story,
+use report::recording::{
+    Broker, BrokerState, Ensemble, Loss, Partition, Recording, Server, ServerState, Step, StepKind,
 };
+use report::run::{Outage, Run};
 use report::style::format_length;
 use report::time::Micros;
 use serde::Serialize;
 
 use super::client_groups::{self, ClientGroup, ClientRow, Impact};
 
-/// Lanes for steps that last at the same time.
+/// The maximum number of lanes for overlapping steps.
 const STEP_LANES_MAX: usize = 6;
-/// Partitions that are drawn, and how many of them may be Kafka's own if not all fit.
+/// The maximum number of partitions shown. If some are omitted, `INTERNAL_PARTITIONS_MAX` limits
+/// how many internal partitions are shown.
 const PARTITIONS_MAX: usize = 12;
 const INTERNAL_PARTITIONS_MAX: usize = 2;
 
@@ -36,16 +37,16 @@ pub struct Lane {
     #[cfg_attr(feature = "typescript", ts(type = "Localizable"))]
     pub name: Message,
     pub bars: Vec<Bar>,
-    /// Lanes of partitions are higher: their bars show the number of in-sync replicas, and this is
-    /// `min.insync.replicas`. Both are shares of the number of replicas.
+    /// For a partition lane, `min.insync.replicas` as a fraction of the replica count. Partition
+    /// lanes are taller, and their bar height shows the ISR size on the same scale.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "typescript", ts(optional))]
     pub minimum: Option<f64>,
-    /// `produce(p1)`, for the lane of one client.
+    /// The operation (`produce(p1)`), if the lane belongs to a single client.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "typescript", ts(optional))]
     pub operation: Option<String>,
-    /// Whether it is only drawn on request, because the lane of its group stands for it.
+    /// Whether the lane is hidden by default because its group's lane represents it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "typescript", ts(as = "Option<_>", optional))]
     pub is_folded: bool,
@@ -54,16 +55,16 @@ pub struct Lane {
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Bar {
-    /// In µs.
+    /// The start time in µs.
     pub from: u64,
-    /// The same as `from` for what has no length.
+    /// The end time in µs. Equal to `from` for an instantaneous event.
     pub to: u64,
-    /// The name of its style.
+    /// The CSS class of the bar.
     pub look: &'static str,
-    /// What happened, in as few words as possible.
+    /// A short label.
     #[cfg_attr(feature = "typescript", ts(type = "Localizable"))]
     pub text: Message,
-    /// The index of the broker whose colour it has.
+    /// The index of the broker that determines the bar's colour.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "typescript", ts(optional))]
     pub broker: Option<usize>,
@@ -78,38 +79,42 @@ impl Bar {
     }
 }
 
-pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
-    let mut lanes = steps(story);
-    lanes.extend(clients(run, story));
-    let several = story.ensembles.iter().filter(|one| !one.is_kraft).count() > 1;
-    for (index, ensemble) in story.ensembles.iter().enumerate() {
+pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
+    let mut lanes = steps(recording);
+    lanes.extend(clients(run, recording));
+    let several = recording.ensembles.iter().filter(|ensemble| !ensemble.is_kraft).count() > 1;
+    for (index, ensemble) in recording.ensembles.iter().enumerate() {
         let group = if ensemble.is_kraft { CONTROLLERS } else { ZOOKEEPER };
         let name = if several && !ensemble.is_kraft {
             message!("lane-quorum-numbered", "quorum {number}", number = index + 1)
         } else {
             message!("lane-quorum", "quorum")
         };
-        lanes.push(Lane { name, ..lane(group, "", quorum(ensemble, story)) });
-        let servers = ensemble.servers.iter().map(|index| &story.servers[*index]);
-        lanes.extend(servers.map(|one| lane(group, &one.name, server(one, story.end))));
+        lanes.push(Lane { name, ..lane(group, "", quorum(ensemble, recording)) });
+        let servers = ensemble.servers.iter().map(|index| &recording.servers[*index]);
+        lanes.extend(servers.map(|node| lane(group, &node.name, server(node, recording.end))));
     }
-    lanes.extend(story.brokers.iter().map(|one| lane(BROKERS, &one.name, broker(one, story))));
-    let mut partitions: Vec<_> = story.partitions.iter().collect();
-    // The replicas that a deleted topic leaves behind on KRaft have no state to draw.
-    partitions.retain(|one| !story.is_kraft || one.state.last().is_some());
+    lanes.extend(
+        recording.brokers.iter().map(|node| lane(BROKERS, &node.name, broker(node, recording))),
+    );
+    let mut partitions: Vec<_> = recording.partitions.iter().collect();
+    // In KRaft mode, the replicas left behind by a deleted topic have no state to show.
+    partitions.retain(|partition| !recording.is_kraft || partition.state.last().is_some());
     let count = partitions.len();
     if count > PARTITIONS_MAX {
-        partitions.sort_by_cached_key(|one| importance(one, story.end));
-        let own = partitions.iter().filter(|one| !one.is_internal || !one.losses.is_empty());
+        partitions.sort_by_cached_key(|partition| importance(partition, recording.end));
+        let own = partitions
+            .iter()
+            .filter(|partition| !partition.is_internal || !partition.losses.is_empty());
         partitions.truncate(PARTITIONS_MAX.min(own.count() + INTERNAL_PARTITIONS_MAX));
     }
     let more = count - partitions.len();
-    lanes.extend(partitions.into_iter().map(|one| partition(one, story)));
+    lanes.extend(partitions.into_iter().map(|shown| partition(shown, recording)));
     if more > 0 {
         let name = message!("and-more", "and {more} more");
         lanes.push(Lane { name, ..lane(PARTITIONS, "", Vec::new()) });
     }
-    let losses = story.partitions.iter().flat_map(|partition| {
+    let losses = recording.partitions.iter().flat_map(|partition| {
         let mark =
             |loss: &Loss| Bar::new(loss.at, loss.at, "failure", Message::verbatim(&partition.name));
         partition.losses.iter().map(mark)
@@ -118,8 +123,12 @@ pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
     losses.sort_by_key(|loss| loss.from);
     lanes.extend((!losses.is_empty()).then(|| lane(LOST_RECORDS, "", losses)));
     if !run.violations.is_empty() {
-        let failure = |at: u64, check: &str| Bar::new(at, at, "failure", Message::verbatim(check));
-        let failures = run.violations.iter().map(|one| failure(one.at.micros(), &one.check));
+        let failure =
+            |at: u64, invariant: &str| Bar::new(at, at, "failure", Message::verbatim(invariant));
+        let failures = run
+            .violations
+            .iter()
+            .map(|violation| failure(violation.at.micros(), &violation.invariant));
         lanes.push(lane(VIOLATIONS, "", failures.collect()));
     }
     lanes
@@ -130,8 +139,8 @@ fn lane(group: Phrase, name: &str, bars: Vec<Bar>) -> Lane {
     Lane { group, name, bars, minimum: None, operation: None, is_folded: false }
 }
 
-/// Sorts first those that lost records, then the user's, then those that do not work at the end,
-/// and then by the number of changes of the leader, and of any kind.
+/// The sort key for partitions: first those that lost records, then user partitions, then those
+/// that are unavailable at the end, then by the number of leader changes and of state changes.
 fn importance(partition: &Partition, end: u64) -> impl Ord + use<> {
     let state = partition.state.last().and_then(Option::as_ref);
     let works = state.is_none_or(|state| {
@@ -143,11 +152,12 @@ fn importance(partition: &Partition, end: u64) -> impl Ord + use<> {
     (partition.losses.is_empty(), partition.is_internal, works, std::cmp::Reverse(changes))
 }
 
-/// Steps that break something last until it is repaired. Those that overlap get lanes of their own.
-fn steps(story: &Story) -> Vec<Lane> {
+/// The lanes for scenario steps. A fault's bar extends until the fault is healed, and overlapping
+/// faults get separate lanes.
+fn steps(recording: &Recording) -> Vec<Lane> {
     let mut lanes: Vec<Vec<Bar>> = Vec::new();
     let mut others: Vec<Bar> = Vec::new();
-    for step in &story.steps {
+    for step in &recording.steps {
         let look = match step.kind {
             StepKind::Process | StepKind::Network | StepKind::Condition => "fault",
             StepKind::Repair => "repair",
@@ -161,17 +171,18 @@ fn steps(story: &Story) -> Vec<Lane> {
         let is_free = |lane: &Vec<Bar>| lane.last().is_none_or(|last| last.to <= bar.from);
         let free = lanes.iter().position(is_free).unwrap_or(lanes.len()).min(STEP_LANES_MAX - 1);
         lanes.resize_with(lanes.len().max(free + 1), Vec::new);
-        lanes[free].extend(split_at_repairs(bar, step, story));
+        lanes[free].extend(split_at_repairs(bar, step, recording));
     }
     lanes.extend((!others.is_empty()).then_some(others));
     lanes.into_iter().map(|bars| lane(STEPS, "", bars)).collect()
 }
 
-/// When only some nodes of a step are started again, the rest of its bar names the others.
-fn split_at_repairs(mut bar: Bar, step: &Step, story: &Story) -> Vec<Bar> {
+/// Splits a fault's bar when only some of its nodes are restarted. The remainder names the nodes
+/// that are still down.
+fn split_at_repairs(mut bar: Bar, step: &Step, recording: &Recording) -> Vec<Bar> {
     let mut bars = Vec::new();
     let mut left = step.nodes.clone();
-    let later = story.steps.iter().filter(|other| step.at < other.at && other.at < step.until);
+    let later = recording.steps.iter().filter(|other| step.at < other.at && other.at < step.until);
     for restart in later.filter(|other| other.participle == Some("restarted")) {
         let before = left.len();
         left.retain(|node| !restart.nodes.contains(node));
@@ -189,10 +200,11 @@ fn split_at_repairs(mut bar: Bar, step: &Step, story: &Story) -> Vec<Bar> {
     bars
 }
 
-fn clients(run: &Run, story: &Story) -> Vec<Lane> {
-    let rows = client_groups::rows(run, story);
+fn clients(run: &Run, recording: &Recording) -> Vec<Lane> {
+    let rows = client_groups::rows(run, recording);
     let groups = client_groups::groups(&rows);
-    let mut lanes: Vec<_> = groups.iter().map(|group| client_group(group, run, story)).collect();
+    let mut lanes: Vec<_> =
+        groups.iter().map(|group| client_group(group, run, recording)).collect();
     let names_topics = client_groups::has_several_topics(&rows);
     for row in &rows {
         let name = match row.topic {
@@ -201,25 +213,29 @@ fn clients(run: &Run, story: &Story) -> Vec<Lane> {
         };
         let operation = Some(row.operation.to_owned());
         let is_folded = !groups.is_empty();
-        lanes.push(Lane { operation, is_folded, ..lane(CLIENTS, &name, client(row, run, story)) });
+        lanes.push(Lane {
+            operation,
+            is_folded,
+            ..lane(CLIENTS, &name, client(row, run, recording))
+        });
     }
     lanes
 }
 
-/// From the first success of a client to the end.
-fn works(row: &ClientRow<'_>, story: &Story) -> Option<Bar> {
-    let known = story.clients.iter().find(|one| one.operation == row.operation)?;
+/// The bar from a client's first successful operation to the end of the run.
+fn works(row: &ClientRow<'_>, recording: &Recording) -> Option<Bar> {
+    let known = recording.clients.iter().find(|client| client.operation == row.operation)?;
     Some(Bar::new(
-        story.samples[known.done.first_change()?],
-        story.end,
+        recording.samples[known.done.first_change()?],
+        recording.end,
         "works",
         Message::default(),
     ))
 }
 
-fn stopped(outage: &Outage, run: &Run, story: &Story) -> Bar {
+fn stopped(outage: &Outage, run: &Run, recording: &Recording) -> Bar {
     let from = outage.from.micros();
-    let to = outage.to.map_or(story.end, Micros::micros);
+    let to = outage.to.map_or(recording.end, Micros::micros);
     let look = if run.is_failure(outage) { "unexpected" } else { "stopped" };
     let length = format_length(to - from);
     let text = match outage.to {
@@ -233,23 +249,24 @@ fn lasting_outage(length: &str) -> Message {
     message!("bar-lasting-outage", "outage {length}, to the end")
 }
 
-fn client(row: &ClientRow<'_>, run: &Run, story: &Story) -> Vec<Bar> {
-    let known = story.clients.iter().find(|one| one.operation == row.operation);
-    let expected = known.into_iter().flat_map(|one| &one.expected);
-    // "At any time" says nothing.
-    let expected = expected.filter(|(from, to)| *from > 0 || *to < story.end);
+fn client(row: &ClientRow<'_>, run: &Run, recording: &Recording) -> Vec<Bar> {
+    let known = recording.clients.iter().find(|client| client.operation == row.operation);
+    let expected = known.into_iter().flat_map(|client| &client.expected);
+    // A window that covers the whole run is not worth showing.
+    let expected = expected.filter(|(from, to)| *from > 0 || *to < recording.end);
     let expected = expected.map(|(from, to)| Bar::new(*from, *to, "expected", Message::default()));
-    let outages = row.outages.iter().map(|outage| stopped(outage, run, story));
-    works(row, story).into_iter().chain(expected).chain(outages).collect()
+    let outages = row.outages.iter().map(|outage| stopped(outage, run, recording));
+    works(row, recording).into_iter().chain(expected).chain(outages).collect()
 }
 
-/// A group is stopped while any of its clients is. A bar tells the longest interruption in it.
-fn client_group(group: &ClientGroup<'_, '_>, run: &Run, story: &Story) -> Lane {
+/// The lane for a client group, which shows an outage while any client in the group has one. Each
+/// bar is labelled with the longest outage that it covers.
+fn client_group(group: &ClientGroup<'_, '_>, run: &Run, recording: &Recording) -> Lane {
     let mut outages: Vec<_> = group.outages().collect();
     outages.sort_by_key(|outage| outage.from);
     let mut bars: Vec<Bar> = Vec::new();
     let mut longest = 0;
-    for bar in outages.into_iter().map(|outage| stopped(outage, run, story)) {
+    for bar in outages.into_iter().map(|outage| stopped(outage, run, recording)) {
         let own = bar.to - bar.from;
         let Some(last) = bars.last_mut().filter(|last| bar.from <= last.to) else {
             longest = own;
@@ -261,7 +278,7 @@ fn client_group(group: &ClientGroup<'_, '_>, run: &Run, story: &Story) -> Lane {
         if bar.look == "unexpected" {
             last.look = bar.look;
         }
-        let lasts = group.impact == Impact::Lasting && last.to == story.end;
+        let lasts = group.impact == Impact::Lasting && last.to == recording.end;
         let length = format_length(longest);
         last.text = if lasts {
             lasting_outage(&length)
@@ -269,20 +286,21 @@ fn client_group(group: &ClientGroup<'_, '_>, run: &Run, story: &Story) -> Lane {
             message!("bar-outages", "outages up to {length}")
         };
     }
-    let works = group.members.iter().filter_map(|row| works(row, story));
+    let works = group.members.iter().filter_map(|row| works(row, recording));
     let works = works.min_by_key(|bar| bar.from);
     lane(CLIENTS, &group.short_name(), works.into_iter().chain(bars).collect())
 }
 
-fn quorum(ensemble: &Ensemble, story: &Story) -> Vec<Bar> {
-    let servers = || ensemble.servers.iter().map(|index| &story.servers[*index].state);
-    let leaders = |at| servers().filter(|it| it.at(at) == Some(&ServerState::Leading)).count();
-    let changes = servers().flat_map(|state| state.intervals(story.end).map(|(from, ..)| from));
+fn quorum(ensemble: &Ensemble, recording: &Recording) -> Vec<Bar> {
+    let servers = || ensemble.servers.iter().map(|index| &recording.servers[*index].state);
+    let leaders =
+        |at| servers().filter(|state| state.at(at) == Some(&ServerState::Leading)).count();
+    let changes = servers().flat_map(|state| state.intervals(recording.end).map(|(from, ..)| from));
     let mut changes: Vec<u64> = changes.collect();
     changes.sort_unstable();
     changes.dedup();
     let mut bars: Vec<Bar> = Vec::new();
-    for (from, to, state) in ensemble.state.intervals(story.end) {
+    for (from, to, state) in ensemble.state.intervals(recording.end) {
         let within = changes.iter().copied().filter(|at| from < *at && *at < to);
         for at in std::iter::once(from).chain(within) {
             let (up, voters) = (state.up, state.voters);
@@ -326,8 +344,8 @@ fn server(server: &Server, end: u64) -> Vec<Bar> {
     bars.collect()
 }
 
-fn broker(broker: &Broker, story: &Story) -> Vec<Bar> {
-    let end = story.end;
+fn broker(broker: &Broker, recording: &Recording) -> Vec<Bar> {
+    let end = recording.end;
     let states = broker.state.intervals(end).map(|(from, to, state)| {
         let (look, text) = match state {
             BrokerState::Down => ("down", message!("bar-down", "down")),
@@ -341,7 +359,7 @@ fn broker(broker: &Broker, story: &Story) -> Vec<Bar> {
     let controls = broker.controller_epoch.intervals(end).filter(|(.., epoch)| epoch.is_some());
     let controls = controls
         .map(|(from, to, _)| Bar::new(from, to, "leads", message!("bar-controller", "controller")));
-    let session = if story.is_kraft {
+    let session = if recording.is_kraft {
         phrase!("bar-unfenced", "unfenced")
     } else {
         phrase!("bar-session", "ZooKeeper session")
@@ -351,23 +369,23 @@ fn broker(broker: &Broker, story: &Story) -> Vec<Bar> {
     states.chain(controls).chain(sessions).collect()
 }
 
-fn partition(partition: &Partition, story: &Story) -> Lane {
-    let index = |id: i32| story.brokers.iter().position(|broker| broker.id == id);
-    let states = partition.state.intervals(story.end);
+fn partition(partition: &Partition, recording: &Recording) -> Lane {
+    let index = |id: i32| recording.brokers.iter().position(|broker| broker.id == id);
+    let states = partition.state.intervals(recording.end);
     let states: Vec<_> =
         states.filter_map(|(from, to, state)| Some((from, to, state.as_ref()?))).collect();
     let largest = states.iter().map(|(.., state)| state.isr.len()).max().unwrap_or(0);
     let replicas = partition.replicas.len().max(largest).max(1) as f64;
     let mut bars = Vec::new();
     for (from, to, state) in states {
-        let served = partition.served_by.intervals(story.end);
+        let served = partition.served_by.intervals(recording.end);
         for (since, until, served_by) in
             served.filter(|(since, until, _)| *since < to && *until > from)
         {
             let from = from.max(since);
             let to = to.min(until);
             let leader = index(state.leader);
-            let name = leader.map_or("none", |index| &story.brokers[index].name);
+            let name = leader.map_or("none", |index| &recording.brokers[index].name);
             let (look, text) = match served_by {
                 Some(id) if *id == state.leader => (
                     "led",

@@ -1,8 +1,8 @@
-//! A run as one web page that needs nothing else: no network, no other files.
+//! Formats a run as a self-contained HTML report that needs no network access or other files.
 //!
-//! The text, and a picture of the timeline, are written here; they are also what remains without
-//! JavaScript. The page in `reports/page` replaces the picture by one that can be explored. Vite
-//! builds it into `page.html`.
+//! This module writes the text and a static SVG timeline, which also work without JavaScript. The
+//! script in `reports/page` replaces the static timeline with an interactive one. Vite builds that
+//! script into `page.html`.
 
 mod client_groups;
 mod findings;
@@ -11,9 +11,9 @@ mod lanes;
 mod picture;
 
 use report::known::UNEXPLAINED;
-use report::recording;
+use report::recording::Recording;
 use report::run::{Outage, Run, Verdict};
-use report::story::Story;
+use report::run_data;
 use report::style::{format_length, format_seconds, pluralize};
 use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
@@ -26,56 +26,59 @@ use lanes::{Lane, lanes};
 /// Built from `reports/page`.
 const PAGE: &str = include_str!("page.html");
 const KOREAN_START: &str = r#"<script type="text/plain" id="korean">"#;
-/// How many failures the text begins with.
+/// The maximum number of violations shown in the summary.
 const VIOLATIONS_MAX: usize = 4;
-/// How many events the text has. The interactive page has all of them.
+/// The maximum number of events in the static list. The interactive report has all of them.
 const EVENTS_MAX: usize = 200;
 
-/// What the interactive page knows about a run.
+/// The run data that the interactive report uses.
 #[derive(Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "Report"))]
 pub struct PageData<'r> {
-    story: &'r Story,
+    recording: &'r Recording,
     lanes: Vec<Lane>,
     headline: String,
-    /// The chains of the diagnoses, as indices of events.
+    /// The event chain of each diagnosis, as event indices.
     chains: Vec<&'r [usize]>,
 }
 
 impl<'r> PageData<'r> {
-    /// `None` if the story of the run was not recorded.
+    /// Returns `None` if the run has no recording.
     pub fn new(run: &'r Run) -> Option<Self> {
-        let story = recording::story(run)?;
+        let recording = run_data::recording(run)?;
         let headline = findings::findings(run).headline;
         let chains = run.diagnoses.iter().map(|diagnosis| &diagnosis.chain[..]).collect();
-        Some(Self { story, lanes: lanes(run, story), headline, chains })
+        Some(Self { recording, lanes: lanes(run, recording), headline, chains })
     }
 
-    /// The timeline as SVG, for a page that has our styles.
+    /// The timeline as SVG. The embedding page must include the report's stylesheet.
     pub fn picture(&self) -> String {
-        picture::svg(&self.lanes, self.story.end)
+        picture::svg(&self.lanes, self.recording.end)
     }
 }
 
-/// Returns the page; `None` if the story of the run was not recorded.
+/// Returns the HTML report, or `None` if the run has no recording.
 pub fn page(run: &Run) -> Option<String> {
     let data = PageData::new(run)?;
     let title = format!("{} · {}", run.scenario, word(run.verdict));
-    let body = Writer { run, story: data.story, lanes: &data.lanes, html: String::new() }.write();
-    // Reports are in English, and a quarter smaller without the Korean catalogue.
+    let body =
+        Writer { run, recording: data.recording, lanes: &data.lanes, html: String::new() }.write();
+    // Reports are in English, so omit the Korean message catalogue. That makes them a quarter
+    // smaller.
     let (before, korean) = PAGE.split_once(KOREAN_START).expect("the page has the catalogue");
     let (_, after) = korean.split_once("</script>").expect("the element has an end");
     Some(fill(&[before, after].concat(), "'none'", &title, &body, &data))
 }
 
-/// The page of `rehearsal ui`, of `rehearsal learn` and of the static site. It asks its own server
-/// for runs, or for the simulator.
+/// The page for `rehearsal ui`, `rehearsal learn` and the static site. It loads runs, or the
+/// simulator itself, from the server that serves it.
 pub fn served_page(title: &str, data: &serde_json::Value) -> String {
     let body = "<noscript>This page needs JavaScript.</noscript>";
     fill(PAGE, "'self'; worker-src 'self' blob:", &format!("{title} · rehearsal"), body, data)
 }
 
-/// `connect` says to which servers the page may connect.
+/// Fills in the template. `connect` lists the sources that the content security policy lets the
+/// page connect to.
 fn fill(template: &str, connect: &str, title: &str, body: &str, data: &impl Serialize) -> String {
     let data = serde_json::to_string(data).expect("text, numbers and lists are always JSON");
     // Neither `</script>` nor `<!--` may appear in a script.
@@ -85,8 +88,9 @@ fn fill(template: &str, connect: &str, title: &str, body: &str, data: &impl Seri
         [("{connect}", connect), ("{title}", &title), ("{report}", body), ("{data}", &data)];
     let mut page = String::new();
     let mut rest = template;
-    for (mark, text) in parts {
-        let (before, after) = rest.split_once(mark).expect("the page has all marks, in this order");
+    for (placeholder, text) in parts {
+        let (before, after) =
+            rest.split_once(placeholder).expect("the template has all placeholders in order");
         page.push_str(before);
         page.push_str(text);
         rest = after;
@@ -108,10 +112,10 @@ pub fn escape(text: &str) -> String {
     text.replace('"', "&quot;")
 }
 
-/// Writes the text of the page.
+/// Writes the static content of the report.
 struct Writer<'r> {
     run: &'r Run,
-    story: &'r Story,
+    recording: &'r Recording,
     lanes: &'r [Lane],
     html: String,
 }
@@ -122,25 +126,26 @@ impl Writer<'_> {
         self.clients();
         self.section("explore", "Timeline", |page| {
             page.html.push_str("<div class=\"scroll\">");
-            page.html.push_str(&picture::svg(page.lanes, page.story.end));
+            page.html.push_str(&picture::svg(page.lanes, page.recording.end));
             page.html.push_str("</div>");
             page.events();
         });
         self.application_output();
-        self.section("again", "Run it again", |page| {
+        self.section("again", "Replay", |page| {
             let run = page.run;
-            page.paragraph(&page.story.about);
+            page.paragraph(&page.recording.description);
             page.html.push_str(&format!("<pre><code>{}</code></pre>", escape(&run.reproduce)));
-            if !run.is_repeatable() {
+            if !run.is_reproducible() {
                 return;
             }
             page.paragraph(&format!(
-                "The same seed always gives the same run: fingerprint {}.",
+                "The simulation is deterministic: the same seed reproduces this run (fingerprint \
+                 {}).",
                 run.fingerprint
             ));
         });
-        self.section("words", "Words", |page| {
-            page.html.push_str(&glossary::all(page.story.is_kraft))
+        self.section("words", "Glossary", |page| {
+            page.html.push_str(&glossary::all(page.recording.is_kraft))
         });
         self.html
     }
@@ -153,9 +158,9 @@ impl Writer<'_> {
 
     fn application_output(&mut self) {
         let Some(application) = &self.run.application else { return };
-        self.section("output", "What the application printed", |page| {
+        self.section("output", "Application output", |page| {
             let count = pluralize(application.output.len() as u64, "line", "lines");
-            page.html.push_str(&format!("<details><summary>The last {count}</summary><pre>"));
+            page.html.push_str(&format!("<details><summary>Last {count}</summary><pre>"));
             for line in &application.output {
                 let at = format_seconds(line.at);
                 page.html.push_str(&escape(&format!("{at}  {}  {}\n", line.node, line.text)));
@@ -173,14 +178,14 @@ impl Writer<'_> {
         let findings = findings::findings(self.run);
         let word = word(run.verdict);
         let name = escape(&run.title());
-        // "Passed" alone is puzzling above a sentence about an outage.
+        // A bare "Passed" would be confusing above a headline about an outage.
         let outage = if run.verdict == Verdict::Pass { run.impact.outages.first() } else { None };
         let meaning = match outage {
             _ if run.verdict == Verdict::Pass && !run.accepted.is_empty() => {
-                ": this test accepts a known behaviour"
+                ": the scenario accepts a known issue"
             }
-            Some(Outage { expected: Some(_), .. }) => ": this test expects the interruption",
-            Some(_) => ": an interruption breaks no guarantee",
+            Some(Outage { expected: Some(_), .. }) => ": the scenario expects this outage",
+            Some(_) => ": the outage violates no invariant",
             None => "",
         };
         self.html.push_str(&format!(
@@ -190,25 +195,25 @@ impl Writer<'_> {
             escape(&findings.headline)
         ));
         self.failures();
-        self.known_behaviours();
-        for answers in findings.answers.chunk_by(|one, other| one.0 == other.0) {
-            let question = answers[0].0;
-            let answers: Vec<_> = answers.iter().map(|(_, answer)| escape(answer)).collect();
-            self.html.push_str(&format!("<dt>{question}</dt><dd>{}</dd>", answers.join("<br>")));
+        self.known_issues();
+        for fields in findings.fields.chunk_by(|field, other| field.0 == other.0) {
+            let label = fields[0].0;
+            let fields: Vec<_> = fields.iter().map(|(_, field)| escape(field)).collect();
+            self.html.push_str(&format!("<dt>{label}</dt><dd>{}</dd>", fields.join("<br>")));
         }
         self.caveats();
-        let answers: String = findings.answers.iter().map(|(_, answer)| answer.as_str()).collect();
+        let fields: String = findings.fields.iter().map(|(_, field)| field.as_str()).collect();
         self.html.push_str(&format!(
             "</dl>{}</header>",
-            glossary::beside(&answers, self.story.is_kraft)
+            glossary::margin_note(&fields, self.recording.is_kraft)
         ));
     }
 
-    /// What the verdict does not cover.
+    /// Writes the caveats: an allowed metadata loss, and features that are not simulated.
     fn caveats(&mut self) {
         if let Some(loss) = self.run.metadata_loss.as_ref().filter(|loss| loss.at.is_some()) {
             let text = escape(&text::metadata_loss(loss));
-            self.html.push_str(&format!("<dt>What was destroyed</dt><dd>{text}.</dd>"));
+            self.html.push_str(&format!("<dt>Metadata loss</dt><dd>{text}.</dd>"));
         }
         for missing in &self.run.not_simulated {
             let text = escape(&missing.to_string().replace('`', ""));
@@ -216,9 +221,10 @@ impl Writer<'_> {
         }
     }
 
-    /// A row for each client, with its interruptions. Many are folded below rows for their groups.
+    /// Writes one row per client with its outages. If there are many clients, the rows are
+    /// collapsed below a table of groups.
     fn clients(&mut self) {
-        let rows = client_groups::rows(self.run, self.story);
+        let rows = client_groups::rows(self.run, self.recording);
         if rows.is_empty() {
             return;
         }
@@ -232,18 +238,18 @@ impl Writer<'_> {
         } else {
             format!(
                 "<table class=\"groups\"><tbody>{groups}</tbody></table>\
-                 <details><summary>Each of the {} clients</summary>{clients}</details>",
+                 <details><summary>All {} clients</summary>{clients}</details>",
                 rows.len()
             )
         };
-        self.section("clients", "What clients noticed", |page| page.html.push_str(&html));
+        self.section("clients", "Clients", |page| page.html.push_str(&html));
     }
 
     fn client_row(&self, row: &ClientRow<'_>, names_topic: bool) -> String {
-        let outages: Vec<_> = row.outages.iter().map(|one| self.outage(one)).collect();
+        let outages: Vec<_> = row.outages.iter().map(|outage| self.outage(outage)).collect();
         let outages =
-            if outages.is_empty() { "not interrupted".to_owned() } else { outages.join("<br>") };
-        let client = self.run.clients.iter().find(|one| one.operation == row.operation);
+            if outages.is_empty() { "no outage".to_owned() } else { outages.join("<br>") };
+        let client = self.run.clients.iter().find(|client| client.operation == row.operation);
         let done = escape(&client.map(text::client_summary).unwrap_or_default());
         let topic = match row.topic {
             Some(topic) if names_topic => format!("<small>{}</small>", escape(topic)),
@@ -255,28 +261,29 @@ impl Writer<'_> {
 
     fn group_row(&self, group: &ClientGroup<'_, '_>) -> String {
         let length = |outage: &&Outage| {
-            outage.to.map_or(self.story.end, Micros::micros) - outage.from.micros()
+            outage.to.map_or(self.recording.end, Micros::micros) - outage.from.micros()
         };
         let is_typical = |outage: &&Outage| outage.to.is_none() || group.impact != Impact::Lasting;
         let what = match group.outages().filter(is_typical).max_by_key(length) {
-            None => "not interrupted".to_owned(),
+            None => "no outage".to_owned(),
             Some(longest) => {
                 let is_failure = group.outages().any(|outage| self.run.is_failure(outage));
                 let class = if is_failure { "unexpected" } else { "stopped" };
                 let how = match group.impact {
-                    Impact::Lasting => "still stopped at the end",
-                    _ => "working again",
+                    Impact::Lasting => "still unavailable at the end",
+                    _ => "recovered",
                 };
                 let seconds = longest.from.micros() as f64 / 1e6;
                 let length = format_length(length(&longest));
                 format!(
-                    "<a class=\"{class}\" href=\"#t={seconds}\">{how}</a>, after up to {length}"
+                    "<a class=\"{class}\" href=\"#t={seconds}\">{how}</a> (longest outage: \
+                     {length})"
                 )
             }
         };
         let clients = match group.members[..] {
-            [one] => one.operation.to_owned(),
-            [one, other] => format!("{}, {}", one.operation, other.operation),
+            [only] => only.operation.to_owned(),
+            [first, second] => format!("{}, {}", first.operation, second.operation),
             ref many => pluralize(many.len() as u64, "client", "clients"),
         };
         let name = escape(&group.name());
@@ -286,9 +293,9 @@ impl Writer<'_> {
 
     fn outage(&self, outage: &Outage) -> String {
         let from = outage.from.micros();
-        let to = outage.to.map_or(self.story.end, Micros::micros);
+        let to = outage.to.map_or(self.recording.end, Micros::micros);
         let (class, expected) = match &outage.expected {
-            Some(_) => ("stopped", ", as the scenario expects"),
+            Some(_) => ("stopped", ", as expected"),
             None if self.run.is_failure(outage) => ("unexpected", ", not expected"),
             None => ("stopped", ""),
         };
@@ -297,22 +304,25 @@ impl Writer<'_> {
         let length = format_length(to - from);
         let from = format_length(from);
         format!(
-            "<a class=\"{class}\" href=\"#t={seconds}\">stopped for {length}</a>, from {from} to \
-             {end}{expected}"
+            "<a class=\"{class}\" href=\"#t={seconds}\">unavailable for {length}</a>, from \
+             {from} to {end}{expected}"
         )
     }
 
-    /// Each broken rule with what was observed.
+    /// Writes each violated property and the observed behaviour.
     fn failures(&mut self) {
-        for one in self.run.violations.iter().take(VIOLATIONS_MAX) {
-            let at = format_seconds(one.at);
-            let message = escape(&one.message);
-            let at = format!("<a href=\"#t={}\">{at}</a>", one.at.micros() as f64 / 1e6);
-            let (title, text) = if findings::is_expectation(&one.check) {
-                ("Not as expected".to_owned(), format!("At {at}: {message}."))
+        for violation in self.run.violations.iter().take(VIOLATIONS_MAX) {
+            let at = format_seconds(violation.at);
+            let message = escape(&violation.message);
+            let at = format!("<a href=\"#t={}\">{at}</a>", violation.at.micros() as f64 / 1e6);
+            let (title, text) = if findings::is_expectation(&violation.invariant) {
+                ("Expectation not met".to_owned(), format!("At {at}: {message}."))
             } else {
-                let rule = escape(&one.property);
-                (format!("{} failed", one.check), format!("{rule} But at {at}: {message}."))
+                let rule = escape(&violation.property);
+                (
+                    format!("{} failed", violation.invariant),
+                    format!("{rule} Violated at {at}: {message}."),
+                )
             };
             let title = escape(&title);
             self.html.push_str(&format!("<dt class=\"failure\">{title}</dt><dd>{text}</dd>"));
@@ -320,42 +330,44 @@ impl Writer<'_> {
         let more = self.run.violations.len().saturating_sub(VIOLATIONS_MAX);
         if more > 0 {
             self.html
-                .push_str(&format!("<dt></dt><dd>and {more} more, among the events below</dd>"));
+                .push_str(&format!("<dt></dt><dd>and {more} more (see the events below)</dd>"));
         }
     }
 
-    /// Each known behaviour of the run, and what to do about a failure that none explains.
-    fn known_behaviours(&mut self) {
+    /// Writes the advice for an unexplained failure, and each known issue that occurred.
+    fn known_issues(&mut self) {
         let run = self.run;
         if let Some(command) = run.report_command().map(escape) {
             self.html.push_str(&format!(
-                "<dt>Not a known behaviour</dt><dd>{UNEXPLAINED} <code>{command}</code></dd>"
+                "<dt>Unexplained failure</dt><dd>{UNEXPLAINED} <code>{command}</code></dd>"
             ));
         }
-        for behaviour in run.known_behaviours() {
+        for issue in run.known_issues() {
             let mut all = run.violations.iter().chain(&run.accepted);
-            let first = all.find(|one| one.kind.known() == Some(behaviour)).expect("it is of one");
+            let first = all
+                .find(|violation| violation.kind.known() == Some(issue))
+                .expect("a violation has this issue");
             let at = format_seconds(first.at);
             let message = &first.message;
-            let mut text = format!("At {at}: {message}. {}", behaviour.paragraph());
-            if !run.accepts(behaviour) {
-                text = format!("{text} {}", behaviour.how_to_accept());
+            let mut text = format!("At {at}: {message}. {}", issue.paragraph());
+            if !run.accepts(issue) {
+                text = format!("{text} {}", issue.how_to_accept());
             }
-            let name = escape(&behaviour.name);
+            let name = escape(&issue.name);
             let text = escape(&text);
             self.html
-                .push_str(&format!("<dt>Known behaviour</dt><dd><code>{name}</code>. {text}</dd>"));
+                .push_str(&format!("<dt>Known issue</dt><dd><code>{name}</code>. {text}</dd>"));
         }
     }
 
-    /// The decisive events, which the interactive page replaces.
+    /// Writes the static list of key events, which the interactive report replaces.
     fn events(&mut self) {
         let run = self.run;
-        let is_decisive = |line: &&TimelineEntry| {
+        let is_key_event = |line: &&TimelineEntry| {
             !matches!(line.kind, TimelineKind::Event | TimelineKind::IdleStep)
         };
         self.html.push_str("<ol class=\"events\">");
-        for line in recording::timeline(run).iter().filter(is_decisive).take(EVENTS_MAX) {
+        for line in run_data::timeline(run).iter().filter(is_key_event).take(EVENTS_MAX) {
             let at = format_seconds(line.at);
             let message = escape(&line.message.to_string());
             let what = match line.kind {

@@ -1,4 +1,4 @@
-//! Draws the lanes of the timeline as SVG, for readers without JavaScript and for documents.
+//! Renders the timeline lanes as SVG, for readers without JavaScript and for documents.
 
 use report::style::format_length;
 
@@ -6,17 +6,17 @@ use super::escape;
 use super::lanes::{Bar, Lane};
 
 const WIDTH: f64 = 1000.0;
-/// The smallest and the largest width of the column with names.
+/// The minimum and maximum width of the name column.
 const NAMES: (f64, f64) = (130.0, 280.0);
 const LANE: f64 = 24.0;
 const PARTITION_LANE: f64 = 53.0;
 const GROUP_GAP: f64 = 12.0;
 const BAR: f64 = 16.0;
-/// As many as `style.css` has.
+/// The number of broker colours in `style.css`.
 const BROKER_COLOURS: usize = 12;
-/// The approximate width of a letter.
+/// The approximate width of a character.
 const LETTER: f64 = 6.2;
-/// The pattern of expected interruptions.
+/// The hatch pattern for expected outages.
 const HATCH: &str = "<defs><pattern id=\"hatch\" width=\"5\" height=\"5\" \
                      patternUnits=\"userSpaceOnUse\" patternTransform=\"rotate(45)\"><rect \
                      width=\"1.5\" height=\"5\"/></pattern></defs>";
@@ -66,12 +66,13 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
     }
     let height = y + 26.0;
     format!(
-        "<svg class=\"lanes\" viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"Timeline of \
-         the run\">{HATCH}{content}</svg>"
+        "<svg class=\"lanes\" viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" \
+         aria-label=\"Timeline of the run\">{HATCH}{content}</svg>"
     )
 }
 
-/// Draws a bar with its text inside. What has no length has it beside, if it ends before `end`.
+/// Draws a bar with its label inside. If a step or violation is too narrow, the label goes next to
+/// the bar, provided that it fits before `end`.
 fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> String {
     let x = scale(bar.from);
     let width = (scale(bar.to) - scale(bar.from)).max(2.0);
