@@ -1,7 +1,7 @@
 // Publishes readings, and prints each one that Kafka has acknowledged.
 //
-// Mistake: acks=1. The leader acknowledges a reading that no follower has, and then fails.
-// Repair: acks=all.
+// Bug: acks=1. The leader acknowledges a reading before it is replicated, and then fails.
+// Fix: acks=all.
 
 import java.util.List;
 import java.util.Properties;
@@ -15,7 +15,7 @@ public class Meter {
         config.put("bootstrap.servers", System.getenv("KAFKA_BOOTSTRAP_SERVERS"));
         config.put("key.serializer", StringSerializer.class);
         config.put("value.serializer", StringSerializer.class);
-        config.put("acks", List.of(args).contains("--repaired") ? "all" : "1");
+        config.put("acks", List.of(args).contains("--fixed") ? "all" : "1");
 
         try (var producer = new KafkaProducer<String, String>(config)) {
             for (int number = 1; ; number++) {

@@ -1,7 +1,7 @@
 // Writes a shipment for each order. The orders are written in transactions.
 //
-// Mistake: it reads uncommitted records, which is the default, and ships orders that were aborted.
-// Repair: isolation.level=read_committed.
+// Bug: the consumer reads uncommitted records (the default), so aborted orders are shipped.
+// Fix: isolation.level=read_committed.
 
 import java.time.Duration;
 import java.util.List;
@@ -23,7 +23,7 @@ public class Shipping {
         config.put("group.id", "shipping");
         config.put("auto.offset.reset", "earliest");
         config.put("enable.auto.commit", false);
-        if (List.of(args).contains("--repaired")) {
+        if (List.of(args).contains("--fixed")) {
             config.put("isolation.level", "read_committed");
         }
 

@@ -1,9 +1,9 @@
 """Writes exactly one payment for each order, in transactions.
 
-Mistake: a zombie is not fenced after a rebalance. The group metadata is read once, before the
-consumer has joined, so it has no generation. A copy that wakes up from a long pause can commit
-orders that another copy has taken over.
-Repair: read the group metadata for each batch (KIP-447).
+Bug: a zombie is not fenced after a rebalance. The group metadata is read only once, before the
+consumer joins, so it has no generation. An instance that resumes after a long pause can commit
+orders that another instance has taken over.
+Fix: read the group metadata for each batch (KIP-447).
 """
 
 import os
@@ -12,7 +12,7 @@ import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-repaired = "--repaired" in sys.argv
+fixed = "--fixed" in sys.argv
 servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
 consumer = Consumer({
     "bootstrap.servers": servers,
@@ -22,11 +22,11 @@ consumer = Consumer({
 })
 producer = Producer({
     "bootstrap.servers": servers,
-    "transactional.id": "cashier-" + os.environ["REHEARSAL_COPY"],
+    "transactional.id": "cashier-" + os.environ["REHEARSAL_INSTANCE"],
     "connections.max.idle.ms": 10_000,  # Works around librdkafka #5511.
 })
 
-# An exception ends the program. This call then aborts its transaction at the next start.
+# An exception terminates the program. On restart, this call aborts the open transaction.
 producer.init_transactions()
 group = consumer.consumer_group_metadata()
 consumer.subscribe(["orders"])
@@ -34,9 +34,9 @@ while True:
     orders = consumer.consume(100, timeout=0.1)
     if not orders:
         continue
-    if repaired:
+    if fixed:
         group = consumer.consumer_group_metadata()
-    time.sleep(0.5)  # Looks up the prices.
+    time.sleep(0.5)  # Stands in for a price lookup.
     producer.begin_transaction()
     for order in orders:
         if order.error():

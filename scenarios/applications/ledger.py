@@ -1,8 +1,8 @@
-"""Books each order exactly once, in transactions.
+"""Writes exactly one booking for each order, in transactions.
 
-Mistake: the offsets are outside the transaction. After a crash between the two commits, the
-orders are booked again.
-Repair: send the offsets to the transaction.
+Bug: offsets are committed outside the transaction. After a crash between the two commits, the
+orders are processed again.
+Fix: send the offsets to the transaction.
 """
 
 import os
@@ -10,7 +10,7 @@ import sys
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-repaired = "--repaired" in sys.argv
+fixed = "--fixed" in sys.argv
 servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
 consumer = Consumer({
     "bootstrap.servers": servers,
@@ -20,11 +20,11 @@ consumer = Consumer({
 })
 producer = Producer({
     "bootstrap.servers": servers,
-    "transactional.id": "ledger-" + os.environ["REHEARSAL_COPY"],
+    "transactional.id": "ledger-" + os.environ["REHEARSAL_INSTANCE"],
     "connections.max.idle.ms": 10_000,  # Works around librdkafka #5511.
 })
 
-# An exception ends the program. This call then aborts its transaction at the next start.
+# An exception terminates the program. On restart, this call aborts the open transaction.
 producer.init_transactions()
 consumer.subscribe(["orders"])
 while True:
@@ -38,7 +38,7 @@ while True:
         producer.produce("bookings", order.value(), order.key())
     positions = {order.partition(): order.offset() + 1 for order in orders}
     offsets = [TopicPartition("orders", *position) for position in positions.items()]
-    if repaired:
+    if fixed:
         producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
         producer.commit_transaction()
     else:

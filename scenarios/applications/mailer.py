@@ -1,8 +1,8 @@
-"""Sends a mail for each order. Its effect is outside Kafka, so it prints what it has done.
+"""Sends an email for each order. This side effect is outside Kafka, so it prints each order's key.
 
-Mistake: the work outlasts max.poll.interval.ms. With a backlog the batches are full and take 12 s.
-The consumer leaves its group, cannot commit, and gets the same orders again.
-Repair: smaller batches.
+Bug: processing exceeds max.poll.interval.ms. With a backlog, batches are full and take 12 s each.
+The consumer leaves its group, fails to commit, and receives the same orders again.
+Fix: use smaller batches.
 """
 
 import os
@@ -11,7 +11,7 @@ import time
 
 from confluent_kafka import Consumer, KafkaException
 
-batch_size = 50 if "--repaired" in sys.argv else 300
+batch_size = 50 if "--fixed" in sys.argv else 300
 consumer = Consumer({
     "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
     "group.id": "mailer",

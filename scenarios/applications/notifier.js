@@ -1,12 +1,12 @@
 // Writes a notification for each order.
 //
-// Mistake: it gives up at the first retriable error. It exits as if it had finished, so nothing
-// starts it again.
-// Repair: leave the error to the consumer, which delivers the order again.
+// Bug: the program gives up on the first retriable error. It exits with status 0, so it is not
+// restarted.
+// Fix: propagate the error to the consumer, which redelivers the order.
 
 const { Kafka } = require("kafkajs");
 
-const repaired = process.argv.includes("--repaired");
+const fixed = process.argv.includes("--fixed");
 const kafka = new Kafka({ brokers: process.env.KAFKA_BOOTSTRAP_SERVERS.split(",") });
 const consumer = kafka.consumer({ groupId: "notifier" });
 const producer = kafka.producer({ retry: { retries: 0 } });
@@ -15,7 +15,7 @@ async function notify({ message: { key, value } }) {
   try {
     await producer.send({ topic: "notifications", messages: [{ key, value }] });
   } catch (error) {
-    if (repaired) throw error;
+    if (fixed) throw error;
     console.error(`Kafka is down: ${error.message}`);
     process.exit();
   }

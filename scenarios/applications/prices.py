@@ -1,8 +1,8 @@
-"""Publishes prices, of which the last one counts, and prints each one that Kafka has acknowledged.
+"""Publishes price updates (the latest wins), and prints each one that Kafka has acknowledged.
 
-Mistake: retries without idempotence, which is the default. A batch that is refused is overtaken by
-the next one, so an old price comes last.
-Repair: an idempotent producer.
+Bug: the producer retries without idempotence (the default). The next batch overtakes a rejected
+batch, so a stale price is written last.
+Fix: use an idempotent producer.
 """
 
 import itertools
@@ -14,7 +14,7 @@ from confluent_kafka import KafkaException, Producer
 
 producer = Producer({
     "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
-    "enable.idempotence": "--repaired" in sys.argv,
+    "enable.idempotence": "--fixed" in sys.argv,
 })
 
 

@@ -1,8 +1,8 @@
 """Writes an invoice for each order: the textbook loop, with librdkafka's defaults.
 
-Mistake: offsets are committed before the output. The consumer commits whatever poll() has
-returned, also while the invoice is still in the producer's queue.
-Repair: store an offset only when its invoice is acknowledged.
+Bug: offsets are committed before the output is written. The consumer auto-commits whatever poll()
+has returned, even while the invoice is still in the producer's queue.
+Fix: store an offset only after its invoice is acknowledged.
 """
 
 import os
@@ -12,13 +12,13 @@ import threading
 
 from confluent_kafka import Consumer, KafkaException, Producer
 
-repaired = "--repaired" in sys.argv
+fixed = "--fixed" in sys.argv
 stopping = threading.Event()
 signal.signal(signal.SIGTERM, lambda *_: stopping.set())
 
 servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
 config = {"bootstrap.servers": servers, "group.id": "shop", "auto.offset.reset": "earliest"}
-if repaired:
+if fixed:
     config["enable.auto.offset.store"] = False
 consumer = Consumer(config)
 producer = Producer({"bootstrap.servers": servers})
@@ -38,7 +38,7 @@ while not stopping.is_set():
     if order.error():
         raise KafkaException(order.error())
     producer.produce("invoices", order.value(), order.key(), on_delivery=check_delivery)
-    if repaired:
+    if fixed:
         producer.flush()
         consumer.store_offsets(order)
 producer.flush()

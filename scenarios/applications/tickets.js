@@ -1,15 +1,15 @@
 // Publishes each ticket once, and prints each one that Kafka has acknowledged.
 //
-// Mistake: no idempotence, which is the default. If a response is lost, the producer sends the
-// ticket again, and it is stored twice.
-// Repair: an idempotent producer.
+// Bug: idempotence is disabled (the default). If a response is lost, the producer resends the
+// ticket, and it is stored twice.
+// Fix: use an idempotent producer.
 
 const { setTimeout: sleep } = require("node:timers/promises");
 const { Kafka } = require("kafkajs");
 
-const repaired = process.argv.includes("--repaired");
+const fixed = process.argv.includes("--fixed");
 const kafka = new Kafka({ brokers: process.env.KAFKA_BOOTSTRAP_SERVERS.split(",") });
-const producer = kafka.producer({ idempotent: repaired, retry: { retries: 5 } });
+const producer = kafka.producer({ idempotent: fixed, retry: { retries: 5 } });
 
 async function main() {
   await producer.connect();

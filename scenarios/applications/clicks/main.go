@@ -1,7 +1,7 @@
-// Publishes clicks in the background, and prints each one that it has handed to the producer.
+// Publishes clicks asynchronously, and prints each one that it has handed to the producer.
 //
-// Mistake: no flush at SIGTERM. The clicks in the producer's buffer are lost at each deployment.
-// Repair: flush before the exit.
+// Bug: the producer is not flushed on SIGTERM, so buffered clicks are lost on every deployment.
+// Fix: flush before exiting.
 package main
 
 import (
@@ -19,7 +19,7 @@ import (
 )
 
 func main() {
-	repaired := flag.Bool("repaired", false, "flush before the exit")
+	fixed := flag.Bool("fixed", false, "flush before exiting")
 	flag.Parse()
 	running, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
@@ -38,7 +38,7 @@ func main() {
 		client.Produce(context.Background(), kgo.KeyStringRecord(id, "/"), checkDelivery)
 		time.Sleep(50 * time.Millisecond)
 	}
-	if *repaired {
+	if *fixed {
 		if err := client.Flush(context.Background()); err != nil {
 			log.Fatal(err)
 		}

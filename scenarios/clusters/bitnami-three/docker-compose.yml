@@ -1,4 +1,4 @@
-# Only Bitnami's images: commas separate the servers, and the image adds the client port to each.
+# Bitnami images only. The server list is comma-separated, and the image appends the client port.
 version: '2'
 services:
   zookeeper-1:

@@ -1,4 +1,4 @@
-# Variables without CFG: the image reads about thirty of them and silently ignores the others.
+# Variables without the CFG prefix. The image supports about thirty and silently ignores the rest.
 version: '2'
 services:
   zookeeper-1:

@@ -1,5 +1,5 @@
-# One broker of three has no chroot, and another has a chroot after each host, which makes an odd
-# path: the three brokers never meet.
+# One of three brokers has no chroot, and another repeats the chroot after each host, which gives
+# an unintended path. The three brokers end up in separate clusters.
 services:
   zookeeper-1:
     image: zookeeper:3.6.3

@@ -1,5 +1,5 @@
-# ../confluent-tabs with spaces, its brokers under `services` and its folders filled in: one server,
-# whose server list has one entry, and three brokers that cannot be reached from outside.
+# ../confluent-tabs indented with spaces, with its brokers under `services` and host paths filled
+# in: one ZooKeeper server with a one-entry server list, and three externally unreachable brokers.
 version: '3'
 
 networks:

@@ -1,5 +1,5 @@
-# Three cp-kafka brokers: the first sets an old variable that the image refuses, the second uses the
-# third's volume, the third has an unknown host name and its own chroot. No offsets topic factor.
+# Broker 1 sets an obsolete variable that cp-kafka rejects, broker 2 uses broker 3's volume, and
+# broker 3 has an unknown host name and its own chroot. Offsets topic replication factor is unset.
 services:
   zookeeper:
     image: confluentinc/cp-zookeeper:5.5.0

@@ -1,5 +1,5 @@
-# One server and one broker, as in the vendor's quick start. Containers reach the broker as
-# `broker`, the machine as `localhost`, and its internal topics have one replica.
+# One ZooKeeper server and one broker, as in Confluent's quick start. Containers reach the broker
+# at `broker`, and the host reaches it at `localhost`. Internal topics have one replica.
 services:
   zookeeper:
     image: confluentinc/cp-zookeeper:5.5.0

@@ -1,5 +1,5 @@
-# One server and one broker, as in the vendor's examples. The replication factor of the offsets
-# topic is not set, so the broker wants three replicas.
+# One ZooKeeper server and one broker, as in Confluent's examples. The offsets topic replication
+# factor is not set, so it defaults to three.
 version: '3'
 services:
   zookeeper:

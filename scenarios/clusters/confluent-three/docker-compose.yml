@@ -1,4 +1,4 @@
-# Confluent 5.5: three servers, three brokers, volumes, and listeners inside and outside Docker.
+# Confluent 5.5: three ZooKeeper servers, three brokers, volumes, internal and external listeners.
 version: '3.7'
 services:
   zookeeper-1:

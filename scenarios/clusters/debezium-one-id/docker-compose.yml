@@ -1,4 +1,4 @@
-# The brokers have no ids of their own: each is broker 1, and only the first one can register.
+# No broker id is set, so every broker defaults to id 1 and only the first can register.
 services:
   zookeeper-1:
     image: debezium/zookeeper:1.2

@@ -1,4 +1,4 @@
-# Debezium's images: the servers find each other by the names zookeeper-1 to zookeeper-3.
+# Debezium images. The ZooKeeper servers address each other as zookeeper-1 to zookeeper-3.
 services:
   zookeeper-1:
     image: debezium/zookeeper:1.2

@@ -1,4 +1,4 @@
-# The example for one node, three times. One node needs no cluster id.
+# The single-node example, copied three times. It sets no cluster id, as one node needs none.
 services:
   kafka-0:
     image: bitnamilegacy/kafka:3.7

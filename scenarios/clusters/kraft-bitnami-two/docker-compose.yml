@@ -1,4 +1,4 @@
-# A second node, so that one may fail.
+# A second node was added in the hope of tolerating one failure.
 services:
   kafka-0:
     image: bitnamilegacy/kafka:3.7

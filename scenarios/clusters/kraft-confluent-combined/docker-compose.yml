@@ -1,4 +1,4 @@
-# Three nodes that are both broker and controller. The log folder is from a tutorial.
+# Three combined broker/controller nodes. The log directory setting is copied from a tutorial.
 services:
   kafka1:
     image: confluentinc/cp-kafka:7.8.0

@@ -1,4 +1,4 @@
-# Two more brokers beside the node of the tutorial, which stays the only controller.
+# Adds two brokers to the tutorial's single node, which remains the only controller.
 services:
   kafka-1:
     image: quay.io/debezium/kafka:2.7

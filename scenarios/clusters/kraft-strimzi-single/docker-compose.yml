@@ -1,4 +1,4 @@
-# Strimzi's image without its operator: the command calls the scripts of Kafka.
+# The Strimzi image without the operator. The container command runs Kafka's scripts directly.
 services:
   kafka:
     image: quay.io/strimzi/kafka:0.47.0-kafka-4.0.0

@@ -1,5 +1,5 @@
-# Server entries in the format of 3.4: since 3.5 the client port has to follow after a semicolon.
-# One broker also lacks ALLOW_PLAINTEXT_LISTENER.
+# Server entries in ZooKeeper 3.4 format. Since 3.5, the client port must follow a semicolon.
+# One broker is also missing ALLOW_PLAINTEXT_LISTENER.
 version: '3.1'
 services:
   zoo1:

@@ -1,4 +1,4 @@
-# As `rehearsal snapshot` writes it, with the zones of the controllers filled in.
+# The output format of `rehearsal snapshot`, with the controllers' zones filled in.
 rehearsal-snapshot: 1
 cluster-id: "c2hvcC1pbi0zLXpvbmVzLQ"
 kafka-version: "4.1"

@@ -1,5 +1,5 @@
-# The three servers of ../wurstmeister-three-by-mistake as one ensemble: an image that reads its
-# variables, a number for each server, and the client port after the semicolon.
+# ../wurstmeister-three-by-mistake fixed to form one ensemble: an image that supports these
+# variables, a unique id for each server, and the client port after the semicolon.
 x-zookeeper: &zookeeper
   image: zookeeper:3.6.3
   networks:

@@ -1,4 +1,4 @@
-# One ensemble, but the brokers advertise `localhost`, which is a different container for each.
+# One ensemble, but the brokers advertise `localhost`, which each container resolves to itself.
 x-zookeeper: &zookeeper
   image: zookeeper:3.6.3
   networks:

@@ -1,4 +1,4 @@
-# All brokers advertise the address of the machine: the second and the third one are refused.
+# All brokers advertise the host's address, so the second and third fail to register.
 x-zookeeper: &zookeeper
   image: zookeeper:3.6.3
   networks:

@@ -1,5 +1,5 @@
-# Modelled on the image's own example: a scalable broker, reached through the machine's address and
-# the published port. Works for one broker with a fixed port; the container creates the topics.
+# Based on the image's example: a scalable broker service, reached through the host's address and
+# the published port. Works for one broker with a fixed port. The container creates the topics.
 version: '2'
 services:
   zookeeper:

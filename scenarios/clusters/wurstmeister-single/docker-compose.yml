@@ -1,4 +1,4 @@
-# A quick start for a single machine: one server, one broker, one topic.
+# A single-host quick start: one ZooKeeper server, one broker and one topic.
 version: '2'
 services:
   zookeeper:

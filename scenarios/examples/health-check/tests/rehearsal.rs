@@ -8,7 +8,7 @@ use rehearsal::build::*;
 use rehearsal::guest::{Net, time};
 use rehearsal::{Scenario, ScenarioError};
 
-/// As it returns a `Result`, the scenario only passes if it finishes.
+/// Because this guest returns a `Result`, the scenario passes only if the guest runs to completion.
 async fn monitor(net: Net) -> io::Result<()> {
     for is_healthy in [true, false, true] {
         let stream = net.connect(&net.brokers()[0]).await?;

@@ -1,7 +1,7 @@
 //! Writes an invoice for each order.
 //!
-//! Mistake: a delivery error is only logged, and the offset of the order is committed all the same.
-//! Repair (`--repaired`): exit with the error, so that the next start reads the order again.
+//! Bug: a delivery error is only logged, and the order's offset is committed anyway.
+//! Fix (`--fixed`): exit with the error, so that the order is consumed again after a restart.
 
 use std::env;
 use std::error::Error;
@@ -13,7 +13,7 @@ use rdkafka::{ClientConfig, Message};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let repaired = env::args().any(|argument| argument == "--repaired");
+    let fixed = env::args().any(|argument| argument == "--fixed");
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", env::var("KAFKA_BOOTSTRAP_SERVERS")?);
     let producer: FutureProducer = config.create()?;
@@ -31,7 +31,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
             .payload(order.payload().unwrap_or_default());
         if let Err((error, _)) = producer.send(invoice, Timeout::Never).await {
             eprintln!("cannot write an invoice: {error}");
-            if repaired {
+            if fixed {
                 return Err(error.into());
             }
         }

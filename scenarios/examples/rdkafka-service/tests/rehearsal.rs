@@ -1,4 +1,4 @@
-//! Runs the service, as it is, against a simulated cluster.
+//! Runs the unmodified service binary against a simulated cluster.
 
 use std::error::Error;
 
@@ -25,13 +25,13 @@ fn a_lost_response_loses_no_invoice() -> Result<(), Box<dyn Error>> {
 }
 
 #[test]
-fn the_search_finds_the_mistake() -> Result<(), Box<dyn Error>> {
+fn the_search_finds_the_bug() -> Result<(), Box<dyn Error>> {
     assert_eq!(scenario(&[BILLING]).build()?.search()?.verdict, Verdict::Fail);
     Ok(())
 }
 
 #[test]
-fn the_repaired_service_passes_the_search() -> Result<(), Box<dyn Error>> {
-    scenario(&[BILLING, "--repaired"]).build()?.search()?.assert_holds();
+fn the_fixed_service_passes_the_search() -> Result<(), Box<dyn Error>> {
+    scenario(&[BILLING, "--fixed"]).build()?.search()?.assert_holds();
     Ok(())
 }

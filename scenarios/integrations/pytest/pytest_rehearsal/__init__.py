@@ -24,7 +24,7 @@ rm -rf "$data"
 def _binary():
     if "REHEARSAL" in os.environ:
         return os.environ["REHEARSAL"]
-    # The wheel's command is not on the path unless its environment is activated.
+    # The wheel's binary is not on the PATH unless its virtual environment is activated.
     files = metadata.files("kafka-rehearsal")
     return next(file.locate() for file in files if file.name == "rehearsal")
 
@@ -38,41 +38,40 @@ def _run(*arguments):
 
 
 class Cluster:
-    """A cluster on free ports. `bootstrap` is the value for `bootstrap.servers`."""
+    """A running cluster. `bootstrap` is the value for `bootstrap.servers`."""
 
     def __init__(self, bootstrap, control):
         self.bootstrap = bootstrap
         self.control = control
 
     def ctl(self, *arguments):
-        """Runs `rehearsal ctl`, and returns its output: for a fault, the name of the node."""
+        """Runs `rehearsal ctl` and returns its output (for a fault, the node name)."""
         return _run("ctl", "--url", self.control, *arguments)
 
 
 class Rehearsal:
-    """The methods take the arguments of the commands with the same names."""
+    """The methods take the same arguments as the corresponding `rehearsal` commands."""
 
     def __init__(self, cleanup):
         self._cleanup = cleanup
 
     def test(self, *arguments):
-        """Returns the report if the program passes, and otherwise fails the test with it."""
+        """Returns the report if the application passes. Otherwise fails the test with it."""
         return _run("test", *arguments)
 
     def up(self, *arguments):
-        """Returns a cluster that is ready. It is removed when the test ends."""
+        """Starts a cluster and waits until it is ready. The cluster is removed after the test."""
         command = ["sh", "-c", _SUPERVISOR, "sh", _binary(), "up", "--json", *map(str, arguments)]
         process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self._cleanup.enter_context(process)
-        line = process.stdout.readline()
-        if not line:
-            pytest.fail("`rehearsal up` has failed: see its message on stderr", pytrace=False)
-        addresses = json.loads(line)
+        addresses = json.loads(process.stdout.readline() or "{}")
+        if addresses.get("type") != "local-cluster":
+            pytest.fail("`rehearsal up` failed; see stderr for details", pytrace=False)
         return Cluster(addresses["bootstrap"], addresses["control"])
 
 
 @pytest.fixture
 def rehearsal():
-    """Tests a program against Kafka's faults (`test`), or starts a cluster (`up`)."""
+    """Tests an application under Kafka faults (`test`), or starts a local cluster (`up`)."""
     with ExitStack() as cleanup:
         yield Rehearsal(cleanup)

@@ -14,7 +14,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
 
 /**
  * A thin wrapper around {@code rehearsal test}, {@code up} and {@code ctl}. The methods take the
- * arguments of the commands with the same names.
+ * same arguments as the corresponding commands.
  */
 public final class Rehearsal implements AfterEachCallback {
     private static final String BINARY = System.getenv().getOrDefault("REHEARSAL", "rehearsal");
@@ -33,20 +33,20 @@ public final class Rehearsal implements AfterEachCallback {
 
     private final List<Process> supervisors = new ArrayList<>();
 
-    /** A cluster on free ports. {@code bootstrap} is the value for {@code bootstrap.servers}. */
+    /** A running cluster. {@code bootstrap} is the value for {@code bootstrap.servers}. */
     public record Cluster(String bootstrap, String control) {
-        /** Returns the output: for a fault, the name of the node. */
+        /** Runs {@code rehearsal ctl} and returns its output (for a fault, the node name). */
         public String ctl(String... arguments) throws IOException, InterruptedException {
             return run(concat(List.of(BINARY, "ctl", "--url", control), arguments));
         }
     }
 
-    /** Returns the report if the program passes, and otherwise fails the test with it. */
+    /** Returns the report if the application passes. Otherwise fails the test with it. */
     public String test(String... arguments) throws IOException, InterruptedException {
         return run(concat(List.of(BINARY, "test"), arguments));
     }
 
-    /** Tests a main class in a JVM of its own, with the class path of the test. */
+    /** Tests a main class in a separate JVM, with the test's class path. */
     public String test(Class<?> main, String... options) throws IOException, InterruptedException {
         String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
         String classPath = System.getProperty("java.class.path");
@@ -54,15 +54,15 @@ public final class Rehearsal implements AfterEachCallback {
         return run(concat(command, "--", java, "-cp", classPath, main.getName()));
     }
 
-    /** Returns a cluster that is ready. It is removed when the test ends. */
+    /** Starts a cluster and waits until it is ready. The cluster is removed after the test. */
     public Cluster up(String... arguments) throws IOException {
         var command =
                 concat(List.of("sh", "-c", SUPERVISOR, "sh", BINARY, "up", "--json"), arguments);
         var supervisor = new ProcessBuilder(command).redirectError(Redirect.INHERIT).start();
         supervisors.add(supervisor);
         String addresses = supervisor.inputReader().readLine();
-        if (addresses == null) {
-            fail("`rehearsal up` has failed: see its message on stderr");
+        if (addresses == null || !addresses.contains("\"type\":\"local-cluster\"")) {
+            fail("`rehearsal up` failed; see stderr for details");
         }
         return new Cluster(field(addresses, "bootstrap"), field(addresses, "control"));
     }
@@ -77,7 +77,7 @@ public final class Rehearsal implements AfterEachCallback {
     }
 
     private static String run(List<String> command) throws IOException, InterruptedException {
-        // A file, because @Timeout could not interrupt a read from a pipe.
+        // Write the output to a file, because @Timeout cannot interrupt a read from a pipe.
         var output = Files.createTempFile("rehearsal", ".txt");
         output.toFile().deleteOnExit();
         var builder = new ProcessBuilder(command).redirectErrorStream(true);

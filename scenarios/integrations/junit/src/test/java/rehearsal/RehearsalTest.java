@@ -19,17 +19,17 @@ class RehearsalTest {
     }
 
     @Test
-    void aSuccessReturnsTheTextOfTheCommand() throws Exception {
+    void successReturnsTheCommandOutput() throws Exception {
         assertTrue(rehearsal.test("--help").contains("--input"));
     }
 
     @Test
-    void aFailureHasTheTextOfTheCommand() {
+    void failureIncludesTheCommandOutput() {
         assertFails("out of paper", () -> rehearsal.test(Printer.class, "--input", "orders"));
     }
 
     @Test
-    void aClusterHasFaultsOnCall() throws Exception {
+    void ctlInjectsFaults() throws Exception {
         var cluster = rehearsal.up("--controllers", "1", "--brokers", "1", "--topic", "orders");
         assertEquals("kafka-1", cluster.ctl("kill", "leader(orders-0)"));
         assertTrue(cluster.ctl("status").contains(cluster.bootstrap() + "  down"));
@@ -38,11 +38,11 @@ class RehearsalTest {
 
     @Test
     void aClusterThatCannotStartFailsTheTest() {
-        assertFails("has failed", () -> rehearsal.up("--brokers", "many"));
+        assertFails("`rehearsal up` failed", () -> rehearsal.up("--brokers", "many"));
     }
 
     @AfterAll
-    static void noProcessIsLeft() {
+    static void noProcessIsLeaked() {
         assertEquals(0, ProcessHandle.current().descendants().count());
     }
 
