@@ -1,4 +1,4 @@
-"""Checks of `rehearsal up` itself. Each docstring is a row of the table."""
+"""Tests of `rehearsal up` itself. Each test's docstring is its row in the results table."""
 
 import difflib
 import json
@@ -37,13 +37,14 @@ def restart_rounds(binary, how):
         for _ in range(10):
             producer = confluent.Producer({"bootstrap.servers": cluster.bootstrap})
             enough = len(acknowledged) + 200
-            # Some records are in flight at the end.
+            # Some records are still in flight when the loop ends.
             while len(acknowledged) < enough:
                 for value in new_values():
                     producer.produce("orders", value, value, on_delivery=delivered)
                 producer.poll(0.005)
             assert cluster.stop(how) == (0 if how == signal.SIGINT else -how)
-            # Collects the last acknowledgements. The other records would wait for five minutes.
+            # Collect the last acknowledgements. The remaining records would take five minutes to
+            # time out.
             producer.flush(0.1)
             del producer
             began = time.monotonic()
@@ -55,17 +56,17 @@ def restart_rounds(binary, how):
 
 
 def kill_rounds(binary):
-    """ten rounds of `kill -9` under load: leaders within 10 s, nothing acknowledged is missing"""
+    """ten rounds of `kill -9` under load: leaders elected within 10 s, no acknowledged data lost"""
     restart_rounds(binary, signal.SIGKILL)
 
 
 def ctrl_c_rounds(binary):
-    """the same with Ctrl-C"""
+    """the same ten rounds with Ctrl-C instead of `kill -9`"""
     restart_rounds(binary, signal.SIGINT)
 
 
 def closed_laptop(binary):
-    """the whole process stands still for 25 s, longer than all sessions, and goes on"""
+    """the cluster recovers after a 25 s process suspension that exceeds all session timeouts"""
     with Cluster(binary, "--topic", "orders:3") as cluster:
         driver = ConfluentKafka(cluster.bootstrap)
         acknowledged = driver.produce("orders", "default", new_values())
@@ -80,7 +81,7 @@ def closed_laptop(binary):
 
 
 def faults(binary):
-    """`pause`, `isolate` and `slow-disk` hold up a producer until they end; nothing is lost"""
+    """`pause`, `isolate` and `slow-disk` block a producer until they end; no data is lost"""
     with Cluster(binary, "--topic", "orders:3") as cluster:
         driver, pool = ConfluentKafka(cluster.bootstrap), ThreadPoolExecutor()
         produce = lambda: driver.produce("orders", "default", new_values(50))
@@ -103,7 +104,7 @@ def faults(binary):
 
 
 def smallest_cluster(binary):
-    """one server and one broker: a topic on first use, a group, a transaction"""
+    """one quorum node and one broker: topic auto-creation, a consumer group, a transaction"""
     with Cluster(binary, *SMALLEST) as cluster:
         driver, values = ConfluentKafka(cluster.bootstrap), new_values()
         driver.transact("orders", "commit", values)
@@ -125,7 +126,7 @@ def create_with_zookeeper(zk):
 
 
 def command_line_tools(binary):
-    """Kafka's tools: topics, console clients, groups, a reassignment, through kills"""
+    """Kafka's tools: topics, console clients, groups, a reassignment, while nodes are killed"""
     with Cluster(binary) as cluster:
         tools = Tools(cluster.bootstrap)
         describe = lambda options: tools.output(f"topics --describe {options}")
@@ -162,7 +163,7 @@ def command_line_tools(binary):
 
 
 def kafka_streams(binary):
-    """Kafka Streams counts exactly once while brokers, a controller and itself are killed"""
+    """Kafka Streams counts exactly once while brokers, a controller and the app are killed"""
     with Cluster(binary, "--topic=numbers:3", "--topic=counts:3") as cluster:
         command = [*java(), "StreamsCount", cluster.bootstrap, tempfile.mkdtemp()]
         streams, driver = subprocess.Popen(command), ConfluentKafka(cluster.bootstrap)
@@ -175,7 +176,7 @@ def kafka_streams(binary):
         with Member(driver, "counts", "reader", "read_committed") as reader:
             for victim in ("kafka-1", "streams", "kafka-2", "controller", "kafka-3"):
                 produce()
-                # Not for all of them: the kill is to hit a transaction.
+                # Do not wait for all counts, so that the kill interrupts a transaction.
                 wait_for("counts", lambda: len(reader.values) > digits.total() - 100)
                 produce()
                 if victim == "streams":
@@ -194,7 +195,7 @@ def kafka_streams(binary):
 
 
 def zookeeper_transcript(binary):
-    """ZooKeeper's Java client gets the answers of 3.8.0: watches, containers, TTL, ACLs"""
+    """responses to the ZooKeeper Java client match 3.8.0: watches, containers, TTL, ACLs"""
     with Cluster(binary, "--brokers", "0") as cluster:
         command = [*java("zookeeper"), "ZooKeeperTranscript", cluster.connect]
         found = subprocess.check_output(command, text=True)
@@ -207,7 +208,7 @@ def connect(address):
 
 
 def slow_readers(binary):
-    """ten ZooKeeper clients ask for 200 MB each and do not read: the process stays below 200 MB"""
+    """ten ZooKeeper clients each request 200 MB without reading it: memory stays below 200 MB"""
     frame = lambda body: struct.pack(">i", len(body)) + body
     handshake = frame(struct.pack(">iqiq", 0, 0, 40_000, 0) + frame(bytes(16)))
     get_data = frame(struct.pack(">ii", 1, 4) + frame(b"/large") + b"\0")
@@ -229,7 +230,7 @@ def slow_readers(binary):
 
 
 def few_file_handles(binary):
-    """with `ulimit -n 128`, 200 idle connections do not make a disk fail"""
+    """with `ulimit -n 128`, 200 idle connections do not cause a disk failure"""
     limited = ["sh", "-c", 'ulimit -n 128 && exec "$@"', "sh"]
     with Cluster(binary, *SMALLEST, "--topic", "orders:3", prefix=limited) as cluster:
         driver = ConfluentKafka(cluster.bootstrap)
@@ -243,7 +244,7 @@ def few_file_handles(binary):
 
 
 def send_all(producer, topic, records):
-    """Takes the arguments of `produce` for each record. Returns their errors and messages."""
+    """Sends `records`, each given as arguments to `produce`. Returns their errors and messages."""
     results = []
     for record in records:
         producer.produce(topic, **record, on_delivery=lambda *result: results.append(result))
@@ -252,7 +253,7 @@ def send_all(producer, topic, records):
 
 
 def fast_producer(binary):
-    """3,000 records of 100 kB, handed over at once, are in the log once"""
+    """a burst of 3,000 records of 100 kB each is written to the log exactly once"""
     with Cluster(binary, "--topic", "orders") as cluster:
         producer = confluent.Producer({"bootstrap.servers": cluster.bootstrap})
         results = send_all(producer, "orders", [{"value": bytes(100_000)}] * 3000)
@@ -260,7 +261,7 @@ def fast_producer(binary):
 
 
 def java_round_trip(cluster, properties):
-    """Returns the values in `orders-0`, to which it adds `java`."""
+    """Appends `java` to `orders-0` with the Java client, and returns the values read back."""
     file = Path(cluster.folder.name, "round-trip.properties")
     file.write_text(properties)
     command = [*java(), "RoundTrip", cluster.bootstrap, "orders", file]
@@ -268,7 +269,7 @@ def java_round_trip(cluster, properties):
 
 
 def rewritten_batches(binary):
-    """Java and kcat read batches with `LogAppendTime`, in each `compression.type` of the broker"""
+    """Java and kcat read batches with `LogAppendTime`, for each broker `compression.type`"""
     for codec in ["gzip", "snappy", "lz4", "zstd", "uncompressed"]:
         options = [f"--set=compression.type={codec}"]
         options.append("--set=log.message.timestamp.type=LogAppendTime")
@@ -284,7 +285,7 @@ def rewritten_batches(binary):
 
 
 def logins(binary):
-    """with `--tls --user`: Java and librdkafka with PLAIN and SCRAM, kcat with the written file"""
+    """`--tls --user`: Java and librdkafka with PLAIN and SCRAM, kcat with the generated config"""
     with Cluster(binary, "--topic", "orders", "--tls", "--user", "ann:secret") as cluster:
         folder = Path(cluster.folder.name)
         java, librdkafka = folder / "java.properties", folder / "librdkafka.properties"
@@ -303,7 +304,7 @@ def logins(binary):
             assert java_round_trip(cluster, properties) == expected
 
 
-# The checks of one job run one after another.
+# The tests within a job run sequentially.
 JOBS = {
     "restarts": [kill_rounds, ctrl_c_rounds, closed_laptop],
     "cluster": [faults, smallest_cluster, few_file_handles],

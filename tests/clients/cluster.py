@@ -13,7 +13,7 @@ DEFAULT_BINARY = Path(__file__).resolve().parents[2] / "target/release/rehearsal
 
 
 class Violation(Exception):
-    """Records were lost, duplicated or wrongly visible. No timing excuses that."""
+    """Records were lost, duplicated or incorrectly visible. Timing can never justify this."""
 
 
 def wait_for(what, condition, seconds=75):
@@ -25,7 +25,7 @@ def wait_for(what, condition, seconds=75):
 
 
 def control(url, command):
-    """Sends a command such as `kill/controller`, and returns the nodes that it has affected."""
+    """Sends a command such as `kill/controller`, and returns the affected nodes."""
     request = urllib.request.Request(url + command, method="POST")
     without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:

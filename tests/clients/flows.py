@@ -1,4 +1,4 @@
-"""What every Kafka client does, once on a healthy cluster and once while a broker is killed."""
+"""The flows that every Kafka client runs: on a healthy cluster, and while a broker is killed."""
 
 import itertools
 import threading
@@ -16,7 +16,7 @@ numbers = itertools.count()
 
 
 def new_values(count=20):
-    """Unique, and repetitive: clients send uncompressed what does not shrink."""
+    """Returns unique, compressible values. Clients skip compression if it saves no space."""
     return [f"{next(numbers):060}" for _ in range(count)]
 
 
@@ -27,7 +27,7 @@ def new_consumer(cluster, group):
 
 
 def read_back(cluster, topic, acknowledged):
-    """Returns the values of each partition. All acknowledged ones must be among them."""
+    """Returns the values in each partition, which must include all acknowledged values."""
     consumer, logs = new_consumer(cluster, "reader"), {number: [] for number in PARTITIONS}
     consumer.assign([confluent.TopicPartition(topic, number, 0) for number in PARTITIONS])
     missing, unfinished = set(acknowledged), set(PARTITIONS)
@@ -46,7 +46,7 @@ def read_back(cluster, topic, acknowledged):
 
 
 def retrying(attempt):
-    """As an application does when its client gives up."""
+    """Retries `attempt`, as an application would after its client gives up."""
     for _ in range(30):
         try:
             return attempt()
@@ -65,7 +65,7 @@ def coordinator(internal_topic, name):
 class Flows:
     TITLES = {
         "codecs": "produce and consume, with every codec",
-        "acks_all": "acks=all loses nothing",
+        "acks_all": "no data loss with acks=all",
         "idempotence": "idempotent: in order, no duplicates",
         "group": "subscribe, rebalance, commit",
         "transactions": "transactions",
@@ -77,8 +77,8 @@ class Flows:
         self.leader = f"leader({topic}-0)"
 
     def repeat(self, step, victim, expires=True):
-        """Calls `step` once. With `kills`, calls it again and again while the victim is killed,
-        until it succeeds without that broker, and once more after its restart."""
+        """Calls `step` once. With `kills`, also kills the victim, calls `step` repeatedly until it
+        succeeds without that broker, and calls it once more after the broker restarts."""
         step()
         if not self.kills:
             return
@@ -90,7 +90,7 @@ class Flows:
                 (node,) = self.cluster.ctl(f"kill/{victim}")
                 time.sleep(0.5)
                 if expires and node.startswith("kafka-"):
-                    # Instead of the session timeout of 18 s, or of 9 s with KRaft.
+                    # Avoid waiting for the session timeout (18 s, or 9 s in KRaft mode).
                     self.cluster.ctl(f"expire-session/{node}")
                 return node
             finally:
@@ -115,7 +115,7 @@ class Flows:
         last_round = []
 
         def step():
-            # With aiokafka's acks=1, earlier rounds may die with the leader.
+            # With aiokafka's acks=1, records from earlier rounds may be lost with the leader.
             last_round.clear()
             for mode in ("default", *self.driver.codecs):
                 self.produce(mode, last_round)
@@ -185,7 +185,8 @@ class Flows:
             wait_for("the offset of the transaction", lambda: self.committed()[0] == 20)
 
     def admin(self):
-        # Even on a healthy cluster, a broker may not know yet what the controller has confirmed.
+        # Even on a healthy cluster, a broker may not yet have a change that the controller
+        # confirmed.
         attempt = lambda: self.driver.admin(f"scratch-{next(numbers)}", self.topic)
         with Member(self.driver, self.topic, self.topic) as member:
             wait_for("an assignment", lambda: member.partitions)

@@ -1,5 +1,5 @@
-"""A pytest plugin that gives kazoo's unmodified tests the ensemble of `rehearsal up`. Tests that
-stop and start servers do so through its control interface."""
+"""A pytest plugin that runs kazoo's unmodified tests against a `rehearsal up` ensemble. Tests stop
+and start servers through its control interface."""
 
 import json
 import os
@@ -9,7 +9,7 @@ import pytest
 
 from cluster import control
 
-# By a part of the test's name.
+# The tests to skip, keyed by a substring of the test name.
 NOT_RUN = {
     "SSLClient": "TLS is not implemented",
     "test_sasl": "SASL is not implemented",
@@ -42,7 +42,7 @@ class Ensemble(list):
             server.run()
 
     def terminate(self):
-        """All tests share the ensemble."""
+        """Does nothing, because all tests share the ensemble."""
 
     def get_logs(self):
         return []

@@ -1,5 +1,5 @@
-"""Compares the speed of `rehearsal up` between builds, in turns. kcat writes records of 100 bytes
-with acks=all to three replicas and reads them back; kazoo sends pipelined requests."""
+"""Compares the throughput of `rehearsal up` builds, alternating between them. kcat writes 100-byte
+records with acks=all to three replicas and reads them back; kazoo sends pipelined requests."""
 
 import argparse
 import os

@@ -1,4 +1,5 @@
-//! The injected defects of all protocols, and what the scenarios in `scenarios/failing` switch on.
+//! Lists the injected bugs of all protocol crates, and the bugs and mechanisms that each scenario
+//! in `scenarios/failing` enables.
 
 use std::fmt::Debug;
 use std::fs;
@@ -13,15 +14,15 @@ use serde_json::{Value, json};
 
 use crate::{scenarios, stem};
 
-/// The key of injected defects in a table of mechanisms.
-pub const INJECTED: &str = "injected-defects";
+/// The key that lists the injected bugs in a `*-mechanisms` table.
+pub const INJECTED: &str = "injected-bugs";
 
-/// The release on which defects are tried with ZooKeeper. In later ones, leaders no longer write
-/// the ISR themselves, so the defects in that code would have no effect.
+/// The Kafka release used to test injected bugs in ZooKeeper mode. In later releases, leaders no
+/// longer write the ISR to ZooKeeper themselves, so bugs in that code would have no effect.
 pub const BASELINE_RELEASE: &KafkaRelease = table::V2_5;
 
-/// The mechanisms of [`BASELINE_RELEASE`] with its known bugs switched off, so that each can be
-/// tried alone.
+/// The mechanisms of [`BASELINE_RELEASE`] with its known bugs disabled, so that each bug can be
+/// tested in isolation.
 pub fn kafka_baseline() -> Mechanisms {
     let mut mechanisms = Mechanisms::of(BASELINE_RELEASE);
     mechanisms.isr_write = IsrWrite::NonBlocking;
@@ -32,22 +33,22 @@ pub fn kafka_baseline() -> Mechanisms {
     mechanisms
 }
 
-/// A variant of one of the enums `InjectedDefect`.
+/// A variant of a protocol crate's `InjectedBug` enum.
 #[derive(Clone, Debug)]
-pub struct DeclaredDefect {
+pub struct DeclaredBug {
     /// `kafka-mechanisms`, `kraft-mechanisms` or `zookeeper-mechanisms`
     pub table: &'static str,
-    /// Its name in Rust.
+    /// The Rust identifier of the injected bug.
     pub variant: String,
-    /// Its name in scenarios.
+    /// The name of the injected bug in scenario files.
     pub word: String,
     pub description: &'static str,
     pub ticket: Option<&'static str>,
 }
 
-pub fn declared_defects() -> Vec<DeclaredDefect> {
-    fn of<D: Defect + Debug + Serialize>(table: &'static str) -> Vec<DeclaredDefect> {
-        let declared = D::ALL.iter().map(|defect| DeclaredDefect {
+pub fn declared_bugs() -> Vec<DeclaredBug> {
+    fn of<D: Defect + Debug + Serialize>(table: &'static str) -> Vec<DeclaredBug> {
+        let declared = D::ALL.iter().map(|defect| DeclaredBug {
             table,
             variant: format!("{defect:?}"),
             word: scenario_word(&json!(defect)),
@@ -57,9 +58,9 @@ pub fn declared_defects() -> Vec<DeclaredDefect> {
         declared.collect()
     }
     [
-        of::<broker::defect::InjectedDefect>("kafka-mechanisms"),
-        of::<kraft::defect::InjectedDefect>("kraft-mechanisms"),
-        of::<zookeeper::defect::InjectedDefect>("zookeeper-mechanisms"),
+        of::<broker::defect::InjectedBug>("kafka-mechanisms"),
+        of::<kraft::defect::InjectedBug>("kraft-mechanisms"),
+        of::<zookeeper::defect::InjectedBug>("zookeeper-mechanisms"),
     ]
     .concat()
 }
@@ -67,11 +68,11 @@ pub fn declared_defects() -> Vec<DeclaredDefect> {
 /// A file in `scenarios/failing`.
 #[derive(Clone, Debug)]
 pub struct FailingScenario {
-    /// `CHECK--STORY`
+    /// The file stem, in the form `INVARIANT--DESCRIPTION`.
     pub name: String,
     pub source: String,
     pub is_kraft: bool,
-    /// The mechanisms that it sets, by table and key.
+    /// The mechanisms that the scenario sets, indexed by table and then by key.
     mechanisms: Value,
 }
 
@@ -79,9 +80,9 @@ impl FailingScenario {
     pub fn all() -> Vec<Self> {
         let mut all = Vec::new();
         for path in scenarios("failing") {
-            let source = fs::read_to_string(&path).expect("a scenario file is text");
+            let source = fs::read_to_string(&path).expect("the scenario file is readable");
             let file = scenario::parse(&source, stem(&path)).expect("shipped scenarios are valid");
-            let cluster = file.build_cluster(None).expect("it defines its own cluster");
+            let cluster = file.build_cluster(None).expect("the scenario defines its own cluster");
             let plan = scenario::plan::make_plan(&file, &cluster, 1);
             let mechanisms = json!({
                 "kafka-mechanisms": plan.kafka_mechanisms,
@@ -94,8 +95,8 @@ impl FailingScenario {
         all
     }
 
-    /// Whether it chooses this mechanism, or injects this defect.
-    pub fn switches_on(&self, table: &str, key: &str, word: &str) -> bool {
+    /// Returns whether the scenario selects the given mechanism or injects the given bug.
+    pub fn enables(&self, table: &str, key: &str, word: &str) -> bool {
         match &self.mechanisms[table][key] {
             Value::Array(all) => all.iter().any(|value| scenario_word(value) == word),
             value => scenario_word(value) == word,
@@ -103,7 +104,7 @@ impl FailingScenario {
     }
 }
 
-/// The word in scenarios for the serialised name of a mechanism or a defect.
+/// Converts the serialised name of a mechanism or injected bug to its spelling in scenario files.
 fn scenario_word(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_lowercase().replace('_', "-")
 }

@@ -18,84 +18,97 @@ use zookeeper::release::table;
 
 /// The root of the workspace.
 pub fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace is above").to_path_buf()
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .expect("the workspace root is the parent directory")
+        .to_path_buf()
 }
 
-/// The scenario files in a folder below `scenarios/`, sorted.
-pub fn scenarios(folder: &str) -> Vec<PathBuf> {
-    let entries = fs::read_dir(root().join("scenarios").join(folder)).expect("the folder exists");
-    let paths = entries.map(|entry| entry.expect("an entry can be read").path());
+/// The scenario files in a subdirectory of `scenarios/`, sorted by name.
+pub fn scenarios(directory: &str) -> Vec<PathBuf> {
+    let entries =
+        fs::read_dir(root().join("scenarios").join(directory)).expect("the directory exists");
+    let paths = entries.map(|entry| entry.expect("the directory entry is readable").path());
     let is_toml = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "toml");
     let mut files: Vec<_> = paths.filter(is_toml).collect();
     files.sort();
     files
 }
 
-/// The seeds in `REHEARSAL_SEEDS`, or else the few with which `cargo test` stays quick.
+/// The seeds in `REHEARSAL_SEEDS`. Defaults to `few`, a small range that keeps `cargo test` fast.
 pub fn seeds_or(few: RangeInclusive<u64>) -> RangeInclusive<u64> {
     let parse = |seeds: String| parse_seeds(&seeds).expect("seeds are written as 1..50");
     std::env::var("REHEARSAL_SEEDS").map_or(few, parse)
 }
 
-/// Whether more seeds were asked for. Suites that otherwise take a sample then run everything.
+/// Returns whether `REHEARSAL_SEEDS` specifies more than one seed. If so, suites that normally run
+/// a sample of their cases run all of them.
 pub fn is_thorough() -> bool {
     seeds_or(1..=1).count() > 1
 }
 
-/// The scenarios of the library: every tenth, unless the tests are [thorough](is_thorough).
+/// Every tenth library scenario, or all of them if [`is_thorough`] is true.
 pub fn library_sample() -> Vec<PathBuf> {
     scenarios("library").into_iter().step_by(if is_thorough() { 1 } else { 10 }).collect()
 }
 
 /// The name of a file without its extension.
 pub fn stem(path: &Path) -> &str {
-    path.file_stem().and_then(|stem| stem.to_str()).expect("scenario files have plain names")
+    path.file_stem().and_then(|stem| stem.to_str()).expect("the file name is UTF-8")
 }
 
-/// The check that a scenario in `scenarios/failing` is named after: what stands before `--`.
-pub fn check_named(stem: &str) -> &str {
-    stem.split_once("--").expect("failing scenarios are named CHECK--STORY").0
+/// The invariant that a scenario in `scenarios/failing` is named after: the part of the file name
+/// before `--`.
+pub fn invariant_named(stem: &str) -> &str {
+    stem.split_once("--").expect("failing scenarios are named INVARIANT--DESCRIPTION").0
 }
 
 /// Runs a scenario file that contains its own cluster.
 ///
 /// A `seed` in the file takes precedence.
 pub fn run_scenario(path: &Path, seed: u64) -> Run {
-    let source = fs::read_to_string(path).expect("a scenario file is text");
+    let source = fs::read_to_string(path).expect("the scenario file is readable");
     run_source(&source, &path.display().to_string(), seed)
 }
 
-/// The same for the text of such a file.
+/// Like [`run_scenario`], but takes the scenario source instead of a path.
 pub fn run_source(source: &str, name: &str, seed: u64) -> Run {
     run_observed(source, name, seed, &mut RunObserver::default())
 }
 
-/// The same with an observer.
+/// Like [`run_source`], but with an observer.
 pub fn run_observed(source: &str, name: &str, seed: u64, observer: &mut RunObserver<'_>) -> Run {
     let scenario = scenario::parse(source, name).unwrap_or_else(|problems| {
         panic!("{name} does not parse:\n{}", scenario::render(&problems, false))
     });
-    let cluster = scenario.build_cluster(None).expect("it defines its own cluster");
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
     let plan = plan::make_plan(&scenario, &cluster, scenario.seed.unwrap_or(seed));
     runner::run(&plan, &cluster, observer)
 }
 
-/// Asserts that a generated file of the workspace has this text. With `INSTA_UPDATE=always`, as for
-/// snapshots, it is written instead.
+/// Asserts that a generated file in the workspace matches `text`. With `INSTA_UPDATE=always`, the
+/// file is overwritten instead, as snapshots are.
 pub fn assert_generated(path: &str, text: &str) {
     let file = root().join(path);
     if std::env::var("INSTA_UPDATE").is_ok_and(|update| update == "always") {
-        fs::write(&file, text).expect("the workspace can be written");
+        fs::write(&file, text).expect("the workspace is writable");
     }
     let committed = fs::read_to_string(&file).unwrap_or_default();
     assert!(committed == text, "{path} is outdated: run this test with INSTA_UPDATE=always");
 }
 
-/// The violations of a run, for assertion messages.
+/// Formats a run's violations and inconclusive reasons for assertion messages.
 pub fn problems(run: &Run) -> String {
     let violations = run.violations.iter();
     let mut lines: Vec<_> = violations
-        .map(|one| format!("{} at {:.3} s: {}", one.check, one.at.as_secs_f64(), one.message))
+        .map(|violation| {
+            format!(
+                "{} at {:.3} s: {}",
+                violation.invariant,
+                violation.at.as_secs_f64(),
+                violation.message
+            )
+        })
         .collect();
     lines.extend(run.inconclusive_reasons.iter().map(ToString::to_string));
     lines.join("\n")
@@ -106,9 +119,9 @@ pub fn properties(settings: &[(&str, &str)]) -> Vec<(String, String)> {
     settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
 }
 
-/// Starts three ZooKeeper servers on loopback that store their files below `folder`. Returns their
+/// Starts three ZooKeeper servers on loopback that store their files under `directory`. Returns the
 /// connect string.
-pub fn start_ensemble(live: &mut LiveCluster, folder: &Path) -> String {
+pub fn start_ensemble(live: &mut LiveCluster, directory: &Path) -> String {
     let servers = [(1, "zk-1", 2181), (2, "zk-2", 2182), (3, "zk-3", 2183)];
     for (_, name, client_port) in servers {
         // The client port is bound on all addresses, so each server needs a different one.
@@ -133,8 +146,8 @@ pub fn start_ensemble(live: &mut LiveCluster, folder: &Path) -> String {
         let release = table::V3_6_3;
         let (config, _) =
             QuorumPeerConfig::from_properties(&settings, Some(&id), release, release.mechanisms())
-                .expect("a good configuration");
-        let spec = NodeSpec::new(name, folder.join(name));
+                .expect("the configuration is valid");
+        let spec = NodeSpec::new(name, directory.join(name));
         live.start(spec, move |_| QuorumPeer::new(config.clone())).expect("a node starts");
     }
     servers.map(|(_, name, port)| format!("{name}:{port}")).join(",")
@@ -143,14 +156,15 @@ pub fn start_ensemble(live: &mut LiveCluster, folder: &Path) -> String {
 /// Parses a scenario file that must be valid, and builds its cluster.
 pub fn load(path: &Path) -> (Scenario, Cluster) {
     let text = std::fs::read_to_string(path).expect("the file can be read");
-    let script = scenario::parse(&text, &path.display().to_string()).expect("it is valid");
-    let cluster = TargetCluster::FromScenario.resolve(&script).expect("its cluster is valid");
-    (script, cluster)
+    let scenario =
+        scenario::parse(&text, &path.display().to_string()).expect("the scenario is valid");
+    let cluster = TargetCluster::FromScenario.resolve(&scenario).expect("the cluster is valid");
+    (scenario, cluster)
 }
 
-/// The text of a built scenario, which must be valid.
+/// Serialises a scenario builder to TOML. Panics if the scenario is invalid.
 pub fn text_of(builder: &scenario::build::Builder) -> String {
-    let script = Scenario::try_from(builder.clone()).expect("its arguments are valid");
-    assert_eq!(script.validate(), Ok(()));
-    script.to_toml()
+    let scenario = Scenario::try_from(builder.clone()).expect("the builder arguments are valid");
+    assert_eq!(scenario.validate(), Ok(()));
+    scenario.to_toml()
 }

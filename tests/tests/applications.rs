@@ -1,5 +1,6 @@
-//! A process in a run: each check of its results is seen failing, and no trouble ends in a pass.
-//! Programs with real client libraries are in `scenarios/gallery`.
+//! Tests runs with an `[application]` process: every invariant on its output can be violated, and a
+//! broken setup never passes. Applications that use real client libraries are in
+//! `scenarios/applications`.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
@@ -12,11 +13,12 @@ use web::Backend;
 
 const TOY: &str = env!("CARGO_BIN_EXE_toy_application");
 
-fn toy(mistake: &str) -> Application {
-    application("toy").command([TOY, mistake]).input("orders").output("invoices").records(20)
+fn toy(mode: &str) -> Application {
+    application("toy").command([TOY, mode]).input("orders").output("invoices").records(20)
 }
 
-/// Its effect is elsewhere. `rest` follows the program in a line of the shell.
+/// An application with an external side effect instead of an output topic. `rest` is appended to
+/// its shell command line.
 fn sink(rest: &str) -> Application {
     application("toy").command(["sh", "-c", &format!("'{TOY}' {rest}")]).input("orders").records(20)
 }
@@ -41,24 +43,27 @@ fn run(scenario: &Builder) -> Run {
 }
 
 fn search(application: Application) -> Search {
-    scenario(application).build().and_then(|it| it.search()).expect("it is valid")
+    scenario(application)
+        .build()
+        .and_then(|scenario| scenario.search())
+        .expect("the scenario is valid")
 }
 
 #[test]
-fn a_correct_program_passes_every_point() {
+fn a_correct_application_passes_at_every_injection_point() {
     let found = search(toy("").in_order(true));
     found.assert_holds();
-    assert!(found.run.is_repeatable() && found.points.len() > 40);
+    assert!(found.run.is_reproducible() && found.points.len() > 40);
     assert!(
-        found.points.iter().all(|it| it.outcome != PointOutcome::NotReached),
+        found.points.iter().all(|point| point.outcome != PointOutcome::NotReached),
         "{:?}",
         found.points
     );
 }
 
 #[test]
-fn each_mistake_is_found_with_its_reason_and_repeats_from_its_file() {
-    for (application, check, reason) in [
+fn each_bug_is_diagnosed_and_reproduced_by_the_saved_scenario() {
+    for (application, invariant, reason) in [
         (toy("commits-first"), "result-lost", "committed offset"),
         (toy("ignores-errors"), "result-lost", "NOT_LEADER_OR_FOLLOWER"),
         (toy("skips-seen"), "result-lost", "an earlier process read"),
@@ -70,27 +75,31 @@ fn each_mistake_is_found_with_its_reason_and_repeats_from_its_file() {
         (toy("").transactional_input(true), "result-of-aborted-input", "read_uncommitted"),
     ] {
         let Search { run, scenario, headline, .. } = search(application);
-        assert_eq!(run.violations.first().map(|it| &*it.check), Some(check), "{headline}");
-        let found = run.application.and_then(|it| it.reason).unwrap_or_default();
+        assert_eq!(
+            run.violations.first().map(|violation| &*violation.invariant),
+            Some(invariant),
+            "{headline}"
+        );
+        let found = run.application.and_then(|application| application.reason).unwrap_or_default();
         assert!(found.contains(reason), "{found}");
         assert_eq!(run_source(&scenario, "saved", 1).fingerprint, run.fingerprint);
     }
 }
 
 #[test]
-fn a_program_without_acks_all_does_not_pass_by_luck() {
+fn an_application_without_acks_all_is_inconclusive() {
     let found = search(toy("acks-1"));
     assert_eq!(found.verdict, Verdict::Inconclusive, "{}", found.headline);
 }
 
 #[test]
-fn an_early_commit_is_seen_without_a_crash() {
-    assert_eq!(run(&scenario(toy("commits-first"))).violations[0].check, "result-at-risk");
+fn an_early_commit_is_detected_without_a_crash() {
+    assert_eq!(run(&scenario(toy("commits-first"))).violations[0].invariant, "result-at-risk");
     assert_eq!(run(&scenario(toy("commits-first").allow_at_risk(true))).verdict, Verdict::Pass);
 }
 
 #[test]
-fn a_slow_effect_does_not_blame_a_program_that_waits_for_it() {
+fn an_application_that_waits_for_a_slow_side_effect_passes() {
     for rest in ["prints", "posts", "prints | cat"] {
         let run = run(&scenario(sink(rest).first_effect_takes(secs(12))));
         assert_eq!(run.verdict, Verdict::Pass, "{rest}: {}", problems(&run));
@@ -98,54 +107,58 @@ fn a_slow_effect_does_not_blame_a_program_that_waits_for_it() {
 }
 
 #[test]
-fn a_lost_response_repeats_a_result_on_both_clocks() {
+fn a_lost_response_duplicates_a_result_on_both_clocks() {
     for clock in [Clock::Simulated, Clock::Real] {
         let application = toy("")
             .clock(clock)
-            .promise(Guarantee::ExactlyOnce)
+            .guarantee(Guarantee::ExactlyOnce)
             .matching(IdLocation::JsonField("/id".to_owned()));
         let run = run(&scenario(application).step(drop_response(request(Api::Produce))));
-        assert_eq!(run.is_repeatable(), clock == Clock::Simulated);
+        assert_eq!(run.is_reproducible(), clock == Clock::Simulated);
         assert_eq!(
-            run.application.expect("it has one").failed_records["result-duplicated"][0],
+            run.application.expect("the run has an application").failed_records["result-duplicated"]
+                [0],
             "1"
         );
     }
 }
 
 #[test]
-fn a_program_that_outlasts_its_grace_period_is_started_again() {
-    let deaf = toy("").command(["sh", "-c", &format!("trap '' TERM; exec '{TOY}'")]).records(800);
+fn an_application_that_exceeds_its_grace_period_is_restarted() {
+    let ignores_sigterm =
+        toy("").command(["sh", "-c", &format!("trap '' TERM; exec '{TOY}'")]).records(800);
     let restart = stop("toy").request(request(Api::Produce)).lasting(secs(2)).best_effort(true);
-    assert_eq!(problems(&run(&scenario(deaf).step(restart))), "");
+    assert_eq!(problems(&run(&scenario(ignores_sigterm).step(restart))), "");
 }
 
 #[test]
 #[ignore = "full suite"]
-fn a_failure_shrinks_to_its_step() {
-    let error = answer_error(request(Api::Produce).nth(3), "KAFKA_STORAGE_ERROR");
+fn a_failure_shrinks_to_the_step_that_causes_it() {
+    let error = return_error(request(Api::Produce).nth(3), "KAFKA_STORAGE_ERROR");
     let scenario =
         scenario(toy("ignores-errors")).step(error).step(pause("toy").at(secs(8)).lasting(secs(1)));
-    let script = scenario::Scenario::try_from(scenario).expect("it is valid");
-    let cluster = script.build_cluster(None).expect("it has one");
-    let shrunk = shrink::shrink(&script, &cluster, 1, &mut |_| {}).expect("it fails");
+    let built = scenario::Scenario::try_from(scenario).expect("the scenario is valid");
+    let cluster = built.build_cluster(None).expect("the scenario defines its own cluster");
+    let shrunk = shrink::shrink(&built, &cluster, 1, &mut |_| {}).expect("the run fails");
     assert_eq!(shrunk.steps, (2, 1));
-    assert_eq!(shrunk.violation.check, "result-lost");
+    assert_eq!(shrunk.violation.invariant, "result-lost");
 }
 
 #[test]
-fn what_cannot_be_judged_is_inconclusive() {
-    let shell =
-        |script: &str| scenario(toy("").command(["sh", "-c", script]).recovers_within(secs(5)));
+fn a_run_that_cannot_be_evaluated_is_inconclusive() {
+    let shell = |code: &str| scenario(toy("").command(["sh", "-c", code]).recovers_within(secs(5)));
     for (scenario, why) in [
         (shell("exit 3"), "exited with code 3"),
         (shell("trap '' TERM; sleep 600 & yes"), "never connected"),
         (scenario(toy("").command(["no-such-program"])), "cannot be started"),
-        (scenario(toy("").reset("false")), "`reset` has failed"),
+        (scenario(toy("").reset("false")), "`reset` command failed"),
         (scenario(toy("").matching(IdLocation::Header("order".to_owned()))), "has no id"),
-        (scenario(toy("").samples(["9{id}"]).matching(IdLocation::Value)), "is `match` right?"),
+        (
+            scenario(toy("").samples(["9{id}"]).matching(IdLocation::Value)),
+            "Check the `match` setting",
+        ),
         (scenario(toy("").samples(["{id}-1"]).matching(IdLocation::Value)), "The last number"),
-        (scenario(toy("")).step(isolate("toy").request(request(Api::Produce))), "had not ended"),
+        (scenario(toy("")).step(isolate("toy").request(request(Api::Produce))), "was still active"),
     ] {
         let run = run(&scenario);
         assert_eq!(run.verdict, Verdict::Inconclusive, "{why}: {}", problems(&run));
@@ -158,8 +171,8 @@ fn what_cannot_be_judged_is_inconclusive() {
 }
 
 #[test]
-fn a_link_cannot_execute_a_command() {
+fn a_shared_link_cannot_execute_a_command() {
     let request = format!(r#"{{"picture": {:?}}}"#, text_of(&scenario(toy(""))));
-    let answer = Backend::default().handle(request.as_bytes(), &|_| {});
-    assert!(answer.contains("does not run an [application]"), "{answer}");
+    let response = Backend::default().handle(request.as_bytes(), &|_| {});
+    assert!(response.contains("cannot run a scenario with an [application]"), "{response}");
 }

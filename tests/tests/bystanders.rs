@@ -1,25 +1,28 @@
-//! Faults of bystanders hide no failure. Every scenario in `scenarios/failing` that has brokers
-//! still violates its invariant with two spare brokers and an unused topic, which suffer large and
-//! repeated faults that provoke every kind of exemption that a node or a partition can have.
+//! Faults on unrelated nodes must not mask a violation. Every scenario in `scenarios/failing` that
+//! has brokers must still violate its invariant after two spare brokers and an unused topic are
+//! added. Severe, repeated faults are injected into the spare brokers, and they trigger every kind
+//! of node and partition exemption.
 //!
-//! `REHEARSAL_SEEDS=1..50 cargo test --test main bystanders` tries every file.
+//! `REHEARSAL_SEEDS=1..50 cargo test --test main bystanders` runs every scenario.
 
 use cluster::Cluster;
 use runner::RunObserver;
 use scenario::Scenario;
 use scenario::plan::{self, Step};
 use tests::defects::FailingScenario;
-use tests::{check_named, is_thorough, problems, run_source};
+use tests::{invariant_named, is_thorough, problems, run_source};
 
-/// The spare brokers change the timing, or may become the controller, so it may need another seed.
+/// The spare brokers change the timing and may become the controller, so the violation may need a
+/// different seed.
 const SEEDS_MAX: u64 = 200;
 
-/// In these scenarios the bug waits for the next change of any broker, which the faults provide.
-const CURED: [&str; 3] = [
+/// In these scenarios, any broker state change clears the effect of the bug, and the added faults
+/// cause such changes.
+const MASKED_BY_BROKER_CHANGES: [&str; 3] = [
     // Every registration makes the controller send all metadata.
-    "metadata-reaches-brokers--brokers-show-an-old-isr",
-    // It also makes the controller try again for every partition without a leader.
-    "partition-gets-leader--reply-to-the-first-state-lost",
+    "metadata-reaches-brokers--isr-change-not-propagated",
+    // A registration also makes the controller retry every leaderless partition.
+    "partition-gets-leader--initial-state-response-lost",
     // The controller tries to elect leaders whenever it unfences a broker.
     "recovery--replaced-disk-delays-the-election",
 ];
@@ -28,7 +31,7 @@ const CURED: [&str; 3] = [
 const FAULTS: &str = r#"
 [timeline]
 steps = [
-  { id = "by-1", at = "6s", do = "restart", nodes = "A, B" },
+  { id = "by-1", at = "6s", do = "start", nodes = "A, B" },
   { id = "by-2", at = "8s", do = "create-topic", topic = "unused", replicas = [[FIRST, SECOND]], config = { "unclean.leader.election.enable" = true, "min.insync.replicas" = 1 } },
   { id = "by-3", at = "9s", do = "stop", nodes = "B", for = "2s" },
   { id = "by-4", at = "10s", do = "stop", nodes = "A", for = "4s" },
@@ -39,12 +42,14 @@ steps = [
   { id = "by-9", every = "15s", starting = "17s", do = "kill", nodes = "B", for = "5s" },
 ]"#;
 
-/// The cluster of a scenario with two more brokers, and the steps that start and break them.
-fn bystanders(source: &str, own: &Cluster) -> Option<(Cluster, Vec<Step>)> {
-    let count = own.brokers.len();
+/// Returns the scenario's cluster with two extra brokers, and the steps that start those brokers
+/// and inject faults into them.
+fn bystanders(source: &str, original: &Cluster) -> Option<(Cluster, Vec<Step>)> {
+    let count = original.brokers.len();
     let line = source.lines().find(|line| line.starts_with("brokers ") && line.contains(" = "))?;
     let larger = source.replacen(line, &format!("brokers = {}", count + 2), 1);
-    let mut cluster = parse(&larger).build_cluster(None).expect("it defines its own cluster");
+    let mut cluster =
+        parse(&larger).build_cluster(None).expect("the scenario defines its own cluster");
     let [first, second] = [count + 1, count + 2];
     cluster.new_nodes.extend([first, second].map(|id| format!("kafka-{id}")));
 
@@ -53,8 +58,8 @@ fn bystanders(source: &str, own: &Cluster) -> Option<(Cluster, Vec<Step>)> {
     let faults = faults.replace('B', &format!("kafka-{second}"));
     let seconds = parse(source).duration.value.as_millis().div_ceil(1_000).max(60);
     let head = format!("name = 'x'\nduration = '{seconds}s'\n[cluster]\nzookeeper = 1\n");
-    let script = parse(&format!("{head}brokers = {second}\n{faults}"));
-    let steps = plan::make_plan(&script, &cluster, 1).steps.into_iter();
+    let scenario = parse(&format!("{head}brokers = {second}\n{faults}"));
+    let steps = plan::make_plan(&scenario, &cluster, 1).steps.into_iter();
     Some((cluster, steps.map(|step| Step { is_best_effort: true, ..step }).collect()))
 }
 
@@ -64,51 +69,57 @@ fn parse(source: &str) -> Scenario {
 }
 
 #[test]
-fn faults_of_spare_brokers_and_unused_topics_hide_no_failure() {
+fn faults_on_spare_brokers_and_unused_topics_do_not_mask_violations() {
     let mut hidden = Vec::new();
     let mut tried = 0;
     let files = FailingScenario::all().into_iter().step_by(if is_thorough() { 1 } else { 9 });
     for FailingScenario { name, source, .. } in files {
-        let script = parse(&source);
-        let own = script.build_cluster(None).expect("it defines its own cluster");
-        // A migration needs all brokers.
-        let Some((cluster, steps)) = bystanders(&source, &own).filter(|_| !own.is_migrating())
+        let scenario = parse(&source);
+        let original = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+        // Skip migration scenarios: a migration would wait for the spare brokers too.
+        let Some((cluster, steps)) =
+            bystanders(&source, &original).filter(|_| !original.is_migrating())
         else {
             continue;
         };
         let fails_with = |steps: &[Step]| {
-            script.seed.into_iter().chain(1..=SEEDS_MAX).any(|seed| {
+            scenario.seed.into_iter().chain(1..=SEEDS_MAX).any(|seed| {
                 // Selectors and expectations of this plan do not include the spare brokers.
-                let mut plan = plan::make_plan(&script, &own, seed);
+                let mut plan = plan::make_plan(&scenario, &original, seed);
                 plan.steps.extend_from_slice(steps);
                 let run = runner::run(&plan, &cluster, &mut RunObserver::default());
-                run.violations.iter().any(|violation| violation.check == check_named(&name))
+                run.violations.iter().any(|violation| violation.invariant == invariant_named(&name))
             })
         };
-        // Some bugs need a cluster without another broker that could become the controller.
+        // Some bugs only appear if no spare broker can become the controller.
         let start: Vec<_> = steps.iter().filter(|step| step.id == "by-1").cloned().collect();
-        if !fails_with(&steps) && fails_with(&start) && !CURED.contains(&&*name) {
+        if !fails_with(&steps) && fails_with(&start) && !MASKED_BY_BROKER_CHANGES.contains(&&*name)
+        {
             hidden.push(name);
         }
         tried += 1;
     }
-    assert!(hidden.is_empty() && tried > 10, "of {tried}:\n{}", hidden.join("\n"));
+    assert!(hidden.is_empty() && tried > 10, "{tried} tried, masked:\n{}", hidden.join("\n"));
 }
 
-/// Asserts that a scenario violates this invariant.
+/// Asserts that a scenario violates the given invariant.
 #[track_caller]
-fn assert_violates(check: &str, seconds: u32, rest: &str) {
+fn assert_violates(invariant: &str, seconds: u32, rest: &str) {
     let run =
         run_source(&format!("name = 'x'\nduration = '{seconds}s'\n[cluster]\n{rest}"), "x", 1);
-    assert!(run.violations.iter().any(|violation| violation.check == check), "{}", problems(&run));
+    assert!(
+        run.violations.iter().any(|violation| violation.invariant == invariant),
+        "{}",
+        problems(&run)
+    );
 }
 
 #[test]
-fn brief_faults_of_a_needed_node_only_pause_a_time_limit() {
+fn brief_faults_on_a_required_node_only_pause_a_time_limit() {
     for node in ["kafka-2", "controller-1"] {
         let rest = format!(
             "controllers = 1\nbrokers = 2\ntopics = [{{ name = 't', replicas = [[1, 2]] }}]\n\
-             kraft-mechanisms = {{ injected-defects = ['never-fences'] }}\n\
+             kraft-mechanisms = {{ injected-bugs = ['never-fences'] }}\n\
              [timeline]\nsteps = [{{ at = '10s', do = 'kill', nodes = 'kafka-1' }}, \
              {{ every = '20s', do = 'pause', nodes = '{node}', for = '1s' }}]"
         );
@@ -117,33 +128,46 @@ fn brief_faults_of_a_needed_node_only_pause_a_time_limit() {
 }
 
 #[test]
-fn brief_faults_only_pause_the_time_limits_of_the_quorum_and_of_dual_write() {
+fn brief_faults_only_pause_the_quorum_and_dual_write_time_limits() {
     let all = FailingScenario::all();
     for (name, seconds, every, starting, nodes) in [
-        ("quorum-makes-progress--one-split-vote-is-the-end", 90, 10, 20, "any 1 of controllers"),
+        ("quorum-makes-progress--no-election-after-split-vote", 90, 10, 20, "any 1 of controllers"),
         ("voter-catches-up--stuck-in-prospective", 70, 8, 16, "controller.leader"),
-        ("dual-write-keeps-up--fails-without-a-fault", 140, 20, 60, "any 1 of zk.followers"),
+        (
+            "dual-write-keeps-up--migration-driver-always-fails",
+            140,
+            20,
+            60,
+            "any 1 of zk.followers",
+        ),
     ] {
-        let source = &all.iter().find(|it| it.name == name).expect("it exists").source;
-        let duration = source.lines().find(|line| line.starts_with("duration"));
         let source =
-            source.replace(duration.expect("it has one"), &format!("duration = '{seconds}s'"));
+            &all.iter().find(|scenario| scenario.name == name).expect("the scenario exists").source;
+        let duration = source.lines().find(|line| line.starts_with("duration"));
+        let source = source.replace(
+            duration.expect("the scenario has a duration"),
+            &format!("duration = '{seconds}s'"),
+        );
         let faults = format!(
             "steps = [{{ every = '{every}s', starting = '{starting}s', do = 'isolate', \
              nodes = '{nodes}', for = '1s', best-effort = true }},"
         );
         let run = run_source(&source.replace("steps = [", &faults), name, 1);
-        assert!(run.violations.iter().any(|it| it.check == check_named(name)), "{name}");
+        assert!(
+            run.violations.iter().any(|violation| violation.invariant == invariant_named(name)),
+            "{name}"
+        );
     }
 }
 
-/// The log is under its minimum ISR from 20 s to 60 s, and the leader of `t` forgets every request.
+/// The transaction log is under min ISR from 20 s to 60 s, and an injected bug makes the leader of
+/// `t` drop every delayed produce request.
 #[test]
-fn a_transaction_log_under_min_isr_hides_only_transactional_requests_of_that_time() {
+fn a_transaction_log_under_min_isr_exempts_only_concurrent_transactional_requests() {
     let result_of = |start: u32, producer: &str| {
         let source = format!(
             "name = 'x'\nduration = '75s'\n[cluster]\ncontrollers = 1\nbrokers = 3\n\
-             kafka-mechanisms = {{ injected-defects = ['forgets-delayed-produce'] }}\n\
+             kafka-mechanisms = {{ injected-bugs = ['forgets-delayed-produce'] }}\n\
              kafka-config = {{ 'transaction.state.log.num.partitions' = 1 }}\n\
              topics = [{{ name = 't', replicas = [[1, 2]] }}, \
              {{ name = '__transaction_state', replicas = [[1, 3]], min-insync-replicas = 1 }}]\n\
@@ -156,8 +180,12 @@ fn a_transaction_log_under_min_isr_hides_only_transactional_requests_of_that_tim
              config = {{ 'min.insync.replicas' = 1 }} }}]"
         );
         let run = run_source(&source, "x", 1);
-        let found = run.violations.iter().find(|it| it.check == "leader-answers-producer");
-        let skips = run.suspensions.iter().any(|it| it.exemption == "unavailable-coordinator");
+        let found = run
+            .violations
+            .iter()
+            .find(|violation| violation.invariant == "leader-answers-producer");
+        let skips =
+            run.exempt_periods.iter().any(|period| period.exemption == "unavailable-coordinator");
         (found.map(|violation| violation.at.as_secs() < 60), skips)
     };
     assert_eq!(result_of(15, "transactional = true"), (None, true));
@@ -165,45 +193,46 @@ fn a_transaction_log_under_min_isr_hides_only_transactional_requests_of_that_tim
     assert_eq!(result_of(62, "transactional = true"), (Some(false), false));
 }
 
-/// The former coordinator of `shop` still lists it, although its partition is offline.
+/// The former coordinator of group `shop` still lists the group, although its offsets partition is
+/// offline.
 #[test]
-fn a_group_that_cannot_be_read_back_is_reported_and_hides_no_other() {
+fn an_unreadable_group_is_reported_and_does_not_mask_other_groups() {
     let source = "name = 'x'\nduration = '80s'\n[cluster]\nzookeeper = 1\nbrokers = 5\n\
         kafka-version = '2.5'\n\
-        kafka-mechanisms = { injected-defects = ['deletes-offsets-only-in-memory'] }\n\
+        kafka-mechanisms = { injected-bugs = ['deletes-offsets-only-in-memory'] }\n\
         topics = [{ name = 't', replicas = [[1, 2]] }, { name = '__consumer_offsets', \
         replicas = [[4, 5], [1, 2]], config = { 'cleanup.policy' = 'compact' } }]\n\
         [cluster.kafka-config]\n\
         'offsets.topic.num.partitions' = 2\n'zookeeper.session.timeout.ms' = 6000\n\
         [[clients]]\nid = 'p'\nproduce = { topic = 't', rate = '2/s' }\n\
-        [[clients]]\nid = 'a'\nconsume = { topic = 't', group = 'billing' }\n\
-        [[clients]]\nid = 'b'\nconsume = { topic = 't', group = 'shop' }\n[timeline]\nsteps = [\
+        [[clients]]\nid = 'a'\nconsume = { topic = 't', group-id = 'billing' }\n\
+        [[clients]]\nid = 'b'\nconsume = { topic = 't', group-id = 'shop' }\n[timeline]\nsteps = [\
         { at = '18s', do = 'stop', nodes = 'a' }, \
         { at = '20s', do = 'delete-group', group = 'billing' }, \
         { at = '25s', do = 'stop', nodes = 'kafka-1', for = '2s' }, \
-        { at = '30s', do = 'cut', from = 'kafka-4', to = 'zk-1', for = '25s' }, \
+        { at = '30s', do = 'partition', from = 'kafka-4', to = 'zk-1', for = '25s' }, \
         { at = '42s', do = 'kill', nodes = 'kafka-5' }]";
     let run = run_source(source, "x", 1);
     let [violation] = &run.violations[..] else { panic!("{}", problems(&run)) };
     assert!(violation.message.starts_with("group billing"), "{violation:?}");
-    let unread = run.suspensions.iter().filter(|it| it.exemption == "not-read-back");
-    assert_eq!(unread.map(|it| it.subject.as_deref()).collect::<Vec<_>>(), [Some("shop")]);
+    let unread = run.exempt_periods.iter().filter(|period| period.exemption == "not-read-back");
+    assert_eq!(unread.map(|period| period.subject.as_deref()).collect::<Vec<_>>(), [Some("shop")]);
 }
 
 #[test]
-fn a_zookeeper_follower_is_a_bystander() {
+fn faults_on_a_zookeeper_follower_do_not_mask_violations() {
     let rest = "zookeeper = 5\nbrokers = 2\ntopics = [{ name = 't', replicas = [[1, 2]] }]\n\
-        kafka-mechanisms = { injected-defects = ['elects-no-leader'] }\n[timeline]\nsteps = [\
+        kafka-mechanisms = { injected-bugs = ['elects-no-leader'] }\n[timeline]\nsteps = [\
         { at = '10s', do = 'kill', nodes = 'kafka-1' }, \
         { every = '20s', do = 'kill', nodes = 'any 1 of zk.followers', for = '10s' }]";
     assert_violates("partition-gets-leader", 150, rest);
 }
 
-/// A `read_committed` consumer that is served open transactions from 30 s on.
+/// A `read_committed` consumer that receives records from open transactions, starting at 30 s.
 fn dirty_reads(steps: &str) -> String {
     format!(
         "controllers = 1\nbrokers = 3\nkafka-version = '3.9'\n\
-         kafka-mechanisms = {{ injected-defects = ['serves-open-transactions'] }}\n\
+         kafka-mechanisms = {{ injected-bugs = ['serves-open-transactions'] }}\n\
          kafka-config = {{ 'transaction.state.log.num.partitions' = 1 }}\n\
          topics = [{{ name = 't', replicas = [[1, 2]], \
            config = {{ 'unclean.leader.election.enable' = true }} }}]\n\
@@ -224,8 +253,8 @@ fn a_recreated_topic_is_a_different_topic() {
 }
 
 #[test]
-fn an_allowed_loss_taints_only_its_offsets() {
-    // The producer goes on after the unclean election, beyond the offsets that it has cost.
+fn an_allowed_loss_exempts_only_the_lost_offsets() {
+    // The producer continues after the unclean election and writes past the offsets that were lost.
     let steps = "{ at = '4s', do = 'stop', nodes = 'kafka-2', for = '2s' }, \
                  { at = '5s', do = 'stop', nodes = 'kafka-1', for = '9s' }";
     assert_violates("committed-record-lost", 45, &dirty_reads(steps));
@@ -233,7 +262,7 @@ fn an_allowed_loss_taints_only_its_offsets() {
 }
 
 #[test]
-fn a_leader_that_answers_a_long_queue_is_not_silent() {
+fn a_leader_with_a_long_request_queue_is_not_considered_unresponsive() {
     let source = "name = 'x'\nduration = '70s'\n[cluster]\ncontrollers = 1\nbrokers = 2\n\
         topics = [{ name = 't', replicas = [[1, 2]] }]\n[[clients]]\nid = 'p'\n\
         produce = { topic = 't', rate = '20/s', in-flight = 50, idempotent = false }\n[timeline]\n\
@@ -248,47 +277,47 @@ fn a_broker_that_cannot_register_is_not_expected_in_the_isr() {
     let source = "name = 'x'\nduration = '90s'\n[cluster]\ncontrollers = 1\nbrokers = 2\n\
         kafka-version = '4.1'\ntopics = [{ name = 't', replicas = [[1, 2]] }]\n[timeline]\n\
         steps = [{ at = '9s', do = 'stop', nodes = 'kafka-2' }, \
-        { at = '15s', do = 'restart', nodes = 'kafka-2', kafka-version = '4.0' }]";
+        { at = '15s', do = 'start', nodes = 'kafka-2', kafka-version = '4.0' }]";
     assert_eq!(problems(&run_source(source, "x", 1)), "");
 }
 
 #[test]
-fn an_incompatible_controller_hides_no_other_crash() {
+fn an_incompatible_controller_does_not_mask_other_crashes() {
     let rest = "controllers = 3\nbrokers = 2\nkafka-version = '4.0'\n\
         kafka-mechanisms = { truncation = 'by-high-watermark', \
-          injected-defects = ['kafka-3410'] }\n\
+          injected-bugs = ['kafka-3410'] }\n\
         topics = [{ name = 't', replicas = [[1, 2]] }]\n\
         [[clients]]\nid = 'p'\nproduce = { topic = 't', batches = 10 }\n[timeline]\nsteps = [\
         { at = '6s', do = 'stop', nodes = 'controller-1' }, \
-        { at = '7s', do = 'restart', nodes = 'controller-1', kafka-version = '3.9' }, \
+        { at = '7s', do = 'start', nodes = 'controller-1', kafka-version = '3.9' }, \
         { at = '12s', do = 'stop', nodes = 'kafka-2' }, \
         { at = '14s', do = 'stop', nodes = 'kafka-1' }, \
         { at = '16s', do = 'wipe', nodes = 'kafka-1' }, \
-        { at = '17s', do = 'restart', nodes = 'kafka-1' }, \
-        { at = '25s', do = 'cut', from = 'kafka-1', to = 'kafka-2', for = '6s' }, \
-        { at = '26s', do = 'restart', nodes = 'kafka-2' }]";
+        { at = '17s', do = 'start', nodes = 'kafka-1' }, \
+        { at = '25s', do = 'partition', from = 'kafka-1', to = 'kafka-2', for = '6s' }, \
+        { at = '26s', do = 'start', nodes = 'kafka-2' }]";
     let run = run_source(&format!("name = 'x'\nduration = '40s'\n[cluster]\n{rest}"), "x", 1);
-    let crashes = run.violations.iter().filter(|it| it.check == "server-crashes");
-    let crashed: Vec<_> = crashes.filter_map(|it| it.message.split(' ').next()).collect();
+    let crashes = run.violations.iter().filter(|violation| violation.invariant == "server-crashes");
+    let crashed: Vec<_> = crashes.filter_map(|crash| crash.message.split(' ').next()).collect();
     assert_eq!(crashed, ["kafka-2"], "{}", problems(&run));
-    assert!(run.exemptions.iter().any(|it| it.exemption == "incompatible-node"));
+    assert!(run.exemptions.iter().any(|entry| entry.exemption == "incompatible-node"));
 }
 
 #[test]
-fn a_group_that_never_read_the_deleted_topic_may_skip_nothing() {
+fn a_group_that_never_read_the_deleted_topic_must_not_skip_records() {
     let rest = "controllers = 1\nbrokers = 3\ntopics = [{ name = 't' }]\n\
-        kafka-mechanisms = { injected-defects = ['earliest-offset-is-end'] }\n\
+        kafka-mechanisms = { injected-bugs = ['earliest-offset-is-end'] }\n\
         [[clients]]\nid = 'p'\nstart = '10s'\nproduce = { topic = 't', rate = '2/s' }\n\
-        [[clients]]\nid = 'c'\nstart = '15s'\nconsume = { topic = 't', group = 'g' }\n\
+        [[clients]]\nid = 'c'\nstart = '15s'\nconsume = { topic = 't', group-id = 'g' }\n\
         [timeline]\nsteps = [{ at = '7s', do = 'delete-topic', topic = 't' }, \
         { at = '8s', do = 'create-topic', topic = 't' }]";
     assert_violates("group-skips-record", 30, rest);
 }
 
 #[test]
-fn a_partition_on_a_dead_broker_hides_no_other_mistake_in_its_topic() {
+fn a_partition_on_a_dead_broker_does_not_mask_other_bugs_in_its_topic() {
     let rest = "zookeeper = 1\nbrokers = 2\nkafka-version = '3.9'\n\
-        kafka-mechanisms = { injected-defects = ['creates-topic-without-configs'] }\n\
+        kafka-mechanisms = { injected-bugs = ['creates-topic-without-configs'] }\n\
         [timeline]\nsteps = [{ at = '8s', do = 'stop', nodes = 'kafka-1' }, \
         { at = '12s', do = 'create-topic', topic = 't', replicas = [[2], [1]], \
           config = { 'retention.ms' = 600000 }, best-effort = true }]";
@@ -296,9 +325,9 @@ fn a_partition_on_a_dead_broker_hides_no_other_mistake_in_its_topic() {
 }
 
 #[test]
-fn corrupt_logs_of_a_majority_suspend_nothing_while_no_metadata_is_lost() {
+fn corrupt_logs_on_a_majority_grant_no_exemption_unless_metadata_is_lost() {
     let rest = "controllers = 3\nbrokers = 2\ntopics = [{ name = 't', replicas = [[1, 2]] }]\n\
-        kraft-mechanisms = { injected-defects = ['never-fences'] }\n[timeline]\nsteps = [\
+        kraft-mechanisms = { injected-bugs = ['never-fences'] }\n[timeline]\nsteps = [\
         { id = 'x', at = '10s', do = 'bit-rot', nodes = 'controller.followers', path = '.log' }, \
         { at = '12s', do = 'kill', nodes = 'any 1 of victims(x)', for = '1s' }, \
         { at = '25s', do = 'kill', nodes = 'kafka-1' }]";

@@ -1,4 +1,5 @@
-//! Old data takes the time that its size and the narrowest limit imply, and trips no check.
+//! Recovering or replicating pre-existing data takes as long as its size and the tightest
+//! throughput limit imply, and violates no invariant.
 
 use rehearsal::Verdict;
 use tests::{problems, run_source, seeds_or};
@@ -6,8 +7,8 @@ use tests::{problems, run_source, seeds_or};
 const IN_SYNC: &str = "isr(t-0).size = 2";
 const MOVED: &str = "not kafka-2 is replicas(t-0)";
 
-/// With a partition of 600 MB on brokers 1 and 2, the condition is false from 40 s until `from_s`,
-/// and true at `to_s`.
+/// Asserts that `condition` is false from 40 s until `from_s` and true at `to_s`, given a 600 MB
+/// partition on brokers 1 and 2.
 fn assert_becomes_true(cluster: &str, steps: &str, condition: &str, from_s: u64, to_s: u64) {
     for quorum in ["zookeeper", "controllers"] {
         let source = format!(
@@ -36,34 +37,34 @@ fn assert_becomes_true(cluster: &str, steps: &str, condition: &str, from_s: u64,
 }
 
 #[test]
-fn a_recovery_reads_one_segment_at_the_speed_of_the_disk() {
+fn log_recovery_reads_one_segment_at_disk_speed() {
     let cluster = "disk-speed = 3000000\nkafka-config = { 'log.segment.bytes' = 300000000 }";
     let steps = "{ at = '10s', do = 'kill', nodes = 'kafka-2', for = '30s' }";
     assert_becomes_true(cluster, steps, IN_SYNC, 140, 160);
 }
 
 #[test]
-fn a_clean_start_recovers_nothing() {
+fn a_clean_start_skips_log_recovery() {
     let steps = "{ at = '10s', do = 'stop', nodes = 'kafka-2', for = '30s' }";
     assert_becomes_true("disk-speed = 3000000", steps, IN_SYNC, 41, 55);
 }
 
 #[test]
-fn a_wiped_replica_copies_everything_once() {
+fn a_wiped_replica_replicates_the_whole_log_once() {
     let steps = "{ at = '10s', do = 'wipe', nodes = 'kafka-2' },
-        { at = '40s', do = 'restart', nodes = 'kafka-2' },
+        { at = '40s', do = 'start', nodes = 'kafka-2' },
         { at = '110s', do = 'stop', nodes = 'kafka-2', for = '5s' }";
     assert_becomes_true("disk-speed = 6000000", steps, IN_SYNC, 140, 170);
 }
 
 #[test]
-fn two_new_replicas_share_the_network_card_of_their_leader() {
+fn two_new_replicas_share_the_leaders_bandwidth() {
     let steps = "{ at = '10s', do = 'reassign-partitions', topic = 't', replicas = [[1, 3, 4]] }";
     assert_becomes_true("host-speed = 20000000", steps, MOVED, 69, 75);
 }
 
 #[test]
-fn a_throttle_sets_the_pace_and_outlasts_an_early_verification() {
+fn a_throttle_limits_the_rate_and_survives_an_early_verify() {
     let steps = "{ at = '20s', do = 'reassign-partitions', topic = 't', verify = true },
     { at = '10s', do = 'reassign-partitions', topic = 't', replicas = [[1, 3]], throttle = 6000000 }";
     assert_becomes_true("", steps, MOVED, 100, 130);

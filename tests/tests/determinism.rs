@@ -1,5 +1,5 @@
-//! Every scenario of the library passes, and the same seed gives the same run: when repeated, on
-//! two threads, and in debug and release builds (which share the snapshot).
+//! Every library scenario passes, and the same seed always produces the same run: on replay, on
+//! different threads, and in debug and release builds (which share the snapshot).
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -10,12 +10,12 @@ use report::run::Verdict;
 use runner::RunObserver;
 use tests::{is_thorough, library_sample, problems, run_observed, run_scenario, scenarios, stem};
 
-/// Scenarios that are longer than this, in simulated seconds, only run with one seed.
+/// Scenarios longer than this many simulated seconds run with only one seed.
 const LONG: f64 = 300.0;
 
 #[test]
 #[ignore = "full suite"]
-fn the_library_has_its_recorded_fingerprints() {
+fn library_fingerprints_match_the_snapshot() {
     insta::assert_snapshot!("fingerprints", fingerprints(scenarios("library"), 1..=1));
 }
 
@@ -23,7 +23,7 @@ fn the_library_has_its_recorded_fingerprints() {
 fn the_same_seed_gives_the_same_run_in_every_thread() {
     let run = || fingerprints(library_sample(), 2..=if is_thorough() { 3 } else { 2 });
     let threads = [std::thread::spawn(run), std::thread::spawn(run)];
-    let [first, second] = threads.map(|thread| thread.join().expect("it ran"));
+    let [first, second] = threads.map(|thread| thread.join().expect("the thread did not panic"));
     assert_eq!(first, second);
     if is_thorough() {
         insta::assert_snapshot!("fingerprints_of_more_seeds", first);
@@ -31,13 +31,13 @@ fn the_same_seed_gives_the_same_run_in_every_thread() {
 }
 
 #[test]
-fn a_trace_and_a_web_page_change_nothing_that_the_checks_find() {
+fn tracing_and_recording_do_not_change_violations_or_the_fingerprint() {
     let source = include_str!(
         "../../scenarios/failing/isr-follows-replicas--reply-to-an-isr-update-lost.toml"
     );
     let mut trace = Vec::new();
     let observer =
-        RunObserver { trace: Some(&mut trace), records_story: true, ..RunObserver::default() };
+        RunObserver { trace: Some(&mut trace), builds_recording: true, ..RunObserver::default() };
     let [plain, traced] = [RunObserver::default(), observer]
         .map(|mut observer| run_observed(source, "traced", 1, &mut observer));
     assert_eq!(plain.verdict, Verdict::Fail);
@@ -47,24 +47,26 @@ fn a_trace_and_a_web_page_change_nothing_that_the_checks_find() {
 #[test]
 fn different_seeds_give_different_runs() {
     let path = &scenarios("library")[0];
-    let prints: BTreeSet<_> = (1..=10).map(|seed| run_scenario(path, seed).fingerprint).collect();
-    assert_eq!(prints.len(), 10);
+    let fingerprints: BTreeSet<_> =
+        (1..=10).map(|seed| run_scenario(path, seed).fingerprint).collect();
+    assert_eq!(fingerprints.len(), 10);
 }
 
 fn fingerprints(paths: Vec<PathBuf>, seeds: RangeInclusive<u64>) -> String {
     let mut table = String::new();
     for path in paths {
         let name = stem(&path);
-        let mut prints = Vec::new();
+        let mut fingerprints = Vec::new();
         for seed in seeds.clone() {
             let run = run_scenario(&path, seed);
             assert_eq!(run.verdict, Verdict::Pass, "{name} seed {seed}: {}", problems(&run));
-            prints.push(run.fingerprint);
+            fingerprints.push(run.fingerprint);
             if run.statistics.simulated_seconds > LONG {
                 break;
             }
         }
-        writeln!(table, "{name:45} {}", prints.join(" ")).expect("writing to memory cannot fail");
+        writeln!(table, "{name:45} {}", fingerprints.join(" "))
+            .expect("writing to memory cannot fail");
     }
     table
 }

@@ -1,5 +1,5 @@
-//! Every check can fail: `scenarios/failing` contains a scenario for each of them. (`determinism`
-//! tests that the library passes.)
+//! Every invariant can be violated: `scenarios/failing` contains a scenario for each. (The
+//! `determinism` module tests that the library scenarios pass.)
 //!
 //! To run the library with more seeds: `cargo run --release -- run --seeds 1..50
 //! scenarios/library/*.toml`.
@@ -9,51 +9,54 @@ use std::time::Duration;
 
 use explore::chaos::ChaosSource;
 use report::run::Verdict;
-use runner::check_list;
-use tests::{check_named, problems, root, run_scenario, scenarios, stem};
+use runner::invariant_list;
+use tests::{invariant_named, problems, root, run_scenario, scenarios, stem};
 
 #[test]
-fn every_failing_scenario_fails_the_check_it_is_named_after() {
-    let mut wrong = Vec::new();
+fn every_failing_scenario_violates_the_invariant_it_is_named_after() {
+    let mut failures = Vec::new();
     for path in scenarios("failing") {
         let name = stem(&path);
-        let check = check_named(stem(&path));
+        let invariant = invariant_named(stem(&path));
         let run = run_scenario(&path, 1);
-        // A planted defect must not pass for a known behaviour of Kafka.
-        let is_planted = fs::read_to_string(&path).is_ok_and(|it| it.contains("injected-defects"));
-        let mut violations = run.violations.iter().filter(|one| one.check == check);
-        let caught = violations.any(|one| !is_planted || one.kind.known().is_none());
+        // An injected bug must not be classified as a known Kafka issue.
+        let has_injected_bug =
+            fs::read_to_string(&path).is_ok_and(|source| source.contains("injected-bugs"));
+        let mut violations =
+            run.violations.iter().filter(|violation| violation.invariant == invariant);
+        let caught =
+            violations.any(|violation| !has_injected_bug || violation.kind.known().is_none());
         if run.verdict != Verdict::Fail || !caught {
-            wrong.push(format!("{name}: {check} did not fail\n{}", problems(&run)));
+            failures.push(format!("{name}: {invariant} was not violated\n{}", problems(&run)));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
-fn random_faults_leave_out_members_that_the_timeline_would_add() {
+fn random_faults_do_not_target_members_that_were_never_added() {
     let path = root().join("scenarios/library/more-members-than-partitions.toml");
-    let (script, cluster) = tests::load(&path);
-    let source = ChaosSource::Scenario(script.into(), cluster.into());
+    let (scenario, cluster) = tests::load(&path);
+    let source = ChaosSource::Scenario(scenario.into(), cluster.into());
     for seed in 1..=12 {
-        let (drawn, _) = source.draw(seed).expect("all its nodes exist");
-        let text = drawn.to_toml();
+        let (generated, _) = source.generate(seed).expect("all referenced nodes exist");
+        let text = generated.to_toml();
         assert!(text.contains("add-members") || !text.contains("worker-3"), "{text}");
     }
 }
 
 #[test]
-fn every_check_has_a_failing_scenario() {
+fn every_invariant_has_a_failing_scenario() {
     let failing = scenarios("failing");
-    let checks = check_list::invariants().map(|check| check.name);
-    let has_scenario = |name: &str| failing.iter().any(|path| check_named(stem(path)) == name);
-    let missing: Vec<_> = checks.filter(|name| !has_scenario(name)).collect();
+    let invariants = invariant_list::invariants().map(|invariant| invariant.name);
+    let has_scenario = |name: &str| failing.iter().any(|path| invariant_named(stem(path)) == name);
+    let missing: Vec<_> = invariants.filter(|name| !has_scenario(name)).collect();
     assert!(missing.is_empty(), "{missing:?}");
 }
 
-/// Broker 4 is in sync for `orders`, and fetches it together with the backlog of `big`.
+/// Broker 4 is in the ISR of `orders`, and fetches that topic together with the backlog of `big`.
 #[test]
-fn a_slow_reassignment_fails_no_check() {
+fn a_slow_reassignment_violates_no_invariant() {
     let each = |replicas: &str| format!("[{}]", [replicas; 12].join(", "));
     let before = each("[1, 2, 3]");
     let after = each("[1, 2, 4]");

@@ -1,4 +1,4 @@
-//! Which violations count as the same failure for `shrink` and `sweep`.
+//! Tests which violations `shrink` and `sweep` treat as the same failure.
 
 use render::sweep::{SweepSummary, SweptRun};
 use report::failure_id::FailureId;
@@ -24,7 +24,7 @@ fn identity(run: &Run) -> FailureId {
 #[test]
 fn recovery_failures_differ_by_reason_and_not_by_node() {
     let runs = ["kafka-1", "kafka-2", "controller-1"].map(never_restarted);
-    assert!(runs.iter().all(|run| run.violations[0].check == "recovery"));
+    assert!(runs.iter().all(|run| run.violations[0].invariant == "recovery"));
     assert_eq!(identity(&runs[0]), identity(&runs[1]));
     assert_ne!(identity(&runs[0]), identity(&runs[2]));
 
@@ -39,12 +39,12 @@ fn expectations_that_differ_only_in_a_number_are_different_failures() {
     assert_ne!(identity(&expecting(1)), identity(&expecting(2)));
 }
 
-/// The server forgets both its accepted and its current epoch.
+/// The ZooKeeper server loses both its accepted epoch and its current epoch.
 #[test]
 fn two_ways_to_violate_one_invariant_are_different_failures() {
-    let file = "scenarios/failing/zookeeper-epoch-order--promised-epoch-taken-back.toml";
+    let file = "scenarios/failing/zookeeper-epoch-order--accepted-epoch-lost-on-power-loss.toml";
     let run = run_scenario(&root().join(file), 1);
     let [accepted, current, ..] = &run.violations[..] else { panic!("{}", problems(&run)) };
-    assert_eq!((&accepted.check, &accepted.kind), (&current.check, &current.kind));
+    assert_eq!((&accepted.invariant, &accepted.kind), (&current.invariant, &current.kind));
     assert_ne!(accepted.identity(), current.identity());
 }

@@ -1,4 +1,5 @@
-//! The runs that had a wrong or an unexplained result, saved in `scenarios/findings`.
+//! Regression tests for the runs saved in `scenarios/findings`, which had an incorrect or
+//! unexplained result.
 
 use report::run::Verdict;
 use tests::{problems, run_scenario, scenarios, stem};
@@ -18,7 +19,8 @@ fn former_false_passes_do_not_pass() {
     }
 }
 
-/// A finding that passes was fixed, or is hidden by an unrelated change. Find out which.
+/// If an open finding starts to pass, it was either fixed or masked by an unrelated change. Find
+/// out which.
 #[test]
 #[ignore = "full suite"]
 fn open_findings_do_not_pass() {

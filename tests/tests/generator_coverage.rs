@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use explore::chaos::ChaosSource;
 use scenario::action::VERBS;
 use scenario::chaos::ChaosFault;
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 use serde_json::Value;
 use tests::root;
 
 const SEEDS_MAX: u64 = 3_000;
 
-/// The keys that a schema allows anywhere, as `produce.acks`.
+/// Collects every key that a schema allows, as dotted paths such as `produce.acks`.
 fn schema_keys(schema: &Value, path: &str, keys: &mut BTreeSet<String>) {
     match schema {
         Value::Object(fields) => {
@@ -27,7 +27,7 @@ fn schema_keys(schema: &Value, path: &str, keys: &mut BTreeSet<String>) {
                 }
             }
         }
-        Value::Array(choices) => choices.iter().for_each(|it| schema_keys(it, path, keys)),
+        Value::Array(choices) => choices.iter().for_each(|choice| schema_keys(choice, path, keys)),
         _ => {}
     }
 }
@@ -39,13 +39,13 @@ fn written_keys(table: &toml::Value, path: &str, keys: &mut BTreeSet<String>) {
     }
 }
 
-/// The verbs (`do = kill`), the keys of steps (`step.for`) and those of clients.
+/// All actions (`do = kill`), step keys (`step.for`) and client keys in the scenario language.
 fn language() -> BTreeSet<String> {
     let schema = scenario::schema::schema();
     let mut keys: BTreeSet<_> = VERBS.iter().map(|verb| format!("do = {verb}")).collect();
     schema_keys(&schema["properties"]["clients"], "", &mut keys);
     schema_keys(&schema["properties"]["timeline"]["properties"]["steps"], "step.", &mut keys);
-    // The output of a pipeline is a producer, with the same options.
+    // A consumer's `output` is a producer and takes the same options.
     keys.retain(|key| !key.starts_with("consume.output."));
     keys
 }
@@ -54,43 +54,47 @@ fn language() -> BTreeSet<String> {
 fn documented_exceptions() -> BTreeSet<String> {
     let page = std::fs::read_to_string(root().join("docs/reference/sweep-restrictions.md"));
     let page = page.expect("the page exists");
-    let section = page.split("\n## ").find(|it| it.starts_with("Never generated"));
-    let rows = section.expect("it has that section").lines();
+    let section = page.split("\n## ").find(|section| section.starts_with("Never generated"));
+    let rows = section.expect("the page has a `Never generated` section").lines();
     let cells = rows.filter_map(|row| row.split('|').nth(1));
     cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).map(str::to_owned).collect()
 }
 
-/// A scenario that names all faults, including those that destroy data.
+/// A scenario that enables all faults, including those that destroy data.
 fn with_all_faults() -> ChaosSource {
     let faults = ChaosFault::ALL.map(|(keyword, _)| format!("'{keyword}'")).join(", ");
     let source = format!(
         "name = 'x'\nduration = '60s'\n[cluster]\ncontrollers = 3\nbrokers = 3\n\
          topics = [{{ name = 't', replicas = [[1, 2]] }}]\n[chaos]\nfaults = [{faults}]"
     );
-    let script = scenario::parse(&source, "x").expect("it is valid");
-    let cluster = script.build_cluster(None).expect("it defines its own cluster");
-    ChaosSource::Scenario(script.into(), cluster.into())
+    let scenario = scenario::parse(&source, "x").expect("the scenario is valid");
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+    ChaosSource::Scenario(scenario.into(), cluster.into())
 }
 
 #[test]
 fn every_step_and_client_option_is_generated_or_documented() {
-    let zookeeper = "kafka-3.9-zookeeper".parse().expect("it is a platform");
+    let zookeeper = "3.9-zookeeper".parse().expect("the Kafka version is supported");
     let sources = [
-        ChaosSource::Platform(Platform::KRAFT),
-        ChaosSource::Platform(zookeeper),
+        ChaosSource::KafkaVariant(KafkaVariant::KRAFT),
+        ChaosSource::KafkaVariant(zookeeper),
         with_all_faults(),
     ];
     let exceptions = documented_exceptions();
     let mut missing = language();
     for seed in 1..=SEEDS_MAX {
-        let (script, _) = sources[seed as usize % 3].draw(seed).expect("it is valid");
-        let file: toml::Table = script.to_toml().parse().expect("it is TOML");
+        let (scenario, _) =
+            sources[seed as usize % 3].generate(seed).expect("the scenario is valid");
+        let file: toml::Table = scenario.to_toml().parse().expect("the output is valid TOML");
         let mut keys = BTreeSet::new();
         for client in file.get("clients").and_then(toml::Value::as_array).into_iter().flatten() {
             written_keys(client, "", &mut keys);
         }
-        for step in file["timeline"]["steps"].as_array().expect("it has steps") {
-            keys.insert(format!("do = {}", step["do"].as_str().expect("it has a verb")));
+        for step in file["timeline"]["steps"].as_array().expect("the timeline has steps") {
+            keys.insert(format!(
+                "do = {}",
+                step["do"].as_str().expect("every step has a `do` key")
+            ));
             written_keys(step, "step.", &mut keys);
         }
         missing.retain(|key| !keys.contains(key));
@@ -99,19 +103,22 @@ fn every_step_and_client_option_is_generated_or_documented() {
         }
     }
     let differences: Vec<_> = missing.symmetric_difference(&exceptions).collect();
-    assert!(differences.is_empty(), "not generated, or wrongly listed as such: {differences:?}");
+    assert!(
+        differences.is_empty(),
+        "never generated, or incorrectly documented as never generated: {differences:?}"
+    );
 }
 
 #[test]
-fn faults_of_which_none_applies_are_an_error() {
+fn generation_fails_if_no_listed_fault_applies() {
     let generate = |faults: &str| {
         let source = format!(
             "name = 'x'\nduration = '60s'\n[cluster]\ncontrollers = 3\nbrokers = 1\n\
              [chaos]\nfaults = [{faults}]"
         );
-        let script = scenario::parse(&source, "x").expect("it is valid");
-        let cluster = script.build_cluster(None).expect("it defines its own cluster");
-        ChaosSource::Scenario(script.into(), cluster.into()).draw(1).map(|_| ())
+        let scenario = scenario::parse(&source, "x").expect("the scenario is valid");
+        let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+        ChaosSource::Scenario(scenario.into(), cluster.into()).generate(1).map(|_| ())
     };
     let error = generate("'change-voters'").expect_err("the quorum is static");
     assert!(format!("{error:?}").contains("needs a dynamic KRaft quorum"), "{error:?}");

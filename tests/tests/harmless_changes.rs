@@ -1,7 +1,8 @@
-//! A fault of negligible size switches no check off: every scenario in `scenarios/failing` still
-//! fails by its check with one added.
+//! A negligible fault must not disable any invariant: every scenario in `scenarios/failing` still
+//! violates its invariant after such a fault is added.
 //!
-//! `REHEARSAL_SEEDS=1..50 cargo test --test main harmless_changes` tries every fault on every file.
+//! `REHEARSAL_SEEDS=1..50 cargo test --test main harmless_changes` runs every scenario with every
+//! fault.
 
 use std::fs;
 
@@ -10,15 +11,15 @@ use runner::RunObserver;
 use scenario::action::{Action, ActionKind, DiskAction};
 use scenario::plan::{self, Plan, Step, Trigger};
 use scenario::selector::Selector;
-use tests::{check_named, is_thorough, scenarios, stem};
+use tests::{invariant_named, is_thorough, scenarios, stem};
 
-/// A fault shifts the timing of a story, so it may need another seed.
+/// An added fault shifts the scenario's timing, so the violation may need a different seed.
 const SEEDS_MAX: u64 = 200;
 
 const MILLISECOND: Duration = Duration::from_millis(1);
 
-/// Faults, each with the action that ends it after a millisecond if it would not be negligible
-/// otherwise.
+/// The negligible faults. A fault that is only negligible when brief is paired with an action that
+/// reverts it after a millisecond.
 fn negligible_faults() -> Vec<(ActionKind, Option<ActionKind>)> {
     let micros = Duration::from_micros;
     let disk = ActionKind::Disk;
@@ -30,18 +31,18 @@ fn negligible_faults() -> Vec<(ActionKind, Option<ActionKind>)> {
         (disk(DiskAction::LyingSync { on: true }), Some(disk(DiskAction::LyingSync { on: false }))),
         (ActionKind::ServiceTime { per_input: micros(1), per_byte_nanos: 0 }, None),
         (ActionKind::ClockJump { by: -1_000 }, None),
-        (ActionKind::Loss { per_million: 1 }, None),
+        (ActionKind::PacketLoss { per_million: 1 }, None),
         (ActionKind::Pause, Some(ActionKind::Resume)),
         (disk(DiskAction::Stall), Some(disk(DiskAction::Resume))),
-        (ActionKind::Isolate, Some(ActionKind::Rejoin)),
+        (ActionKind::Isolate, Some(ActionKind::Reconnect)),
         (disk(DiskAction::Slow { reads: true, writes: true, latency: micros(1) }), None),
     ]
 }
 
-/// Adds a fault of the node with this number, before the story begins.
+/// Adds a fault on the node with index `number`, before the scenario's own steps start.
 fn add_fault(plan: &mut Plan, kind: &ActionKind, undo: Option<&ActionKind>, number: usize) {
     let nodes: Vec<_> = plan.cluster_nodes().cloned().collect();
-    let has_peers = matches!(kind, ActionKind::Latency { .. } | ActionKind::Loss { .. });
+    let has_peers = matches!(kind, ActionKind::Latency { .. } | ActionKind::PacketLoss { .. });
     let action = |kind: &ActionKind| Action {
         change: None,
         kind: kind.clone(),
@@ -60,24 +61,26 @@ fn add_fault(plan: &mut Plan, kind: &ActionKind, undo: Option<&ActionKind>, numb
 }
 
 #[test]
-fn a_negligible_fault_hides_no_failure() {
+fn a_negligible_fault_does_not_mask_violations() {
     let faults = negligible_faults();
     let mut hidden = Vec::new();
     let files = scenarios("failing").into_iter().enumerate();
     for (index, path) in files.step_by(if is_thorough() { 1 } else { 9 }) {
-        let source = fs::read_to_string(&path).expect("a scenario file is text");
-        let script = scenario::parse(&source, stem(&path)).expect("it is valid");
-        let cluster = script.build_cluster(None).expect("it defines its own cluster");
+        let source = fs::read_to_string(&path).expect("the scenario file is readable");
+        let scenario = scenario::parse(&source, stem(&path)).expect("the scenario is valid");
+        let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
         let count = if is_thorough() { faults.len() } else { 1 };
         for number in index..index + count {
             let (kind, undo) = &faults[number % faults.len()];
             let fails = |seed| {
-                let mut plan = plan::make_plan(&script, &cluster, seed);
+                let mut plan = plan::make_plan(&scenario, &cluster, seed);
                 add_fault(&mut plan, kind, undo.as_ref(), number);
                 let run = runner::run(&plan, &cluster, &mut RunObserver::default());
-                run.violations.iter().any(|one| one.check == check_named(stem(&path)))
+                run.violations
+                    .iter()
+                    .any(|violation| violation.invariant == invariant_named(stem(&path)))
             };
-            if !script.seed.into_iter().chain(1..=SEEDS_MAX).any(fails) {
+            if !scenario.seed.into_iter().chain(1..=SEEDS_MAX).any(fails) {
                 hidden.push(format!("{}: {kind} on node {number}", stem(&path)));
             }
         }

@@ -1,4 +1,4 @@
-//! The impact of a run is reported whatever its verdict, by one run and by a sweep.
+//! Single runs and sweeps report impact regardless of the verdict.
 
 use render::sweep::{SweepSummary, SweptRun};
 use report::impact::{NO_COPY_LEFT, PartitionState};
@@ -9,7 +9,7 @@ use tests::{problems, run_source};
 
 const STYLE: Style = Style { colour: false, width: 400 };
 
-/// `rest` continues the table `[cluster]`.
+/// Runs a scenario. `rest` is appended to its `[cluster]` table.
 fn run(seconds: u32, rest: &str, seed: u64) -> Run {
     let head = format!("name = 'test'\nduration = '{seconds}s'\n[cluster]\ncontrollers = 1\n");
     run_source(&(head + rest), "test", seed)
@@ -20,34 +20,34 @@ fn wiped_replica(step: &str, expect: &str) -> Run {
         "brokers = 2\ntopics = [{{ name = 't', replicas = [[1]] }}]\n\
          [[clients]]\nid = 'p'\nproduce = {{ topic = 't', batches = 20 }}\n\
          [timeline]\nsteps = [{{ at = '8s', do = 'wipe', nodes = 'kafka-1' }}, {step}]\n\
-         [expect]\nallowed-losses = [{{ records = 'acked(t)', rule = 'E2' }}]\n{expect}"
+         [expect]\nallowed-losses = [{{ records = 'acked(t)', rule = 'disk-loss' }}]\n{expect}"
     );
     run(40, &rest, 1)
 }
 
 #[test]
-fn an_allowed_loss_and_one_without_a_leader_are_counted_and_can_be_denied() {
-    let restart = "{ at = '20s', do = 'restart', nodes = 'kafka-1' }, \
+fn allowed_losses_are_counted_with_or_without_a_leader_and_can_be_denied() {
+    let restart = "{ at = '20s', do = 'start', nodes = 'kafka-1' }, \
                    { at = '25s', do = 'elect-leaders', topic = 't', unclean = true, \
                    best-effort = true }";
     for step in ["", restart] {
         let run = wiped_replica(step, "");
         assert_eq!(run.impact.lost_records(), 20, "{:?}", run.impact);
         assert_eq!(run.impact.lost[0].cause == NO_COPY_LEFT, step.is_empty());
-        assert!(render::text::answer(&run, &STYLE).contains("20 records lost"));
+        assert!(render::text::short(&run, &STYLE).contains("20 records lost"));
 
         let mut sweep = SweepSummary::default();
         sweep.add(&SweptRun::from(&run));
         assert!(sweep.render(&STYLE).contains("1 run lost 20 acknowledged records"));
 
         let denied = wiped_replica(step, "no-data-loss = true");
-        assert!(denied.violations.iter().any(|it| it.check == "data-loss"));
+        assert!(denied.violations.iter().any(|violation| violation.invariant == "data-loss"));
     }
     assert_eq!(wiped_replica("", "").verdict, Verdict::Pass);
 }
 
 #[test]
-fn partitions_are_unavailable_without_any_client() {
+fn unavailable_partitions_are_reported_even_without_clients() {
     let rest =
         "brokers = 2\ntopics = [{ name = 't', replicas = [[1, 2]], min-insync-replicas = 2 }]
         [timeline]\nsteps = [{ at = '10s', do = 'kill', nodes = 'kafka-1' }]";
@@ -58,32 +58,29 @@ fn partitions_are_unavailable_without_any_client() {
         [PartitionState::Offline, PartitionState::UnderMinIsr]
     );
     assert_eq!((offline.from.as_secs(), offline.to, under.to), (10, Some(under.from), None));
-    assert!(render::text::answer(&run, &STYLE).contains("t-0: under min ISR to the end"));
+    assert!(render::text::short(&run, &STYLE).contains("t-0: under min ISR until the end"));
 }
 
 #[test]
-fn records_that_are_read_again_after_their_offsets_expired_are_reported() {
+fn redelivery_after_offset_expiry_is_reported() {
     let rest = "brokers = 3\ntopics = [{ name = 't' }]
         [cluster.kafka-config]
         'offsets.retention.minutes' = 1
         'offsets.retention.check.interval.ms' = 5000
         'offsets.topic.num.partitions' = 1
         [[clients]]\nid = 'p'\nproduce = { topic = 't', batches = 30 }
-        [[clients]]\nid = 'c'\nconsume = { topic = 't', group = 'g' }
+        [[clients]]\nid = 'c'\nconsume = { topic = 't', group-id = 'g' }
         [timeline]\nsteps = [{ at = '20s', do = 'stop', nodes = 'c', for = '75s' }]";
-    let text = render::text::answer(&run(110, rest, 1), &STYLE);
-    assert!(
-        text.contains("30 records delivered again to group g, whose offsets expired"),
-        "{text}"
-    );
+    let text = render::text::short(&run(110, rest, 1), &STYLE);
+    assert!(text.contains("30 records redelivered to group g, whose offsets expired"), "{text}");
 }
 
 #[test]
-fn the_first_assignment_of_the_consumer_protocol_is_no_outage() {
+fn the_initial_assignment_under_the_consumer_protocol_is_not_an_outage() {
     let rest = "brokers = 3\ntopics = [{ name = 't', partitions = 3 }]
         [[clients]]\nid = 'p'\nproduce = { topic = 't' }
         [[clients]]\nid = 'c'
-        consume = { topic = 't', group = 'g', protocol = 'consumer', members = 3 }";
+        consume = { topic = 't', group-id = 'g', protocol = 'consumer', members = 3 }";
     for seed in 1..=4 {
         assert_eq!(run(25, rest, seed).impact.outages, [], "seed {seed}");
     }
@@ -94,19 +91,19 @@ fn the_first_assignment_of_the_consumer_protocol_is_no_outage() {
 }
 
 #[test]
-fn an_ignored_setting_stands_beside_the_verdict() {
+fn an_ignored_setting_is_reported_with_the_verdict() {
     let rest = "brokers = 1\nkafka-config = { 'max.connections' = 1, 'num.network.threads' = 1 }";
     let settings = ["max.connections", "num.network.threads"].map(str::to_owned).to_vec();
     assert_eq!(run(5, rest, 1).not_simulated, [NotSimulated::IgnoredSettings { settings }]);
 }
 
 #[test]
-fn old_data_is_lost_with_its_last_complete_copy() {
+fn preexisting_data_is_lost_with_the_last_complete_replica() {
     let wipe_both = |second_at: u32| {
         let rest = format!(
             "brokers = 2\ntopics = [{{ name = 't', replicas = [[1, 2]], size = '1GB' }}]\n\
              [timeline]\nsteps = [{{ at = '8s', do = 'wipe', nodes = 'kafka-2' }}, \
-             {{ at = '18s', do = 'restart', nodes = 'kafka-2' }}, \
+             {{ at = '18s', do = 'start', nodes = 'kafka-2' }}, \
              {{ at = '{second_at}s', do = 'wipe', nodes = 'kafka-1' }}]\n\
              [expect]\nno-data-loss = true"
         );
@@ -114,6 +111,25 @@ fn old_data_is_lost_with_its_last_complete_copy() {
     };
     let during_copy = wipe_both(22);
     assert_eq!(during_copy.impact.lost_old_data, ["t-0"]);
-    assert!(during_copy.violations.iter().any(|it| it.check == "data-loss"));
+    assert!(during_copy.violations.iter().any(|violation| violation.invariant == "data-loss"));
     assert_eq!(problems(&wipe_both(90)), "");
+}
+
+#[test]
+fn failed_records_are_counted_by_java_producer_exception() {
+    for (settings, exception) in [
+        ("idempotent = false, retries = 0", "NotEnoughReplicasException"),
+        ("request-timeout = '1s', delivery-timeout = '2s'", "TimeoutException"),
+    ] {
+        let source = format!(
+            "name = 'errors'\nduration = '20s'\n\
+             clients = [{{ id = 'p', produce = {{ topic = 't', acks = 'all', {settings} }} }}]\n\
+             timeline.steps = [{{ at = '5s', do = 'stop', nodes = 'followers(t-0)' }}]\n\
+             [cluster]\ncontrollers = 1\nbrokers = 2\n\
+             topics = [{{ name = 't', replication-factor = 2, min-insync-replicas = 2 }}]"
+        );
+        let client = &tests::run_source(&source, "errors", 1).clients[0];
+        assert!(client.exceptions.contains_key(exception), "{:?}", client.exceptions);
+        assert_eq!(client.exceptions.values().sum::<u64>(), client.rejected + client.given_up);
+    }
 }

@@ -1,76 +1,89 @@
-//! `docs/reference/checks.md` is generated from the declarations of the checks. With
-//! `INSTA_UPDATE=always` the test writes it.
+//! Generates `docs/reference/invariants.md` from the invariant declarations, and
+//! `docs/reference/findings.md` from the diagnostic codes. Run with `INSTA_UPDATE=always` to update
+//! the files.
 
 use std::collections::BTreeSet;
 
 use report::style::Style;
-use runner::check_list::{self, SkipReason};
-use tests::{assert_generated, check_named, scenarios, stem};
+use runner::invariant_list::{self, SkipReason};
+use tests::{assert_generated, invariant_named, scenarios, stem};
 
 #[test]
-fn no_two_checks_have_the_same_name() {
-    let names: BTreeSet<_> = check_list::all().map(|check| check.name).collect();
-    assert_eq!(names.len(), check_list::all().count());
+fn invariant_names_are_unique() {
+    let names: BTreeSet<_> = invariant_list::all().map(|invariant| invariant.name).collect();
+    assert_eq!(names.len(), invariant_list::all().count());
 }
 
 #[test]
-fn the_page_lists_every_check() {
+fn the_reference_lists_every_invariant() {
     let style = Style { colour: false, width: 100 };
     let failing = scenarios("failing");
     let mut page = String::from(
-        "# Checks\n\n\
-         Every run is judged by all of these. `rehearsal explain NAME` prints one of them.\n\
-         This page is generated from their declarations in `scenarios/crates/invariants`.\n",
+        "# Invariants\n\n\
+         Every simulated run is evaluated against these invariants. `rehearsal explain NAME` \
+         prints the\ndescription of one invariant. This page is generated from the declarations \
+         in\n`scenarios/crates/invariants`. In the KRaft invariants, names such as SingleLeader \
+         refer to the\ncorresponding properties in Kafka's `RaftEventSimulationTest` or in \
+         Jack Vanlightly's TLA+ models of\nKIP-853 and KIP-996.\n",
     );
-    page += "\nA violation is exempted if a fault has affected its subject. Reports list the exemptions that\n\
-        were used.\n\n| exemption | reason |\n|---|---|\n";
-    let exemptions: BTreeSet<_> = check_list::all().flat_map(|check| check.exemptions).collect();
+    page += "\nA violation is exempt if it is explained by an injected fault on the affected \
+         node or partition.\nReports list the exemptions that were applied.\n\n| exemption | \
+         reason |\n|---|---|\n";
+    let exemptions: BTreeSet<_> =
+        invariant_list::all().flat_map(|invariant| invariant.exemptions).collect();
     for exemption in exemptions {
         page += &format!("| `{}` | {} |\n", exemption.name(), exemption.reason());
     }
-    page += "\nA time limit pauses while a node that it needs has a brief fault. It restarts if\n\
-        that process does, or the fault lasts for a quarter of a session timeout. Reports list\n\
-        when an invariant was suspended.\n\n| suspended by | reason |\n|---|---|\n";
-    let causes: BTreeSet<_> = check_list::all().flat_map(|check| check.suspended_by).collect();
+    page += "\nSome invariants require progress within a time limit. The timer is paused while a \
+         node that the\ninvariant depends on has a brief fault. It is reset if that node's process \
+         restarts, or if the fault\nlasts longer than a quarter of the session timeout. Reports \
+         list the exempt periods during which an\ninvariant was not evaluated.\n\n\
+         | exempt period | reason |\n|---|---|\n";
+    let causes: BTreeSet<_> =
+        invariant_list::all().flat_map(|invariant| invariant.exempt_during).collect();
     for cause in causes {
         page += &format!("| `{}` | {} |\n", cause.name(), cause.reason());
     }
-    page += "\nIn some states an invariant cannot tell a violation from what Kafka may do. Reports list the\n\
-        subjects that it has skipped, and count it as partly evaluated.\n\n| skipped for | reason |\n|---|---|\n";
+    page += "\nIn some cluster states, an invariant cannot distinguish a violation from legitimate \
+         Kafka behaviour.\nReports list the partitions, clients and groups that were skipped, and \
+         count the invariant as\npartly evaluated.\n\n| skipped for | reason |\n|---|---|\n";
     for (name, reason) in SkipReason::ALL.map(SkipReason::describe) {
         page += &format!("| `{name}` | {reason} |\n");
     }
-    for check in check_list::all() {
-        page += &format!("\n## {}\n\n", check.name);
-        page += &style.wrap_after("", &format!("**{}**", check.rule));
-        for paragraph in check.paragraphs() {
+    for invariant in invariant_list::all() {
+        page += &format!("\n## {}\n\n", invariant.name);
+        page += &style.wrap_after("", &format!("**{}**", invariant.rule));
+        for paragraph in invariant.paragraphs() {
             page += &format!("\n{}", style.wrap_after("", &paragraph));
         }
-        let exemptions: Vec<_> = check.exemptions.iter().map(|it| it.name()).collect();
-        let causes: Vec<_> = check.suspended_by.iter().map(|it| it.name()).collect();
-        for (label, names) in [("Exemptions", exemptions), ("Suspended by", causes)] {
+        let exemptions: Vec<_> =
+            invariant.exemptions.iter().map(|exemption| exemption.name()).collect();
+        let causes: Vec<_> = invariant.exempt_during.iter().map(|cause| cause.name()).collect();
+        for (label, names) in [("Exemptions", exemptions), ("Exempt periods", causes)] {
             if !names.is_empty() {
                 let text = format!("{label}: `{}`.", names.join("`, `"));
                 page += &format!("\n{}", style.wrap_after("", &text));
             }
         }
         let mut names = failing.iter().map(|path| stem(path));
-        if let Some(name) = names.find(|name| check_named(name) == check.name) {
-            page +=
-                &format!("\n[A scenario in which it fails](../../scenarios/failing/{name}.toml)\n");
+        if let Some(name) = names.find(|name| invariant_named(name) == invariant.name) {
+            page += &format!(
+                "\n[Example scenario that violates this \
+                 invariant](../../scenarios/failing/{name}.toml)\n"
+            );
         }
     }
-    assert_generated("docs/reference/checks.md", &page);
+    assert_generated("docs/reference/invariants.md", &page);
 }
 
 #[test]
-fn the_page_lists_every_finding() {
+fn the_reference_lists_every_finding() {
     let style = Style { colour: false, width: 100 };
     let mut page = String::from(
         "# Findings, errors and warnings\n\n\
-         Codes with E or W are about scenarios, the others about the files of a cluster.\n\
-         `rehearsal explain CODE` prints one of them. This page is generated from the same \
-         texts.\n",
+         Codes that start with E or W apply to scenarios. All other codes apply to a cluster's \
+         configuration\nfiles. `rehearsal explain CODE` prints the description of one code. This \
+         page is generated from the\nsame descriptions.\n",
     );
     for rule in cluster::diagnostic::codes::all_rules() {
         page += &format!("\n## {}\n\n", rule.code);

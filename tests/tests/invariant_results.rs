@@ -1,12 +1,12 @@
-//! An invariant has held only if the run met its premise.
+//! An invariant is reported as held only if the run met its precondition.
 
 use std::collections::BTreeSet;
 
 use explore::chaos::ChaosSource;
 use report::run::Run;
 use report::style::Style;
-use runner::check_list;
-use scenario::platform::Platform;
+use runner::invariant_list;
+use scenario::kafka_variant::KafkaVariant;
 use tests::{run_scenario, run_source, scenarios};
 
 fn run(seconds: u32, rest: &str) -> Run {
@@ -19,11 +19,11 @@ fn run(seconds: u32, rest: &str) -> Run {
 }
 
 #[test]
-fn an_invariant_is_evaluated_only_by_what_it_is_about() {
+fn an_invariant_is_evaluated_only_if_its_precondition_is_met() {
     let producer = "[[clients]]\nid = 'p'\nproduce = { topic = 't' }\n";
     let failover = "[timeline]\nsteps = [{ at = '8s', do = 'stop', nodes = 'kafka-1' }]";
     let runs = [run(12, ""), run(12, producer), run(12, &format!("{producer}{failover}"))];
-    for (check, expected) in [
+    for (invariant, expected) in [
         ("one-quorum-leader-per-epoch", [true, true, true]),
         ("acknowledged-offset", [false, true, true]),
         ("committed-record-lost", [false, false, true]),
@@ -31,20 +31,21 @@ fn an_invariant_is_evaluated_only_by_what_it_is_about() {
         ("zab-total-order", [false, false, false]),
     ] {
         assert_eq!(
-            runs.each_ref().map(|run| run.invariants.held.contains(&check)),
+            runs.each_ref().map(|run| run.invariants.held.contains(&invariant)),
             expected,
-            "{check}"
+            "{invariant}"
         );
         let not_evaluated =
-            runs.each_ref().map(|run| !run.invariants.not_evaluated.contains(&check));
-        assert_eq!(not_evaluated, expected, "{check}");
+            runs.each_ref().map(|run| !run.invariants.not_evaluated.contains(&invariant));
+        assert_eq!(not_evaluated, expected, "{invariant}");
     }
 }
 
 #[test]
 fn a_time_limit_that_is_paused_at_the_end_is_reported_with_its_subject() {
     let run = run(30, "[timeline]\nsteps = [{ at = '8s', do = 'kill', nodes = 'brokers' }]");
-    let paused = run.suspensions.iter().find(|it| it.checks == ["partition-gets-leader"]);
+    let paused =
+        run.exempt_periods.iter().find(|period| period.invariants == ["partition-gets-leader"]);
     let paused = paused.expect("t-0 has no leader");
     assert_eq!((paused.exemption, paused.subject.as_deref()), ("time-limit-paused", Some("t-0")));
     assert_eq!((paused.from.as_secs(), paused.to), (8, None));
@@ -53,7 +54,7 @@ fn a_time_limit_that_is_paused_at_the_end_is_reported_with_its_subject() {
 #[test]
 fn an_allowed_loss_still_counts_as_a_violation() {
     let rest = "[[clients]]\nid = 'p'\nproduce = { topic = 't', acks = 1 }\n[timeline]\nsteps = [\
-        { at = '8s', do = 'cut', from = 'kafka-1', to = 'kafka-2' }, \
+        { at = '8s', do = 'partition', from = 'kafka-1', to = 'kafka-2' }, \
         { at = '10s', do = 'kill', nodes = 'kafka-1' }]\n[expect]\n\
         outage = [{ operation = 'produce(p)', may-begin = '0s..end' }]\n\
         allowed-losses = [{ records = 'acked(t)', rule = 'acks=1' }]";
@@ -67,16 +68,17 @@ fn an_allowed_loss_still_counts_as_a_violation() {
 #[test]
 #[ignore = "full suite"]
 fn every_invariant_holds_in_some_scenario() {
-    let mut missing: BTreeSet<_> = check_list::invariants().map(|check| check.name).collect();
+    let mut missing: BTreeSet<_> =
+        invariant_list::invariants().map(|invariant| invariant.name).collect();
     let paths = [scenarios("failing"), scenarios("library")].concat();
     let generated = (1..=200).map(|seed| {
-        let source = ChaosSource::Platform(Platform::KRAFT);
-        let (script, cluster) = source.draw(seed).expect("it is valid");
-        let plan = scenario::plan::make_plan(&script, &cluster, seed);
+        let source = ChaosSource::KafkaVariant(KafkaVariant::KRAFT);
+        let (scenario, cluster) = source.generate(seed).expect("the scenario is valid");
+        let plan = scenario::plan::make_plan(&scenario, &cluster, seed);
         runner::run(&plan, &cluster, &mut runner::RunObserver::default())
     });
     for run in paths.iter().map(|path| run_scenario(path, 1)).chain(generated) {
-        missing.retain(|check| !run.invariants.held.contains(check));
+        missing.retain(|invariant| !run.invariants.held.contains(invariant));
         if missing.is_empty() {
             return;
         }
@@ -89,29 +91,29 @@ fn a_skipped_subject_is_reported_with_its_interval_and_reason() {
     let rest = "[timeline]\nsteps = [\
         { at = '8s', do = 'create-topic', topic = 'moved', replicas = [[2]] }, \
         { at = '9s', do = 'stop', nodes = 'kafka-1', for = '1s' }, \
-        { at = '25s', do = 'cut', from = 'kafka-1', to = 'kafka-2' }, \
+        { at = '25s', do = 'partition', from = 'kafka-1', to = 'kafka-2' }, \
         { at = '26s', do = 'reassign-partitions', topic = 'moved', replicas = [[1]] }]";
     let run = run(35, rest);
-    let skip = run.suspensions.iter().find(|it| it.exemption == "reassignment");
+    let skip = run.exempt_periods.iter().find(|period| period.exemption == "reassignment");
     let skip = skip.expect("kafka-1 does not lead t-0, while another partition is moved");
-    assert_eq!(skip.checks, ["preferred-leader-returns"]);
+    assert_eq!(skip.invariants, ["preferred-leader-returns"]);
     assert_eq!((skip.subject.as_deref(), skip.from.as_secs()), (Some("kafka-1"), 26));
 }
 
 #[test]
-fn an_invariant_that_skips_a_subject_has_not_held() {
-    // After a wipe, a node cannot know the epoch of the quorum that it had stored.
+fn an_invariant_that_skips_a_subject_is_only_partly_evaluated() {
+    // After a disk wipe, a node cannot know which quorum epoch it had persisted.
     let run_with = |fault: &str| {
         let steps = format!(
             "[timeline]\nsteps = [{{ at = '8s', do = '{fault}', nodes = 'kafka-2' }}, \
-             {{ at = '20s', do = 'restart', nodes = 'kafka-2' }}]"
+             {{ at = '20s', do = 'start', nodes = 'kafka-2' }}]"
         );
         run(30, &steps)
     };
-    let check = "one-vote-per-epoch";
-    assert!(run_with("kill").invariants.held.contains(&check));
+    let invariant = "one-vote-per-epoch";
+    assert!(run_with("kill").invariants.held.contains(&invariant));
     let skipped = run_with("wipe");
-    assert!(skipped.invariants.partly_evaluated.contains(&check), "{:?}", skipped.invariants);
-    let report = render::text::answer(&skipped, &Style { colour: false, width: 400 });
-    assert!(report.contains("partly evaluated") && report.contains(check), "{report}");
+    assert!(skipped.invariants.partly_evaluated.contains(&invariant), "{:?}", skipped.invariants);
+    let report = render::text::short(&skipped, &Style { colour: false, width: 400 });
+    assert!(report.contains("partly evaluated") && report.contains(invariant), "{report}");
 }

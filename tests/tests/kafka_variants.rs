@@ -1,35 +1,32 @@
-//! Scenarios on other platforms than their own: the whole library, and the comparison in
-//! `scenarios/platforms`. `REHEARSAL_SEEDS=1..3 INSTA_UPDATE=always` writes its README anew.
+//! Runs scenarios on Kafka versions and modes other than the one they were written for: the whole
+//! library, and the scenarios in `scenarios/comparisons`. Run with `REHEARSAL_SEEDS=1..3
+//! INSTA_UPDATE=always` to update `docs/explanation/zookeeper-and-kraft.md`.
 
 use std::fs;
 use std::path::Path;
 
 use cluster::diagnostic::Diagnostic;
 use rehearsal::{Run, Verdict};
-use render::platforms::PlatformTable;
-use report::recording;
+use render::kafka_variants::VariantTable;
+use report::run_data;
 use runner::RunObserver;
 use tests::{is_thorough, library_sample, problems, root, scenarios, stem};
 
-const PLATFORMS: [&str; 5] = [
-    "kafka-2.3-zookeeper",
-    "kafka-2.5-zookeeper",
-    "kafka-3.9-zookeeper",
-    "kafka-3.9-kraft",
-    "kafka-4.4-kraft",
-];
+const VARIANTS: [&str; 5] =
+    ["2.3-zookeeper", "2.5-zookeeper", "3.9-zookeeper", "3.9-kraft", "4.4-kraft"];
 
-/// What Kafka's rules and default timeouts allow on each platform. Ranges are in seconds.
+/// The results that Kafka's rules and default timeouts allow, with one column per entry in
+/// `VARIANTS`. Ranges are in seconds.
 const EXPECTED: &str = "\
 01  | eventually controller is up            | 4-8.1    12-20.1  12-20.1  1.5-7    1.5-7
-02  | produce(safe) interrupted              | 0        0        0        0        0
-02  | consume(reader) interrupted            | 0        0        0        0        0
+02  | produce(safe) unavailable              | 0        0        0        0        0
+02  | consume(reader) unavailable            | 0        0        0        0        0
 02  | list exits 0                           | yes      yes      yes      yes      yes
 02  | describe exits 1                       | yes      yes      yes      yes      yes
 02  | create exits 1                         | yes      yes      yes      yes      yes
-03  | produce(safe) interrupted              | 59-61    59-61    59-61    59-61    59-61
-03  | consume(reader) interrupted            | 59-61    59-61    59-61    59-61    59-61
-03  | produce(fast) interrupted              | 44-51    14-31    0        0        0
+03  | produce(safe) unavailable              | 59-61    59-61    59-61    59-61    59-61
+03  | consume(reader) unavailable            | 59-61    59-61    59-61    59-61    59-61
+03  | produce(fast) unavailable              | 44-51    14-31    0        0        0
 04  | never leader(orders-0) is up           | yes      yes      yes      yes      yes
 04  | eventually leader(orders-0) is up      | 7-12     19-24    19-24    11-17    11-17
 05  | eventually kafka-3 is down             | 8-11.1   20-23.1  20-23.1  62-65.1  62-65.1
@@ -56,54 +53,59 @@ const EXPECTED: &str = "\
 17  | finally leader-epoch(orders-0) = 0     | yes      yes      yes      yes      yes
 ";
 
-/// `None` if the scenario needs something that the platform does not have.
-fn run_on(path: &Path, platform: &str, seed: u64) -> Option<Run> {
-    let is_lacking = |one: &Diagnostic| {
-        one.code == "E0319" || one.message.contains("does not have the consumer protocol")
+/// Returns `None` if the scenario needs a feature that this Kafka version or mode does not support.
+fn run_on(path: &Path, kafka_variant: &str, seed: u64) -> Option<Run> {
+    let is_unsupported = |diagnostic: &Diagnostic| {
+        diagnostic.code == "E0319"
+            || diagnostic.message.contains("does not support the consumer protocol")
     };
-    let (script, cluster) = tests::load(path);
-    let target = platform.parse().expect("it is a platform");
-    let script = match scenario::move_to_platform(&script, &cluster, target) {
-        Err(error) if error.diagnostics().iter().any(is_lacking) => return None,
-        moved => moved.expect("nothing else depends on the platform"),
+    let (scenario, cluster) = tests::load(path);
+    let target = kafka_variant.parse().expect("the Kafka version is valid");
+    let scenario = match scenario::move_to_variant(&scenario, &cluster, target) {
+        Err(error) if error.diagnostics().iter().any(is_unsupported) => return None,
+        moved => moved.expect("nothing else depends on the Kafka version"),
     };
-    let cluster = scenario::TargetCluster::FromScenario.resolve(&script).expect("it is valid");
-    let plan = scenario::plan::make_plan(&script, &cluster, seed);
-    // From another release, its upgrade would be a downgrade.
+    let cluster =
+        scenario::TargetCluster::FromScenario.resolve(&scenario).expect("the scenario is valid");
+    let plan = scenario::plan::make_plan(&scenario, &cluster, seed);
+    // Skip upgrade scenarios: starting from another release, the upgrade could become a downgrade.
     let mut changes = plan.steps.iter().filter_map(|step| step.action.change.as_ref());
     if changes.any(|change| change.kafka_version.is_some()) {
         return None;
     }
-    let mut observer = RunObserver { records_story: true, ..RunObserver::default() };
+    let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
     let mut run = runner::run(&plan, &cluster, &mut observer);
-    run.platform = Some(platform.to_owned());
+    run.kafka_variant = Some(kafka_variant.to_owned());
     Some(run)
 }
 
-/// Whether the run has failed only by expectations, which have the times of another platform.
+/// Returns true if all violations concern the scenario's expectations or outages. Their time limits
+/// were written for another Kafka version or mode.
 fn keeps_guarantees(run: &Run) -> bool {
-    run.violations.iter().all(|it| it.check == "expect" || it.is_about_outages())
+    run.violations
+        .iter()
+        .all(|violation| violation.invariant == "expect" || violation.is_about_outages())
 }
 
 #[test]
-fn the_library_plays_on_the_other_kind_of_quorum() {
-    let mut played = 0;
+fn library_scenarios_keep_their_guarantees_in_the_other_mode() {
+    let mut run_count = 0;
     for path in library_sample().iter().filter(|path| !stem(path).contains("reference-load")) {
-        let (_, own) = tests::load(path);
-        let platform = if own.is_kraft() { "kafka-3.9-zookeeper" } else { "kafka-4.4-kraft" };
-        let Some(run) = run_on(path, platform, 1) else { continue };
+        let (_, original) = tests::load(path);
+        let kafka_variant = if original.is_kraft() { "3.9-zookeeper" } else { "4.4-kraft" };
+        let Some(run) = run_on(path, kafka_variant, 1) else { continue };
         assert!(keeps_guarantees(&run), "{}: {}", run.title(), problems(&run));
-        if !own.is_kraft() {
-            for line in recording::timeline(&run).iter() {
+        if !original.is_kraft() {
+            for line in run_data::timeline(&run).iter() {
                 let text = format!("{} {:?}", line.message, line.rule);
                 assert!(!text.contains("ZooKeeper") && !text.contains("znode"), "{text}");
             }
         }
-        played += 1;
+        run_count += 1;
     }
     assert!(
-        played >= if is_thorough() { 80 } else { 5 },
-        "only {played} scenarios make sense on both"
+        run_count >= if is_thorough() { 80 } else { 5 },
+        "only {run_count} scenarios can run in both modes"
     );
 }
 
@@ -112,7 +114,8 @@ fn seed_count() -> usize {
 }
 
 fn is_as_expected(expected: &str, values: &[u64]) -> bool {
-    let micros = |seconds: &str| (seconds.parse::<f64>().expect("it is a number") * 1e6) as u64;
+    let micros =
+        |seconds: &str| (seconds.parse::<f64>().expect("the bound is a number") * 1e6) as u64;
     let range = match (expected, expected.split_once('-')) {
         ("no" | "n/a", _) => return values.is_empty(),
         (_, Some((min, max))) => micros(min)..=micros(max),
@@ -124,58 +127,73 @@ fn is_as_expected(expected: &str, values: &[u64]) -> bool {
 
 #[test]
 #[ignore = "full suite"]
-fn seventeen_failures_end_as_the_rules_of_each_platform_say() {
-    let readme = root().join("docs/explanation/zookeeper-and-kraft.md");
-    let committed = fs::read_to_string(&readme).expect("it is there");
+fn seventeen_failures_have_the_expected_results_on_each_variant() {
+    let page_path = root().join("docs/explanation/zookeeper-and-kraft.md");
+    let committed = fs::read_to_string(&page_path).expect("the page exists");
     let mut page = committed.split("\n## 1.").next().unwrap_or_default().to_owned();
-    let mut wrong = Vec::new();
-    for path in scenarios("platforms") {
-        let (number, _) = stem(&path).split_once('-').expect("it begins with a number");
-        let mut table = PlatformTable::default();
-        for platform in PLATFORMS {
-            table.add_platform(platform.to_owned(), None);
-            for run in (1..=seed_count() as u64).filter_map(|seed| run_on(&path, platform, seed)) {
-                // In 13b the quorum loses what it had committed.
+    let mut errors = Vec::new();
+    for path in scenarios("comparisons") {
+        let (number, _) = stem(&path).split_once('-').expect("the file name starts with a number");
+        let mut table = VariantTable::default();
+        for kafka_variant in VARIANTS {
+            table.add_variant(kafka_variant.to_owned(), None);
+            for run in
+                (1..=seed_count() as u64).filter_map(|seed| run_on(&path, kafka_variant, seed))
+            {
+                // In scenario 13b, the quorum is expected to lose committed metadata.
                 if keeps_guarantees(&run) == (number == "13b")
                     || run.verdict == Verdict::Inconclusive
                 {
-                    wrong.push(format!("{}: {:?} {}", run.title(), run.verdict, problems(&run)));
+                    errors.push(format!("{}: {:?} {}", run.title(), run.verdict, problems(&run)));
                 }
                 table.add(&run);
             }
         }
         let lines: Vec<_> = EXPECTED.lines().filter(|line| line.starts_with(number)).collect();
-        assert!(!lines.is_empty(), "nothing is expected of {number}");
+        assert!(!lines.is_empty(), "EXPECTED has no rows for scenario {number}");
         for line in lines {
             let parts: Vec<_> = line.split('|').map(str::trim).collect();
             for (column, expected) in parts[2].split_whitespace().enumerate() {
                 let values = table.values(parts[1], column).expect("the table has this row");
                 if !is_as_expected(expected, &values) {
-                    wrong.push(format!("{line}: {values:?} on {}", PLATFORMS[column]));
+                    errors.push(format!("{line}: {values:?} on {}", VARIANTS[column]));
                 }
             }
         }
         page += &section(&path, &table);
     }
     if is_thorough() && std::env::var("INSTA_UPDATE").is_ok_and(|when| when == "always") {
-        fs::write(&readme, &page).expect("the repository can be written");
+        fs::write(&page_path, &page).expect("the repository is writable");
     } else if is_thorough() && page != committed {
-        wrong.push("the README is out of date: run this test with INSTA_UPDATE=always".to_owned());
+        errors.push(
+            "zookeeper-and-kraft.md is out of date: run this test with INSTA_UPDATE=always"
+                .to_owned(),
+        );
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
 }
 
-fn section(path: &Path, table: &PlatformTable) -> String {
+fn section(path: &Path, table: &VariantTable) -> String {
     let name = stem(path);
-    let (script, _) = tests::load(path);
+    let (scenario, _) = tests::load(path);
     let (number, words) = name.trim_start_matches('0').split_once('-').unwrap_or_default();
+    // The title is derived from the file name, except where that name is too terse for a heading.
+    let words = match number {
+        "9" => "the controller and a leader crash simultaneously",
+        "11" => "the last in-sync replica restarts with an empty disk",
+        "12" => "unclean leader election is enabled",
+        "14b" => "a surviving voter is forced to form a new quorum",
+        "15" => "a voter is isolated and reconnects",
+        "16" => "a partition leader is disconnected from the quorum",
+        _ => words,
+    };
     let title =
         words[..1].to_uppercase() + &words[1..].replace('-', " ").replace("in sync", "in-sync");
     let rows = table.rows().into_iter().map(|row| format!("| {} |\n", row.join(" | ")));
     format!(
-        "\n## {number}. {title}\n\n{}\n\n| [scenario](../../scenarios/platforms/{name}.toml) | 2.3 | 2.5 | 3.9 ZooKeeper | \
-         3.9 KRaft | 4.4 KRaft |\n|---|---|---|---|---|---|\n{}",
-        script.about,
+        "\n## {number}. {title}\n\n{}\n\n| [scenario](../../scenarios/comparisons/{name}.toml) | \
+         2.3 | 2.5 | 3.9 ZooKeeper | 3.9 KRaft | 4.4 KRaft |\n|---|---|---|---|---|---|\n{}",
+        scenario.description,
         rows.collect::<String>()
     )
 }

@@ -1,6 +1,6 @@
-//! Known behaviours of Kafka are recognised by their causes, and hide nothing else.
-//! `docs/reference/known-behaviours.md` is generated here; with `INSTA_UPDATE=always` the test
-//! writes it.
+//! Tests that known Kafka issues are recognised by their causes and do not mask other failures.
+//! Also generates `docs/reference/known-issues.md`. Run with `INSTA_UPDATE=always` to update the
+//! file.
 
 use std::fs;
 
@@ -10,72 +10,82 @@ use render::sweep::{SweepSummary, SweptRun};
 use report::known::ViolationKind;
 use report::run::{Run, Verdict, Violation};
 use report::style::Style;
-use runner::check_list::{self, KnownBehaviour, describe_known};
-use scenario::platform::Platform;
+use runner::invariant_list::{self, KnownIssue, describe_known};
+use scenario::kafka_variant::KafkaVariant;
 use scenario::{Scenario, TargetCluster};
 use tests::defects::FailingScenario;
-use tests::{assert_generated, check_named, problems, root, run_source};
+use tests::{assert_generated, invariant_named, problems, root, run_source};
 
-/// The scenario of `scenarios/failing` that shows a behaviour.
-fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
-    use KnownBehaviour::*;
-    match behaviour {
-        EligibleWithoutLog => "isr-has-committed-records--eligible-without-a-log",
+/// The scenario in `scenarios/failing` that reproduces an issue.
+fn scenario_of(issue: KnownIssue) -> &'static str {
+    use KnownIssue::*;
+    match issue {
+        EligibleWithoutLog => "isr-has-committed-records--removed-replica-in-elr",
         RemovedReplicaBlocksElection => "recovery--removed-replica-blocks-the-election",
         MinIsrChangeErasesElr => "recovery--min-isr-changed-without-a-leader",
-        ElrEnabledWhileLeaderless => "recovery--elr-enabled-without-a-leader",
-        MinIsrRaisedBehindLeader => "isr-has-committed-records--min-isr-raised-behind-the-leader",
+        ElrEnabledWhileLeaderless => "recovery--elr-enabled-while-leaderless",
+        MinIsrRaisedBehindLeader => {
+            "isr-has-committed-records--min-isr-raised-while-leader-isolated"
+        }
         ReplacedDiskErasesElr => "eligible-replicas-stay--replaced-disk-erases-the-elr",
         ReplacedDiskDelaysElection => "recovery--replaced-disk-delays-the-election",
-        ReassignmentKeepsOldList => "admin-command-takes-effect--reassignment-keeps-an-old-list",
-        BrokerAheadOfQuorum => "broker-rejoins--ahead-of-the-quorum",
+        ReassignmentKeepsOldList => {
+            "admin-command-takes-effect--second-reassignment-removes-kept-replica"
+        }
+        BrokerAheadOfQuorum => "broker-rejoins--broker-ahead-of-quorum-epoch",
         OnlyVoterCommitsBeforeFlush => "committed-metadata-lost--only-voter-loses-power",
         EpochReusedAfterPowerLoss => "replicas-agree--same-epoch-after-power-loss",
-        FirstStateAbandoned => "partition-gets-leader--reply-to-the-first-state-lost",
+        FirstStateAbandoned => "partition-gets-leader--initial-state-response-lost",
         CancellationRemovesLastReplica => CANCELLATION,
         ReassignmentNotResumed => "admin-operation-completes--reassigned-before-its-first-leader",
-        StrayLeader => "recovery--stray-leader",
-        IsrExpansionUnnoticed => "isr-has-committed-records--isr-reply-lost-with-the-session",
+        StrayLeader => "recovery--stale-leader-misses-stop-replica",
+        IsrExpansionUnnoticed => "isr-has-committed-records--isr-expansion-response-lost",
         DelayedIsrExpansion => "isr-has-committed-records--delayed-isr-expansion",
         FollowerThrottlesItself => "recovery--follower-throttles-itself",
         RepeatedIsrWrite => "leader-answers-producer--controller-repeats-an-isr-write",
-        ConcurrentPartitionIncrease => "partitions-keep-replicas--two-requests-at-once",
+        ConcurrentPartitionIncrease => "partitions-keep-replicas--concurrent-partition-increase",
         ConfigChangeUndone => "topics-as-requested--config-change-undone",
-        MinIsrLoweredTooLate => "leader-answers-producer--min-isr-lowered-too-late",
-        HighWatermarkAwaitsLostFollower => "leader-answers-producer--waits-for-a-lost-follower",
-        FollowerJoinsInOldEpoch => "isr-joined-too-early--joins-in-an-old-epoch",
-        EmptyEpochStallsFollower => "isr-follows-replicas--epoch-without-records",
-        NewerBrokerEpochRejected => "broker-rejoins--refuses-what-comes-too-early",
+        MinIsrLoweredTooLate => {
+            "leader-answers-producer--high-watermark-stuck-after-min-isr-lowered"
+        }
+        HighWatermarkAwaitsLostFollower => {
+            "leader-answers-producer--dead-follower-blocks-high-watermark"
+        }
+        FollowerJoinsInOldEpoch => "isr-joined-too-early--follower-joins-with-stale-epoch",
+        EmptyEpochStallsFollower => "isr-follows-replicas--empty-epoch-stalls-follower",
+        NewerBrokerEpochRejected => "broker-rejoins--rejects-newer-broker-epoch",
         FollowerMissesTombstone => "compaction-keeps-latest--follower-misses-a-tombstone",
         FollowerMissesMarker => "read-committed--follower-misses-a-marker",
         EpochStartCompacted => "replicas-agree--epoch-start-compacted",
         SnapshotHasOnlyLastBatch => "idempotent-once-in-order--snapshot-has-only-the-last-batch",
-        ProducerForgottenInRestart => "idempotent-once-in-order--forgotten-in-a-restart",
-        ProducerForgottenWithRecords => "idempotent-once-in-order--forgotten-with-its-records",
-        FirstBatchOvertaken => "idempotent-once-in-order--first-batch-overtaken",
+        ProducerForgottenInRestart => "idempotent-once-in-order--producer-state-lost-on-restart",
+        ProducerForgottenWithRecords => {
+            "idempotent-once-in-order--producer-state-lost-to-retention"
+        }
+        FirstBatchOvertaken => "idempotent-once-in-order--first-batch-reordered",
         HangingTransaction => "recovery--hanging-transaction",
         ProducerEpochReused => "acknowledged-offset--producer-epoch-reused",
-        LateEndOfTransaction => "transaction-is-atomic--late-end-of-transaction",
-        SilentBrokersBlockMetadata => "recovery--client-waits-for-two-silent-brokers",
-        NoConnectionTimeout => "recovery--no-timeout-for-a-connection",
+        LateEndOfTransaction => "transaction-is-atomic--delayed-end-txn",
+        SilentBrokersBlockMetadata => "recovery--unreachable-brokers-block-metadata-refresh",
+        NoConnectionTimeout => "recovery--no-connection-setup-timeout",
         NewPartitionsUnnoticed => "recovery--consumer-misses-new-partitions",
         AcksZeroMissesNewLeader => "recovery--acks-zero-misses-the-new-leader",
         JoinWaitsForDeadCoordinator => "recovery--join-waits-for-a-dead-coordinator",
         OldCoordinatorRejectsMember => "healthy-member-stays--old-coordinator-rejects-a-member",
-        UnsyncedSnapshotLost => "zookeeper-recovers-history--snapshot-lost-with-the-power",
-        EpochEnteredBeforeHistory => "zookeeper-epoch-order--epoch-ahead-of-its-history",
-        EpochRenameUndone => "zookeeper-epoch-order--promised-epoch-taken-back",
-        EmptyLogStopsZookeeper => "recovery--empty-log-after-a-full-disk",
+        UnsyncedSnapshotLost => "zookeeper-recovers-history--unsynced-snapshot-lost",
+        EpochEnteredBeforeHistory => "zookeeper-epoch-order--current-epoch-written-before-diff",
+        EpochRenameUndone => "zookeeper-epoch-order--accepted-epoch-lost-on-power-loss",
+        EmptyLogStopsZookeeper => "recovery--empty-txn-log-after-full-disk",
         RollbackEpochAhead => "partition-gets-leader--epoch-ahead-after-a-rollback",
-        FinalizedByAccident => "finalized-after-brokers--controllers-lose-the-flag",
-        StaleMigrationZnode => "migration-copies-everything--znode-of-an-earlier-attempt",
-        CopyUnrecorded => "dual-write-keeps-up--copy-not-recorded",
-        DualWriteFails => "dual-write-keeps-up--answer-lost",
-        HybridMissesDeletion => "topic-stays-deleted--missed-in-hybrid-mode",
+        FinalizedByAccident => "finalized-after-brokers--restart-without-migration-flag",
+        StaleMigrationZnode => "migration-copies-everything--stale-migration-znode",
+        CopyUnrecorded => "dual-write-keeps-up--failover-before-migration-znode-update",
+        DualWriteFails => "dual-write-keeps-up--migration-znode-response-lost",
+        HybridMissesDeletion => "topic-stays-deleted--deletion-missed-in-hybrid-mode",
         HybridDiskNeverLeads => "preferred-leader-returns--new-disk-in-hybrid-mode",
         RollbackLosesChanges => "rollback-keeps-metadata--controllers-stopped-too-early",
-        RollbackPartitionEpoch => "isr-follows-replicas--partition-epoch-after-a-rollback",
-        RollbackMeetsNewDisk => "recovery--rollback-meets-a-new-disk",
+        RollbackPartitionEpoch => "isr-follows-replicas--partition-epoch-mismatch-after-rollback",
+        RollbackMeetsNewDisk => "recovery--rollback-fails-on-reformatted-disk",
     }
 }
 
@@ -86,49 +96,52 @@ fn source_of(scenario: &str) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{scenario}: {error}"))
 }
 
-/// Runs a scenario that accepts these known behaviours.
+/// Runs a scenario with `known` added to its `known-issues` list.
 fn run_accepting(source: &str, known: &str) -> Run {
-    let expect = format!("\n[expect]\nknown = [\"{known}\"]\n");
+    let expect = format!("\n[expect]\nknown-issues = [\"{known}\"]\n");
     let (before, after) = source.split_once("\n[expect]\n").unwrap_or((source, ""));
     run_source(&format!("{before}{expect}{after}"), "accepting", 1)
 }
 
 #[test]
-fn each_behaviour_is_recognised_in_its_scenario_and_can_be_accepted() {
-    let mut wrong = Vec::new();
-    for behaviour in KnownBehaviour::ALL {
-        let name = behaviour.name();
-        let scenario = scenario_of(*behaviour);
+fn each_issue_is_recognised_in_its_scenario_and_can_be_accepted() {
+    let mut errors = Vec::new();
+    for issue in KnownIssue::ALL {
+        let name = issue.name();
+        let scenario = scenario_of(*issue);
         let run = run_accepting(&source_of(scenario), name);
-        let names: Vec<_> = run.known_behaviours().iter().map(|it| it.name.as_str()).collect();
+        let names: Vec<_> = run.known_issues().iter().map(|known| known.name.as_str()).collect();
         let mut rest = run.violations.iter();
         if names != [name]
-            || rest
-                .any(|it| it.kind != ViolationKind::Scenario || it.check == check_named(scenario))
+            || rest.any(|violation| {
+                violation.kind != ViolationKind::Scenario
+                    || violation.invariant == invariant_named(scenario)
+            })
         {
-            wrong.push(format!("{scenario} shows {names:?}, and:\n{}", problems(&run)));
+            errors.push(format!("{scenario} shows {names:?}, and:\n{}", problems(&run)));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
 }
 
 #[test]
-fn accepting_one_behaviour_does_not_accept_another() {
+fn accepting_one_issue_does_not_accept_another() {
     let run = run_accepting(&source_of(CANCELLATION), "stray-leader");
     assert_eq!((run.verdict, run.accepted.len()), (Verdict::Fail, 0));
     assert_eq!(run_accepting(&source_of(CANCELLATION), "*").verdict, Verdict::Pass);
 }
 
 #[test]
-fn random_runs_accept_all_behaviours() {
-    let (script, _) = ChaosSource::Default.draw(1).expect("the default needs no files");
-    assert_eq!(script.expect.known, KnownBehaviour::ALL);
+fn random_runs_accept_all_issues() {
+    let (scenario, _) =
+        ChaosSource::Default.generate(1).expect("the default source needs no files");
+    assert_eq!(scenario.expect.known, KnownIssue::ALL);
 }
 
-/// 24 partitions lose their leaders by a known behaviour, which is more than the number of
-/// violations after which a run ends. Then a defect takes the leader of another one.
+/// A known issue leaves 24 partitions leaderless, which exceeds the number of violations at which a
+/// run normally stops. An injected bug then leaves another partition leaderless.
 #[test]
-fn the_same_check_still_fails_for_another_partition() {
+fn the_same_invariant_still_fails_for_another_partition() {
     let each = |replicas: &str| format!("[{}]", [replicas; 24].join(", "));
     let source = format!(
         r#"
@@ -137,7 +150,7 @@ fn the_same_check_still_fails_for_another_partition() {
         [cluster]
         zookeeper = 1
         brokers = 4
-        kafka-mechanisms = {{ injected-defects = ["elects-no-leader"] }}
+        kafka-mechanisms = {{ injected-bugs = ["elects-no-leader"] }}
         topics = [{{ name = "orders", replicas = {} }}, {{ name = "other", replicas = [[4, 2]] }}]
         [timeline]
         steps = [
@@ -151,38 +164,47 @@ fn the_same_check_still_fails_for_another_partition() {
         each("[1, 2, 3]"),
     );
     let run = run_accepting(&source, "*");
-    assert!(run.accepted.iter().any(|it| it.check == "partition-gets-leader"));
-    let failed = run.violations.iter().find(|it| it.check == "partition-gets-leader");
-    assert!(failed.is_some_and(|it| it.message.starts_with("other-0")), "{}", problems(&run));
+    assert!(run.accepted.iter().any(|violation| violation.invariant == "partition-gets-leader"));
+    let failed =
+        run.violations.iter().find(|violation| violation.invariant == "partition-gets-leader");
+    assert!(
+        failed.is_some_and(|violation| violation.message.starts_with("other-0")),
+        "{}",
+        problems(&run)
+    );
 }
 
-/// The broker restarts as in the known story, but a defect has appended the retry before that.
+/// The broker restarts as in the known issue's scenario, but an injected bug has already appended
+/// the retry as a duplicate.
 #[test]
-fn the_same_check_still_fails_for_another_reason() {
-    let source = source_of(scenario_of(KnownBehaviour::SnapshotHasOnlyLastBatch));
-    let defect =
-        "[cluster]\nkafka-mechanisms = { injected-defects = [\"appends-repeated-batches\"] }";
-    let run = run_accepting(&source.replace("[cluster]", defect), "*");
-    assert!(run.violations.iter().any(|it| it.check == "idempotent-once-in-order"));
+fn the_same_invariant_still_fails_for_another_reason() {
+    let source = source_of(scenario_of(KnownIssue::SnapshotHasOnlyLastBatch));
+    let injected_bug =
+        "[cluster]\nkafka-mechanisms = { injected-bugs = [\"appends-repeated-batches\"] }";
+    let run = run_accepting(&source.replace("[cluster]", injected_bug), "*");
+    assert!(
+        run.violations.iter().any(|violation| violation.invariant == "idempotent-once-in-order")
+    );
     assert_eq!(run.accepted, []);
 }
 
 #[test]
-fn recovery_fails_for_what_no_behaviour_explains() {
-    let source = source_of(scenario_of(KnownBehaviour::MinIsrChangeErasesElr));
+fn a_recovery_failure_that_no_issue_explains_is_reported() {
+    let source = source_of(scenario_of(KnownIssue::MinIsrChangeErasesElr));
     let lost = "steps = [\n{ at = \"50s\", do = \"kill\", nodes = \"controller-1\" },";
     let run = run_accepting(&source.replace("steps = [", lost), "*");
     let [violation] = &run.violations[..] else { panic!("{}", problems(&run)) };
     assert!(violation.message.ends_with(": controller-1 is not serving"), "{}", violation.message);
     assert_eq!((&violation.kind, run.accepted.len()), (&ViolationKind::Unexplained, 1));
-    let text = render::text::answer(&run, &Style { colour: false, width: 400 });
-    assert!(text.contains("either a new finding or a bug of the simulator"), "{text}");
+    let text = render::text::short(&run, &Style { colour: false, width: 400 });
+    assert!(text.contains("either a new finding or a simulator bug"), "{text}");
 }
 
 #[test]
-fn a_failure_of_dual_write_without_a_fault_is_not_known() {
-    let run = run_source(&source_of("dual-write-keeps-up--fails-without-a-fault"), "defect", 1);
-    assert_eq!((run.verdict, run.known_behaviours().len()), (Verdict::Fail, 0));
+fn a_dual_write_failure_without_a_fault_is_not_a_known_issue() {
+    let run =
+        run_source(&source_of("dual-write-keeps-up--migration-driver-always-fails"), "defect", 1);
+    assert_eq!((run.verdict, run.known_issues().len()), (Verdict::Fail, 0));
 }
 
 #[test]
@@ -203,27 +225,33 @@ fn a_client_that_can_reach_no_broker_has_no_known_issue() {
         outage = [{ operation = "produce(p)", may-begin = "0s..end" }]
         recovers = { within = "90s after wall" }"#;
     let run = run_accepting(source, "*");
-    assert_eq!((run.verdict, run.known_behaviours().len()), (Verdict::Fail, 0));
+    assert_eq!((run.verdict, run.known_issues().len()), (Verdict::Fail, 0));
 }
 
-/// A release whose mechanisms were changed has the symptom, and not the issue.
+/// An unaffected release with overridden mechanisms shows the symptom, which must not be attributed
+/// to the known issue.
 #[test]
-fn a_symptom_on_an_unaffected_release_is_not_known() {
-    let source = source_of(scenario_of(KnownBehaviour::MinIsrChangeErasesElr));
+fn a_symptom_on_an_unaffected_release_is_not_a_known_issue() {
+    let source = source_of(scenario_of(KnownIssue::MinIsrChangeErasesElr));
     let other = "[cluster]\nkafka-version = '4.0'\n\
                  kraft-mechanisms = { eligible-leader-replicas = 'on' }";
     let lines = source.lines().filter(|line| !line.starts_with("kafka-version"));
     let source = lines.collect::<Vec<_>>().join("\n").replace("[cluster]", other);
     let run = run_accepting(&source, "*");
-    assert!(run.violations.iter().any(|it| it.check == "recovery"), "{}", problems(&run));
+    assert!(
+        run.violations.iter().any(|violation| violation.invariant == "recovery"),
+        "{}",
+        problems(&run)
+    );
     assert_eq!(run.accepted, []);
 }
 
-/// Provides every trigger of a known issue, on a client and a topic that nothing else needs.
-fn with_all_triggers(script: Scenario) -> Option<Scenario> {
+/// Adds every known-issue trigger to a scenario, using a spare client and topic that nothing else
+/// depends on.
+fn with_all_triggers(scenario: Scenario) -> Option<Scenario> {
     use scenario::build::*;
-    let mut builder = Builder::from(script.clone());
-    let brokers = script.build_cluster(None)?.brokers;
+    let mut builder = Builder::from(scenario.clone());
+    let brokers = scenario.build_cluster(None)?.brokers;
     if let Some(broker) = brokers.first() {
         builder =
             builder.client(client("spare").does(consume("spare").group("spare")).start(secs(5)));
@@ -234,9 +262,9 @@ fn with_all_triggers(script: Scenario) -> Option<Scenario> {
             elect_topic_leaders(Election::Preferred, "spare"),
             delete_topic("spare"),
         ];
-        let move_it = reassign_partitions("spare", [[1]]).general();
-        let move_it = broker.release.has_reassignment_api().then_some(move_it);
-        for step in commands.into_iter().map(Step::general).chain(move_it) {
+        let reassignment = reassign_partitions("spare", [[1]]).general();
+        let reassignment = broker.release.has_reassignment_api().then_some(reassignment);
+        for step in commands.into_iter().map(Step::general).chain(reassignment) {
             builder = builder.step(step.at(secs(4)).best_effort(true));
         }
     } else {
@@ -247,69 +275,79 @@ fn with_all_triggers(script: Scenario) -> Option<Scenario> {
     Scenario::try_from(builder).ok()
 }
 
-/// Only the issue's own cause reaches the statement that reports its symptom. Its counterpart
-/// violates the same invariant in another way.
-const OWN_STATEMENT: [KnownBehaviour; 2] =
-    [KnownBehaviour::ConcurrentPartitionIncrease, KnownBehaviour::FollowerJoinsInOldEpoch];
+/// Issues whose violation message can be produced only by the issue's own cause. For these, the
+/// injected bug only has to violate the same invariant in a different way.
+const UNIQUE_SYMPTOM: [KnownIssue; 2] =
+    [KnownIssue::ConcurrentPartitionIncrease, KnownIssue::FollowerJoinsInOldEpoch];
 
-/// Each issue has a scenario in which an injected bug causes its symptom, on an affected release
-/// and after its trigger. That violation must not be attributed to any issue.
+/// For each issue, there is a scenario in which an injected bug causes the same symptom, on an
+/// affected release and after the issue's trigger. That violation must not be attributed to any
+/// known issue.
 #[test]
 #[ignore = "full suite"]
-fn the_same_symptom_from_an_injected_bug_is_not_known() {
-    let parse = |source: &str| scenario::parse(source, "test").expect("it is valid");
+fn the_same_symptom_from_an_injected_bug_is_not_a_known_issue() {
+    let parse = |source: &str| scenario::parse(source, "test").expect("the scenario is valid");
     let mut others = FailingScenario::all();
-    others.retain(|it| it.source.contains("injected-defects"));
+    others.retain(|other| other.source.contains("injected-bugs"));
     let violations: Vec<_> =
-        others.iter().map(|it| run_source(&it.source, "bug", 1).violations).collect();
+        others.iter().map(|other| run_source(&other.source, "bug", 1).violations).collect();
     let mut without_counterpart = Vec::new();
-    for issue in KnownBehaviour::ALL {
-        let own = source_of(scenario_of(*issue));
-        let check = check_named(scenario_of(*issue));
-        let known = run_source(&own, "known", 1).violations;
-        let symptom = known.iter().find(|it| it.check == check && it.kind.known().is_some());
-        let symptom = &symptom.expect("its scenario shows it").reason;
-        let is_symptom = |it: &&Violation| {
-            it.check == check && (it.reason == *symptom || OWN_STATEMENT.contains(issue))
+    for issue in KnownIssue::ALL {
+        let issue_source = source_of(scenario_of(*issue));
+        let invariant = invariant_named(scenario_of(*issue));
+        let known = run_source(&issue_source, "known", 1).violations;
+        let symptom = known
+            .iter()
+            .find(|violation| violation.invariant == invariant && violation.kind.known().is_some());
+        let symptom = &symptom.expect("the scenario reproduces the issue").reason;
+        let is_symptom = |violation: &&Violation| {
+            violation.invariant == invariant
+                && (violation.reason == *symptom || UNIQUE_SYMPTOM.contains(issue))
         };
-        let cluster = parse(&own).build_cluster(None).expect("it defines its own cluster");
+        let cluster =
+            parse(&issue_source).build_cluster(None).expect("the scenario defines its cluster");
         let shows_symptom = |other: &FailingScenario| {
-            let mut script = parse(&other.source);
-            let its_own = script.build_cluster(None)?;
-            let releases: Vec<_> = its_own.kafka_nodes().map(|node| node.release).collect();
-            let zookeeper: Vec<_> = its_own.zookeepers.iter().map(|it| it.release).collect();
+            let mut scenario = parse(&other.source);
+            let other_cluster = scenario.build_cluster(None)?;
+            let releases: Vec<_> = other_cluster.kafka_nodes().map(|node| node.release).collect();
+            let zookeeper: Vec<_> =
+                other_cluster.zookeepers.iter().map(|server| server.release).collect();
             if !issue.description().releases.include_any(&releases, &zookeeper) {
                 if cluster.brokers.is_empty() {
-                    script.cluster_section.zookeeper_version = Some(cluster.zookeepers[0].release);
+                    scenario.cluster_section.zookeeper_version =
+                        Some(cluster.zookeepers[0].release);
                 } else {
-                    script.cluster_section.platform = Some(Platform::of(&cluster)?);
+                    scenario.cluster_section.kafka_variant = Some(KafkaVariant::of(&cluster)?);
                 }
             }
-            let script = with_all_triggers(script)?;
-            let moved = TargetCluster::FromScenario.resolve(&script).ok()?;
-            let plan = scenario::plan::make_plan(&script, &moved, script.seed.unwrap_or(1));
+            let scenario = with_all_triggers(scenario)?;
+            let moved = TargetCluster::FromScenario.resolve(&scenario).ok()?;
+            let plan = scenario::plan::make_plan(&scenario, &moved, scenario.seed.unwrap_or(1));
             let run = runner::run(&plan, &moved, &mut runner::RunObserver::default());
             let kind = &run.violations.iter().find(is_symptom)?.kind;
-            assert!(kind.known().is_none(), "{} passes for {kind:?}", other.name);
+            assert!(kind.known().is_none(), "{} is misclassified as {kind:?}", other.name);
             Some(())
         };
         let mut candidates = others.iter().zip(&violations);
         if !candidates.any(|(other, violations)| {
-            violations.iter().any(|it| it.check == check) && shows_symptom(other).is_some()
+            violations.iter().any(|violation| violation.invariant == invariant)
+                && shows_symptom(other).is_some()
         }) {
             without_counterpart.push(issue.name());
         }
     }
-    // It has the next test.
+    // The next test covers this issue.
     assert_eq!(without_counterpart, ["only-voter-commits-before-flush"]);
 }
 
 #[test]
-fn an_only_voter_that_loses_flushed_metadata_has_no_known_issue() {
-    let source = source_of(scenario_of(KnownBehaviour::OnlyVoterCommitsBeforeFlush));
+fn a_single_voter_that_loses_flushed_metadata_has_no_known_issue() {
+    let source = source_of(scenario_of(KnownIssue::OnlyVoterCommitsBeforeFlush));
     let ignores_syncs = "steps = [\n{ at = '1s', do = 'lying-fsync', nodes = 'controller-1' },";
     let run = run_accepting(&source.replace("steps = [", ignores_syncs), "*");
-    assert!(run.violations.iter().any(|it| it.check == "committed-metadata-lost"));
+    assert!(
+        run.violations.iter().any(|violation| violation.invariant == "committed-metadata-lost")
+    );
     assert_eq!(run.accepted, []);
 }
 
@@ -322,7 +360,7 @@ fn a_known_issue_far_above_its_recorded_rate_fails_a_sweep() {
         let mut summary = SweepSummary::default();
         (0..200).for_each(|run| summary.add(if run < affected { &known } else { &clean }));
         summary.limit_known_issues(|name, runs| {
-            explore::chaos::runs_max(KnownBehaviour::named(name).expect("it is known"), runs)
+            explore::chaos::runs_max(KnownIssue::named(name).expect("the issue exists"), runs)
         });
         assert_eq!(summary.verdict(), verdict);
     }
@@ -330,64 +368,72 @@ fn a_known_issue_far_above_its_recorded_rate_fails_a_sweep() {
 
 #[test]
 fn every_release_on_which_an_issue_was_seen_is_listed_as_affected() {
-    for behaviour in KnownBehaviour::ALL {
-        let description = behaviour.description();
+    for issue in KnownIssue::ALL {
+        let description = issue.description();
         for version in description.evidence.seen_on() {
             let numbers: Vec<u32> = version.split('.').flat_map(str::parse).collect();
             let release = KafkaRelease::for_version(numbers.try_into().expect("three numbers"));
-            assert!(description.releases.include_any(&[release], &[]), "{behaviour:?} {version}");
+            assert!(description.releases.include_any(&[release], &[]), "{issue:?} {version}");
         }
     }
 }
 
 #[test]
-fn no_name_is_used_twice() {
-    for behaviour in KnownBehaviour::ALL {
-        assert_eq!(KnownBehaviour::named(behaviour.name()), Some(*behaviour));
-        assert_eq!(check_list::find(behaviour.name()), None);
+fn issue_and_invariant_names_are_unique() {
+    for issue in KnownIssue::ALL {
+        assert_eq!(KnownIssue::named(issue.name()), Some(*issue));
+        assert_eq!(invariant_list::find(issue.name()), None);
     }
 }
 
-const INTRODUCTION: &str = "# Known behaviours of Kafka
+const INTRODUCTION: &str = "# Known issues in Kafka
 
-Real Kafka and ZooKeeper break some of [the checks](checks.md), and so does a faithful simulation
-of them. These known behaviours have names. A violation gets one only if that rule has acted on the
-same partition, client or server, and still holds; the same check failing elsewhere stays a failure.
-A node must also have run an affected release, and the scenario must have provided the trigger.
+Real Kafka and ZooKeeper violate some of [the invariants](invariants.md), and so does a faithful
+simulation of them. Each of these known issues has a name. A violation is attributed to a known
+issue only if the issue's cause occurred on the same partition, client or server and is still in
+effect. A violation of the same invariant elsewhere is still a failure. In addition, a node must
+have run an affected release, and the scenario must contain the issue's trigger.
 
-- A run with random faults reports them and passes, unless `--deny known` is given.
-- A scripted scenario fails, unless its `[expect]` table has `known = [\"NAME\"]`.
-- A run continues after a behaviour that has left a server with wrong data: diverged logs, a leader
-  without committed records, or a ZooKeeper server without a part of its history. Later violations
-  that depend on that data are reported as its consequences. Expectations are still evaluated.
-- Any other failure of a sweep is a new finding or a bug of the simulator. Please `shrink` it, and
-  attach the file to an issue.
+- A run with random faults reports known issues and passes, unless you pass `--deny known-issues`.
+- A scripted scenario that hits a known issue fails, unless its `[expect]` table has
+  `known-issues = [\"NAME\"]`.
+- A run continues after a known issue leaves a server with incorrect data: diverged logs, a
+  leader that is missing committed records, or a ZooKeeper server that is missing part of its
+  history. Later violations that depend on that data are reported as consequences of the issue.
+  Expectations are still evaluated.
+- A sweep failure that is not a known issue is either a new finding or a simulator bug. Please
+  `shrink` the failing run and attach the resulting file to a bug report.
 
-What cannot recover by design fails no run either, and is named in its report: a partition whose
-last in-sync replica is lost, a ZooKeeper server that refuses a file with a torn write, or a client
-that [knows only lost brokers](../../scenarios/library/client-knows-only-lost-brokers.toml).
+Conditions that are unrecoverable by design do not fail a run, but are listed in its report: a
+partition that loses its last in-sync replica, a ZooKeeper server that rejects a file with a torn
+write, or a client
+[whose known brokers are all lost](../../scenarios/library/client-metadata-lists-only-dead-brokers.toml).
 
 `rehearsal explain NAME` prints one entry. This page is generated from
-`scenarios/crates/scenario/src/known_behaviour.rs`.
+`scenarios/crates/scenario/src/known_issue.rs`.
 ";
 
 #[test]
-fn the_page_lists_every_behaviour() {
+fn the_reference_lists_every_issue() {
     let style = Style { colour: false, width: 100 };
     let mut page = INTRODUCTION.to_owned();
-    for behaviour in KnownBehaviour::ALL {
-        let known = describe_known(*behaviour);
-        let scenario = scenario_of(*behaviour);
+    for issue in KnownIssue::ALL {
+        let known = describe_known(*issue);
+        let scenario = scenario_of(*issue);
         page += &format!("\n## {}\n\n{}\n", known.name, style.wrap_after("", &known.what_happens));
         for (label, fact) in known.facts() {
             page += &style.wrap_after("- ", &format!("**{label}**: {fact}"));
         }
-        let triggers = behaviour.description().triggers.iter().map(ToString::to_string);
-        page += &format!("- **trigger**: {}\n", triggers.collect::<Vec<_>>().join(", or "));
+        let mut triggers: Vec<_> =
+            issue.description().triggers.iter().map(ToString::to_string).collect();
+        let last = triggers.pop().unwrap_or_default();
+        let triggers =
+            if triggers.is_empty() { last } else { format!("{} or {last}", triggers.join(", ")) };
+        page += &format!("- **trigger**: {triggers}\n");
         page += &format!(
             "- **scenario**: [{}](../../scenarios/failing/{scenario}.toml)\n",
-            check_named(scenario)
+            invariant_named(scenario)
         );
     }
-    assert_generated("docs/reference/known-behaviours.md", &page);
+    assert_generated("docs/reference/known-issues.md", &page);
 }

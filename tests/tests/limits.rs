@@ -19,8 +19,8 @@ use zookeeper::wire::client::{ConnectRequest, ConnectResponse, Request, RequestH
 use zookeeper::wire::election_message::ElectionMessageStream;
 use zookeeper::wire::quorum_packet::QuorumPacketStream;
 
-/// The memory limit of the process. A single buffer for an announced length of 2 GiB would exceed
-/// it, and so would a vector with that many elements.
+/// The process-wide memory limit. Allocating a buffer for a declared length of 2 GiB would exceed
+/// it, as would a vector with that many elements.
 const LIMIT: usize = 256 * 1024 * 1024;
 
 #[global_allocator]
@@ -68,31 +68,33 @@ proptest! {
     }
 
     #[test]
-    fn a_served_port_is_safe(pieces in prop::collection::vec(hostile(), 1..5)) {
-        let mut bench = MachineHarness::new(QuorumPeer::new(standalone()));
-        bench.boot().advance(machine::Duration::from_secs(1));
+    fn the_client_port_handles_arbitrary_bytes(pieces in prop::collection::vec(hostile(), 1..5)) {
+        let mut harness = MachineHarness::new(QuorumPeer::new(standalone()));
+        harness.boot().advance(machine::Duration::from_secs(1));
         for piece in pieces {
-            let conn = bench.accept("client", "10.0.0.1");
+            let conn = harness.accept("client", "10.0.0.1");
             if !piece.is_empty() {
-                bench.receive(conn, piece);
+                harness.receive(conn, piece);
             }
         }
     }
 
     #[test]
-    fn files_a_server_finds_are_safe(log in hostile(), snapshot in hostile(), epoch in hostile()) {
-        let mut bench = MachineHarness::new(QuorumPeer::new(standalone()));
+    fn a_server_handles_arbitrary_data_files(
+        log in hostile(), snapshot in hostile(), epoch in hostile()
+    ) {
+        let mut harness = MachineHarness::new(QuorumPeer::new(standalone()));
         let with_head = |head: &[u8], body: Vec<u8>| [head, &body].concat();
         let log = with_head(b"ZKLG\0\0\0\x02\0\0\0\0\0\0\0\0", log);
         let snapshot = with_head(b"ZKSN\0\0\0\x02\xff\xff\xff\xff\xff\xff\xff\xff", snapshot);
-        bench.disk().write_file("/data/version-2/log.1", log);
-        bench.disk().write_file("/data/version-2/snapshot.1", snapshot);
-        bench.disk().write_file("/data/version-2/acceptedEpoch", epoch);
-        bench.boot().advance(machine::Duration::from_secs(1));
+        harness.disk().write_file("/data/version-2/log.1", log);
+        harness.disk().write_file("/data/version-2/snapshot.1", snapshot);
+        harness.disk().write_file("/data/version-2/acceptedEpoch", epoch);
+        harness.boot().advance(machine::Duration::from_secs(1));
     }
 
     #[test]
-    fn files_a_person_writes_are_safe(text in "\\PC{0,200}", bytes in hostile()) {
+    fn config_and_scenario_parsers_handle_arbitrary_text(text in "\\PC{0,200}", bytes in hostile()) {
         for text in [text, String::from_utf8_lossy(&bytes).into_owned()] {
             drop(scenario::parse(&text, "scenario.toml"));
             let named = |name: &str| Source { name: name.to_owned(), text: text.clone() };
@@ -103,7 +105,7 @@ proptest! {
 }
 
 #[test]
-fn the_limit_limits() {
+fn the_memory_limit_is_in_effect() {
     assert!(MEMORY.limit() == LIMIT && MEMORY.allocated() < LIMIT / 4, "{}", MEMORY.allocated());
 }
 
@@ -114,6 +116,6 @@ fn standalone() -> QuorumPeerConfig {
     let release = table::V3_6_3;
     let mechanisms = Mechanisms::default();
     QuorumPeerConfig::from_properties(&settings, None, release, mechanisms)
-        .expect("a good configuration")
+        .expect("the configuration is valid")
         .0
 }

@@ -1,17 +1,18 @@
-//! The catalogues in `reports/locales`: every message has a translation with the same variables.
+//! Checks the message catalogues in `reports/locales`: every message must have a translation with
+//! the same variables.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use locales::Message;
-use report::recording;
+use report::run_data;
 use tests::{assert_generated, root, run_scenario, scenarios, stem};
 
 use crate::tidy::{files, read};
 
-/// The variables of each message, by id.
+/// Variable names, keyed by message id.
 type Catalogue = BTreeMap<String, BTreeSet<String>>;
 
-/// Finds only ids and variables. The build of the page checks the syntax with Fluent's parser.
+/// Extracts only ids and variables. The web UI build checks the syntax with Fluent's parser.
 fn catalogue(language: &str, name: &str) -> Catalogue {
     let text = read(&root().join(format!("reports/locales/{language}/{name}.ftl")));
     let mut catalogue = Catalogue::new();
@@ -20,7 +21,10 @@ fn catalogue(language: &str, name: &str) -> Catalogue {
         let Some((id, pattern)) = line.split_once(" =") else { continue };
         let variables = pattern.split("{ $").skip(1).filter_map(|rest| rest.split(' ').next());
         let variables = variables.map(str::to_owned).collect();
-        assert!(catalogue.insert(id.to_owned(), variables).is_none(), "{language} repeats {id}");
+        assert!(
+            catalogue.insert(id.to_owned(), variables).is_none(),
+            "duplicate id {id} in {language}"
+        );
     }
     catalogue
 }
@@ -33,7 +37,7 @@ fn next_literal(source: &str) -> Option<(String, &str)> {
     Some((value.replace("\\\"", "\""), &literal[end + 1..]))
 }
 
-/// The English catalogue, from all calls of `message!` and `phrase!`.
+/// Generates the English catalogue from all `message!` and `phrase!` calls.
 fn extract_english() -> String {
     let mut texts = BTreeMap::new();
     for path in files(&root(), ".rs") {
@@ -44,8 +48,8 @@ fn extract_english() -> String {
         for (start, _) in
             ["message!(", "phrase!("].iter().flat_map(|name| source.match_indices(name))
         {
-            let (id, rest) = next_literal(&source[start..]).expect("it has an id");
-            let (text, _) = next_literal(rest).expect("it has a text");
+            let (id, rest) = next_literal(&source[start..]).expect("the message has an id");
+            let (text, _) = next_literal(rest).expect("the message has English text");
             let text = text.replace("{@", "{").replace('{', "{ $").replace('}', " }");
             let known = texts.entry(id.clone()).or_insert_with(|| text.clone());
             assert_eq!(*known, text, "two messages have the id {id}");
@@ -59,10 +63,11 @@ fn extract_english() -> String {
 fn assert_translated(name: &str) {
     let (english, korean) = (catalogue("en", name), catalogue("ko", name));
     let ids: BTreeSet<_> = english.keys().chain(korean.keys()).collect();
-    let wrong = Vec::from_iter(ids.into_iter().filter(|id| english.get(*id) != korean.get(*id)));
+    let mismatched =
+        Vec::from_iter(ids.into_iter().filter(|id| english.get(*id) != korean.get(*id)));
     assert!(
-        wrong.is_empty(),
-        "missing, unused or with other variables in ko/{name}.ftl: {wrong:?}"
+        mismatched.is_empty(),
+        "missing, unused or mismatched messages in ko/{name}.ftl: {mismatched:?}"
     );
 }
 
@@ -70,20 +75,20 @@ fn assert_translated(name: &str) {
 fn simulator_messages_are_translated() {
     assert_generated("reports/locales/en/simulator.ftl", &extract_english());
     assert_translated("simulator");
-    // The page loads both catalogues into one bundle.
+    // The web UI loads both catalogues into one bundle, so their ids must not overlap.
     let page = catalogue("en", "page");
     let mut shared = catalogue("en", "simulator");
     shared.retain(|id, _| page.contains_key(id));
     assert_eq!(shared, Catalogue::new());
 }
 
-/// An event that becomes part of the timeline must not stay a `verbatim!` debug text.
+/// An event shown on the timeline must be a translatable message, not `verbatim!` debug text.
 #[test]
 #[ignore = "full suite"]
-fn every_timeline_entry_of_the_library_has_an_id() {
+fn every_timeline_entry_in_the_library_has_a_message_id() {
     let mut entries = 0;
     for path in scenarios("library") {
-        for entry in recording::timeline(&run_scenario(&path, 1)).iter() {
+        for entry in run_data::timeline(&run_scenario(&path, 1)).iter() {
             let is_plain = matches!(entry.message, Message::Verbatim(_));
             assert!(!is_plain, "{}: {} {}", stem(&path), entry.node, entry.message);
             entries += 1;

@@ -1,8 +1,9 @@
-//! Nothing that a peer sends trips an assertion. Whole clusters run with clients and restarts, and
-//! now and then a number in the bytes that a server receives is replaced. Most such messages are
-//! still well formed, so they get past the decoders, which `limits.rs` tests, into the protocols.
+//! No message from a peer may trigger an assertion. Complete clusters run with clients and
+//! restarts, while integers in the bytes that a server receives are occasionally mutated. Most
+//! mutated messages are still well formed, so they pass the decoders (which `limits.rs` tests) and
+//! reach the protocol code.
 //!
-//! `REHEARSAL_SEEDS=1..500 cargo test --test main lying_peers` tries more.
+//! `REHEARSAL_SEEDS=1..500 cargo test --test main lying_peers` runs more seeds.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -21,7 +22,8 @@ use tests::seeds_or;
 use world::{Fault, HostSpec, NodeId, World};
 use zookeeper::quorum_peer::QuorumPeer;
 
-/// The steps only say what admin tools do. One of them starts every two seconds.
+/// The steps only define admin commands; their times are ignored. The test starts one command every
+/// two seconds.
 const SCENARIO: &str = r#"
 name = "lying-peers"
 duration = "60s"
@@ -55,11 +57,11 @@ produce = { topic = "orders", every = "300ms", transactional = true, abort-every
 
 [[clients]]
 id = "billing"
-consume = { topic = "orders", group = "billing", members = 2, output = { topic = "invoices", transactional = true } }
+consume = { topic = "orders", group-id = "billing", members = 2, output = { topic = "invoices", transactional = true } }
 
 [[clients]]
 id = "audit"
-consume = { topic = "orders", group = "audit", commit-interval = "1s" }
+consume = { topic = "orders", group-id = "audit", commit-interval = "1s" }
 
 [timeline]
 steps = [
@@ -80,16 +82,16 @@ const KRAFT_3_9: &str = "controllers = 3\nkafka-version = '3.9'";
 const KRAFT_4_1: &str = "controllers = 3\nvoters = 'dynamic'\n\
     controller-config = { 'metadata.log.max.record.bytes.between.snapshots' = 2000 }";
 
-/// The name of the node that is lied to.
+/// The name of the node that receives mutated messages.
 type Victim = Rc<RefCell<String>>;
 
-struct Deceived {
+struct FuzzedNode {
     node: Node,
     name: String,
     victim: Victim,
 }
 
-impl Machine for Deceived {
+impl Machine for FuzzedNode {
     type Event = NodeEvent;
     type View = ();
 
@@ -98,7 +100,7 @@ impl Machine for Deceived {
             && *self.victim.borrow() == self.name
             && cx.rng("lie").random_ratio(1, 8)
         {
-            *bytes = with_other_number(bytes, cx.rng("lie"));
+            *bytes = mutate_integer(bytes, cx.rng("lie"));
         }
         self.node.handle(input, cx);
     }
@@ -110,10 +112,10 @@ impl Machine for Deceived {
     fn view(&self) {}
 }
 
-/// Replaces a number of 1, 2, 4 or 8 bytes by one that is near it, or at a limit. Places that hold
-/// a small number are preferred: they are more likely to be fields.
-fn with_other_number(bytes: &[u8], rng: &mut Rng) -> Bytes {
-    let size = *rng.choose(&[1, 2, 4, 4, 4, 8, 8]).expect("there are sizes");
+/// Replaces a 1-, 2-, 4- or 8-byte integer with a nearby or boundary value. Prefers positions that
+/// hold a small value, because they are more likely to be real fields.
+fn mutate_integer(bytes: &[u8], rng: &mut Rng) -> Bytes {
+    let size = *rng.choose(&[1, 2, 4, 4, 4, 8, 8]).expect("the list is not empty");
     let number = |field: &[u8]| {
         field[1..]
             .iter()
@@ -126,14 +128,14 @@ fn with_other_number(bytes: &[u8], rng: &mut Rng) -> Bytes {
     if let Some(&(at, old)) = rng.choose(&fields) {
         let max = i64::MAX >> (64 - 8 * size);
         let others = [old - 1, old + 1, old + 2, old + 100, 0, 1, -1, -2, max, max - 1, -max - 1];
-        let new = rng.choose(&others).expect("there are others");
+        let new = rng.choose(&others).expect("the list is not empty");
         changed[at..at + size].copy_from_slice(&new.to_be_bytes()[8 - size..]);
     }
     changed.into()
 }
 
 fn add_node(
-    world: &mut World<Deceived>,
+    world: &mut World<FuzzedNode>,
     name: &str,
     victim: &Victim,
     make: impl Fn() -> Node + 'static,
@@ -141,7 +143,7 @@ fn add_node(
     let host = world.add_host(HostSpec::simple(name));
     let own = name.to_owned();
     let victim = victim.clone();
-    world.add_node(name, host, move |_| Deceived {
+    world.add_node(name, host, move |_| FuzzedNode {
         node: make(),
         name: own.clone(),
         victim: victim.clone(),
@@ -150,17 +152,18 @@ fn add_node(
 
 #[derive(Default)]
 struct Findings {
-    /// The first panic of a server at each place in the source.
+    /// The first server panic at each source location.
     panics: BTreeMap<String, String>,
-    /// How many transactions have ended: that needs nearly everything else to work.
+    /// The number of completed transactions. Completing one requires nearly everything else to
+    /// work.
     transactions: usize,
 }
 
 fn run(section: &str, seed: u64, found: &mut Findings) {
-    let script = scenario::parse(&SCENARIO.replace("CLUSTER", section), "lying-peers")
+    let scenario = scenario::parse(&SCENARIO.replace("CLUSTER", section), "lying-peers")
         .unwrap_or_else(|problems| panic!("{}", scenario::render(&problems, false)));
-    let cluster = script.build_cluster(None).expect("it defines its own cluster");
-    let plan = make_plan(&script, &cluster, seed);
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+    let plan = make_plan(&scenario, &cluster, seed);
     let mut rng = Rng::for_key(seed, "test", 0, RngKey { component: 0, purpose: "faults" });
     let victim = Victim::default();
     let mut world = World::new(seed);
@@ -168,18 +171,20 @@ fn run(section: &str, seed: u64, found: &mut Findings) {
 
     let mut servers = Vec::new();
     for server in &cluster.zookeepers {
-        let (config, _) =
-            server.config(server.release, server.release.mechanisms()).expect("valid");
+        let (config, _) = server
+            .config(server.release, server.release.mechanisms())
+            .expect("the configuration is valid");
         let make = move || Node::ZooKeeper(Box::new(QuorumPeer::new(config.clone())));
         servers.push(add_node(&mut world, &server.name, &victim, make));
     }
     for broker in cluster.kafka_nodes() {
-        let (config, _) = broker.config(broker.mechanisms()).expect("valid");
+        let (config, _) = broker.config(broker.mechanisms()).expect("the configuration is valid");
         let make = move || Node::Broker(Box::new(KafkaProcess::new(config.clone())));
         servers.push(add_node(&mut world, &broker.name, &victim, make));
     }
     let release = cluster.brokers[0].release;
-    let workloads: Vec<_> = plan.clients.iter().filter_map(|it| it.kafka_config(release)).collect();
+    let workloads: Vec<_> =
+        plan.clients.iter().filter_map(|client| client.kafka_config(release)).collect();
     let mut add_client = |config: ClientConfig| {
         let name = config.id.clone();
         let make = move || Node::KafkaClient(Box::new(Client::new(config.clone())));
@@ -199,7 +204,7 @@ fn run(section: &str, seed: u64, found: &mut Findings) {
 
     for (round, tool) in (1..=plan.duration.as_millis() / 2_000).zip(tools.iter().cycle()) {
         let mut running = servers.clone();
-        // Topics are created when clients first ask for them, which needs all brokers.
+        // Topics are auto-created on first use, which requires all brokers to be up.
         if round > 2 {
             running.extend(&clients);
             running.push(*tool);
@@ -212,7 +217,8 @@ fn run(section: &str, seed: u64, found: &mut Findings) {
             let nodes = if rng.random_ratio(2, 3) { &servers } else { &clients };
             world.apply(&Fault::Kill { node: *rng.choose(nodes).expect("there are nodes") });
         }
-        // One server at a time, and only after the start: otherwise a cluster does not get far.
+        // Target one server at a time, and only after startup. Otherwise the cluster makes little
+        // progress.
         victim.borrow_mut().clear();
         if has_started && rng.random_ratio(1, 2) {
             let node = *rng.choose(&servers).expect("there are servers");
@@ -226,7 +232,8 @@ fn run(section: &str, seed: u64, found: &mut Findings) {
                 let place = panic.place.clone().unwrap_or_default();
                 found.panics.entry(place).or_insert(format!("seed {seed}, {section:?}: {panic}"));
             }
-            found.transactions += step.events.iter().filter(|it| ends_transaction(it)).count();
+            found.transactions +=
+                step.events.iter().filter(|event| ends_transaction(event)).count();
         }
         world.advance_to(end);
     }
@@ -244,7 +251,7 @@ fn ends_transaction(event: &NodeEvent) -> bool {
 }
 
 #[test]
-fn no_message_trips_an_assertion() {
+fn corrupted_messages_do_not_trigger_assertions() {
     for section in [ZOOKEEPER_2_5, ZOOKEEPER_3_9, KRAFT_3_9, KRAFT_4_1] {
         let mut found = Findings::default();
         seeds_or(1..=3).for_each(|seed| run(section, seed, &mut found));
@@ -254,6 +261,6 @@ fn no_message_trips_an_assertion() {
             Vec::from_iter(found.panics.into_values()).join("\n")
         );
 
-        assert!(found.transactions > 0, "{section:?}: the cluster has never worked");
+        assert!(found.transactions > 0, "{section:?}: no transaction completed");
     }
 }

@@ -1,9 +1,8 @@
-//! Tests of the whole workspace. `limits` is a separate binary, because it limits the memory of its
-//! process.
+//! Integration tests for the whole workspace. `limits` is a separate binary because it sets a
+//! process-wide memory limit.
 
 mod applications;
 mod bystanders;
-mod check_list;
 mod data_and_limits;
 mod determinism;
 mod explanations;
@@ -13,8 +12,10 @@ mod findings;
 mod generator_coverage;
 mod harmless_changes;
 mod impact;
+mod invariant_list;
 mod invariant_results;
-mod known_behaviours;
+mod kafka_variants;
+mod known_issues;
 mod locales;
 mod lying_peers;
 mod measured;
@@ -24,7 +25,6 @@ mod no_faults;
 mod node_changes;
 mod nothing_is_silent;
 mod outages;
-mod platforms;
 mod playground;
 mod raft_simulation;
 mod real_kafka;

@@ -1,5 +1,5 @@
-//! PASS needs evidence: no library scenario passes with the opposite of an expectation, or with an
-//! expectation whose window lies after the end of the run.
+//! A PASS verdict requires evidence: no library scenario may pass if an expectation is negated, or
+//! if its window is moved past the end of the run.
 //!
 //! Expectations do not influence a run, so one run evaluates all changed expectations at once.
 
@@ -18,7 +18,7 @@ fn negated(stated: &StatedCondition) -> StatedCondition {
     stated.condition.clone().negated().into()
 }
 
-/// Replaces conditions and exit codes by their opposites, and removes all other expectations.
+/// Negates conditions and expected exit codes, and removes all other expectations.
 fn negate(plan: &mut Plan) {
     let expected = &mut plan.expectations;
     let opposite = |(stated, window): &WindowedCondition| (negated(stated), window.clone());
@@ -34,7 +34,8 @@ fn negate(plan: &mut Plan) {
     }
 }
 
-/// Moves every window past the end of the run. Outages that are left stay allowed.
+/// Moves every window past the end of the run. The original outages remain allowed, but are no
+/// longer required.
 fn postpone(plan: &mut Plan) {
     let after = |seconds| START + (plan.duration + Duration::from_secs(seconds));
     let late = Window { from: after(1), to: after(10) };
@@ -68,9 +69,11 @@ fn run_changed(plan: &Plan, cluster: &Cluster, change: impl Fn(&mut Plan)) -> Ru
     runner::run(&plan, cluster, &mut RunObserver::default())
 }
 
-/// Asserts that none of these expectations held, and that each alone keeps the run from passing.
+/// Asserts that none of the changed expectations held, and that each of them is enough to prevent a
+/// pass. Returns the number of changed expectations.
 fn assert_none_held(run: &Run, is_changed: impl Fn(&report::run::Expectation) -> bool) -> usize {
-    let changed: Vec<_> = run.expectations.iter().filter(|it| is_changed(it)).collect();
+    let changed: Vec<_> =
+        run.expectations.iter().filter(|expectation| is_changed(expectation)).collect();
     for expectation in &changed {
         assert!(!expectation.has_held(), "{}: {expectation:?}", run.scenario);
         let mut alone = Run::new(run.scenario.clone(), run.seed);
@@ -83,23 +86,27 @@ fn assert_none_held(run: &Run, is_changed: impl Fn(&report::run::Expectation) ->
 }
 
 #[test]
-fn no_opposite_and_no_window_after_the_end_passes() {
+fn negated_and_postponed_expectations_do_not_pass() {
     let mut changed = 0;
     for path in library_sample().iter().filter(|path| !stem(path).contains("reference-load")) {
-        let (script, cluster) = load(path);
-        let plan = plan::make_plan(&script, &cluster, script.seed.unwrap_or(1));
+        let (scenario, cluster) = load(path);
+        let plan = plan::make_plan(&scenario, &cluster, scenario.seed.unwrap_or(1));
 
         let has_outage = plan.expectations.outages.iter().any(|outage| outage.must);
         let opposite = run_changed(&plan, &cluster, |plan| {
             negate(plan);
             plan.expectations.outages.clear();
         });
-        changed += assert_none_held(&opposite, |it| it.kind != ExpectationKind::Recovery);
-        let is_unexpected = opposite.violations.iter().any(|it| it.is_about_outages());
+        changed += assert_none_held(&opposite, |expectation| {
+            expectation.kind != ExpectationKind::Recovery
+        });
+        let is_unexpected =
+            opposite.violations.iter().any(|violation| violation.is_about_outages());
         assert!(is_unexpected || !has_outage, "{}", opposite.scenario);
 
         let postponed = run_changed(&plan, &cluster, postpone);
-        changed += assert_none_held(&postponed, |it| !it.condition.contains(" exits "));
+        changed +=
+            assert_none_held(&postponed, |expectation| !expectation.condition.contains(" exits "));
     }
     assert!(changed > 100, "only {changed} expectations were changed");
 }

@@ -1,4 +1,5 @@
-//! Wrong answers that the protocols of Kafka 4 once got: KIP-848, KIP-890 and KIP-392.
+//! Regression tests for incorrect results with the newer Kafka protocols: KIP-848, KIP-890 and
+//! KIP-392.
 
 use explore::diagnosis;
 use rehearsal::{Run, TargetCluster, Verdict};
@@ -6,7 +7,7 @@ use report::style::Style;
 use runner::RunObserver;
 use scenario::plan;
 
-/// Three brokers of Kafka 4.4 for 70 s. `settings` end with a comma.
+/// A 70 s scenario with three Kafka 4.4 brokers. `settings` must be empty or end with a comma.
 fn source(settings: &str, produce: &str, consume: &str, step: &str) -> String {
     format!(
         r#"name = "new-protocols"
@@ -30,10 +31,11 @@ fn source(settings: &str, produce: &str, consume: &str, step: &str) -> String {
 }
 
 fn run(settings: &str, produce: &str, consume: &str, step: &str) -> Run {
-    let script = scenario::parse(&source(settings, produce, consume, step), "test");
-    let script = script.expect("it is valid");
-    let cluster = TargetCluster::FromScenario.resolve(&script).expect("it fits");
-    diagnosis::run(&plan::make_plan(&script, &cluster, 1), &cluster, &mut RunObserver::default())
+    let scenario = scenario::parse(&source(settings, produce, consume, step), "test");
+    let scenario = scenario.expect("the scenario is valid");
+    let cluster =
+        TargetCluster::FromScenario.resolve(&scenario).expect("the scenario matches the cluster");
+    diagnosis::run(&plan::make_plan(&scenario, &cluster, 1), &cluster, &mut RunObserver::default())
 }
 
 fn deciding_settings(run: &Run) -> String {
@@ -42,28 +44,28 @@ fn deciding_settings(run: &Run) -> String {
 }
 
 #[test]
-fn a_leader_that_cannot_reach_the_coordinator_fences_nobody() {
+fn a_leader_that_cannot_reach_the_coordinator_does_not_fence_producers() {
     let settings = r#""transaction.state.log.num.partitions" = 1,"#;
-    let cut = r#"{ at = "15s", do = "cut", from = "kafka-1", to = "kafka-3" }"#;
+    let partition = r#"{ at = "15s", do = "partition", from = "kafka-1", to = "kafka-3" }"#;
     for timeouts in ["", r#"request-timeout = "2s", delivery-timeout = "4s""#] {
         let run = run(
             settings,
             &format!(r#"transactional = true, commit-after = "2s", {timeouts}"#),
             "",
-            cut,
+            partition,
         );
         assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
     }
 }
 
 #[test]
-fn brokers_refuse_a_protocol_or_an_assignor_that_they_are_not_to_use() {
+fn brokers_reject_a_disabled_protocol_or_assignor() {
     for (setting, error) in [
         (r#""group.coordinator.rebalance.protocols" = "classic","#, "UNSUPPORTED_VERSION"),
         (r#""group.consumer.assignors" = "range","#, "UNSUPPORTED_ASSIGNOR"),
     ] {
         let run =
-            run(setting, "", r#"group = "g", protocol = "consumer", assignor = "uniform""#, "");
+            run(setting, "", r#"group-id = "g", protocol = "consumer", assignor = "uniform""#, "");
         assert_eq!(run.verdict, Verdict::Fail);
         assert!(deciding_settings(&run).contains(error), "{:?}", run.diagnoses);
     }
@@ -74,19 +76,19 @@ fn a_member_that_restarts_waits_for_its_former_session() {
     let kill = r#"{ at = "15s", do = "kill", nodes = "c-1", for = "2s" }"#;
     for protocol in ["classic", "consumer"] {
         let run =
-            run("", "", &format!(r#"group = "g", members = 2, protocol = "{protocol}""#), kill);
+            run("", "", &format!(r#"group-id = "g", members = 2, protocol = "{protocol}""#), kill);
         let settings = deciding_settings(&run);
         assert!(settings.contains("session.timeout.ms"), "{settings}");
     }
 }
 
 #[test]
-fn the_age_of_metadata_does_not_decide_on_a_follower_that_is_in_sync() {
+fn metadata_age_is_not_blamed_when_fetching_from_an_in_sync_follower() {
     let selector =
         r#""replica.selector.class" = "org.apache.kafka.common.replica.RackAwareReplicaSelector","#;
     for (step, expected) in [
         (r#"{ at = "15s", do = "kill", nodes = "kafka-3" }"#, "broker.session.timeout.ms"),
-        (r#"{ at = "15s", do = "cut", from = "kafka-3", to = "c" }"#, "client.rack"),
+        (r#"{ at = "15s", do = "partition", from = "kafka-3", to = "c" }"#, "client.rack"),
     ] {
         let settings = deciding_settings(&run(selector, "", r#"rack = "c""#, step));
         assert!(settings.contains(expected) && !settings.contains("max.age"), "{settings}");
@@ -94,12 +96,12 @@ fn the_age_of_metadata_does_not_decide_on_a_follower_that_is_in_sync() {
 }
 
 #[test]
-fn the_assignors_of_the_other_protocol_are_refused() {
+fn assignors_of_the_other_group_protocol_are_rejected() {
     for config in [
         r#""group.remote.assignor" = "range""#,
         r#""group.protocol" = "consumer", "partition.assignment.strategy" = "range""#,
     ] {
-        let source = source("", "", &format!(r#"group = "g", config = {{ {config} }}"#), "");
+        let source = source("", "", &format!(r#"group-id = "g", config = {{ {config} }}"#), "");
         let errors = scenario::parse(&source, "test").expect_err("the consumer would not start");
         let text = scenario::render_diagnostics(&errors, &Style::default());
         assert!(text.contains("cannot be set with group.protocol"), "{text}");
@@ -107,37 +109,38 @@ fn the_assignors_of_the_other_protocol_are_refused() {
 }
 
 #[test]
-fn clients_that_would_not_start_are_refused() {
+fn client_configs_that_would_fail_at_startup_are_rejected() {
     for (produce, consume) in
-        [("in-flight = 6", ""), ("", r#"group = "g", heartbeat-interval = "45s""#)]
+        [("in-flight = 6", ""), ("", r#"group-id = "g", heartbeat-interval = "45s""#)]
     {
-        let script = scenario::parse(&source("", produce, consume, ""), "test");
-        let errors = script.expect_err("Java refuses it");
+        let scenario = scenario::parse(&source("", produce, consume, ""), "test");
+        let errors = scenario.expect_err("the Java client rejects this config");
         let text = scenario::render_diagnostics(&errors, &Style::default());
         assert!(text.contains("would not start"), "{text}");
     }
-    let consume = r#"group = "g", config = { "partition.assignment.strategy" = "range,nonsense" }"#;
+    let consume =
+        r#"group-id = "g", config = { "partition.assignment.strategy" = "range,nonsense" }"#;
     assert!(scenario::parse(&source("", "", consume, ""), "test").is_err());
 }
 
-const NEW_MEMBER: &str = r#"group = "g", protocol = "consumer""#;
+const NEW_MEMBER: &str = r#"group-id = "g", protocol = "consumer""#;
 
 #[test]
-fn a_backlog_from_before_the_start_of_a_slow_consumer_is_waiting() {
-    let consume = r#"group = "g", processing-time = "1s", max-poll-records = 1"#;
+fn a_slow_consumers_initial_backlog_is_attributed_to_processing_time() {
+    let consume = r#"group-id = "g", processing-time = "1s", max-poll-records = 1"#;
     let settings = deciding_settings(&run("", "batches = 1, records = 90", consume, ""));
     assert!(settings.contains("processing-time"), "{settings}");
 }
 
 #[test]
-fn a_member_that_polls_too_late_is_interrupted_also_on_a_quiet_topic() {
+fn exceeding_the_poll_interval_is_an_outage_even_on_an_idle_topic() {
     let consume = format!(r#"{NEW_MEMBER}, processing-time = "20s", max-poll-interval = "10s""#);
     let settings = deciding_settings(&run("", "batches = 1", &consume, ""));
     assert!(settings.contains("max.poll.interval.ms"), "{settings}");
 }
 
 #[test]
-fn a_new_process_may_get_the_epoch_of_the_old_one_without_its_partitions() {
+fn a_restarted_member_may_get_its_old_epoch_without_its_old_partitions() {
     let steps = r#"{ at = "15s", do = "stop", nodes = "c", for = "2s" },
         { at = "17.5s", do = "kill", nodes = "c", for = "10ms" }"#;
     let run = run("", "", NEW_MEMBER, steps);
@@ -145,7 +148,7 @@ fn a_new_process_may_get_the_epoch_of_the_old_one_without_its_partitions() {
 }
 
 #[test]
-fn nobody_has_to_give_up_the_partitions_of_a_topic_that_is_created_again() {
+fn members_need_not_revoke_the_partitions_of_a_recreated_topic() {
     let steps = r#"{ at = "15s", do = "delete-topic", topic = "o" },
         { at = "16s", do = "add-members", group = "g" }"#;
     let run = run(r#""num.partitions" = 2,"#, "", NEW_MEMBER, steps);

@@ -1,6 +1,7 @@
-//! Valid clusters and workloads pass without faults, with settings drawn wider than a sweep's.
+//! Valid clusters and workloads pass when no faults are injected. The settings are generated from
+//! wider ranges than in a sweep.
 //!
-//! `REHEARSAL_SEEDS=1..1000 cargo test --test main no_faults` tries a thousand.
+//! `REHEARSAL_SEEDS=1..1000 cargo test --test main no_faults` runs a thousand clusters.
 
 use machine::{Rng, RngKey};
 use report::run::Verdict;
@@ -22,15 +23,15 @@ impl Generator {
         } else {
             &["2.3", "2.5", "2.8", "3.9"]
         };
-        let version = *rng.choose(versions).expect("there are some");
+        let version = *rng.choose(versions).expect("the list is not empty");
         Self { brokers: 1 + rng.below(6), rng, version, is_kraft }
     }
 
     fn one_of<T: Copy>(&mut self, values: &[T]) -> T {
-        *self.rng.choose(values).expect("there are some")
+        *self.rng.choose(values).expect("the list is not empty")
     }
 
-    /// Each of these keys with a probability of a third, and one of its values.
+    /// Includes each key with probability 1/3, set to a random choice of its values.
     fn some_of(&mut self, keys: &[(&str, &[&str])]) -> String {
         let mut pairs = String::new();
         for (key, values) in keys {
@@ -126,7 +127,7 @@ impl Generator {
             ("metadata-max-age", &["'1s'"]),
         ]);
         if self.rng.random_ratio(2, 3) {
-            options += &format!(", group = 'g{id}', members = {}", self.one_of(&[1, 2, 4]));
+            options += &format!(", group-id = 'g{id}', members = {}", self.one_of(&[1, 2, 4]));
             options += &self.some_of(&[("commit-interval", &["'200ms'", "'60s'"])]);
             if self.version.starts_with('4') && self.rng.random_ratio(1, 2) {
                 options += ", protocol = 'consumer'";
@@ -157,14 +158,14 @@ impl Generator {
 }
 
 #[test]
-fn valid_clusters_pass_and_lose_nothing() {
-    let mut wrong = Vec::new();
+fn valid_clusters_pass_without_data_loss() {
+    let mut failures = Vec::new();
     for seed in seeds_or(1..=10) {
         let source = Generator::new(seed).scenario();
         let run = run_source(&source, "no-faults", seed);
         if run.verdict != Verdict::Pass || !run.impact.lost.is_empty() {
-            wrong.push(format!("seed {seed}: {}\n{source}", problems(&run)));
+            failures.push(format!("seed {seed}: {}\n{source}", problems(&run)));
         }
     }
-    assert!(wrong.is_empty(), "{} runs:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(failures.is_empty(), "{} runs:\n{}", failures.len(), failures.join("\n"));
 }

@@ -1,4 +1,4 @@
-//! Nodes that come back with another release, other settings or a new address.
+//! Tests nodes that restart with a different release, different settings or a new address.
 
 use rehearsal::build::*;
 use rehearsal::{Run, Scenario, Verdict};
@@ -25,7 +25,7 @@ fn run(scenario: &Builder, seed: u64) -> Run {
 #[test]
 fn a_rolling_upgrade_keeps_all_replicas_in_sync_between_its_steps() {
     let releases = ["3.9", "4.0", "4.1", "4.2", "4.3", "4.4"];
-    let neighbours = releases.windows(2).map(|it| (it[0], it[1])).filter(|_| is_thorough());
+    let neighbours = releases.windows(2).map(|pair| (pair[0], pair[1])).filter(|_| is_thorough());
     for (seed, (from, to)) in (1..).zip(neighbours.chain([("3.9", "4.4"); 2])) {
         let mut nodes = NODES;
         if seed % 2 == 0 {
@@ -44,7 +44,7 @@ fn a_rolling_upgrade_keeps_all_replicas_in_sync_between_its_steps() {
             let settled = secs(at + 23)..=secs(at + 24);
             scenario = scenario
                 .step(stop(node).at(secs(at)))
-                .step(restart(node).at(secs(at + 1)).kafka_version(to))
+                .step(start(node).at(secs(at + 1)).kafka_version(to))
                 .expect(
                     always("controller.quorum and under-replicated-partitions = 0").during(settled),
                 );
@@ -54,33 +54,61 @@ fn a_rolling_upgrade_keeps_all_replicas_in_sync_between_its_steps() {
 }
 
 #[test]
-fn a_node_with_a_wrong_value_is_down_until_the_line_is_removed() {
+fn a_node_with_an_invalid_setting_is_down_until_the_setting_is_removed() {
     let key = "min.insync.replicas";
     let scenario = scenario("3.9")
         .step(stop("kafka-1").at(secs(10)))
-        .step(restart("kafka-1").at(secs(15)).kafka_config(key, "two"))
-        .step(restart("kafka-1").at(secs(25)))
-        .step(restart("kafka-1").at(secs(40)).remove_config(key))
+        .step(start("kafka-1").at(secs(15)).kafka_config(key, "two"))
+        .step(start("kafka-1").at(secs(25)))
+        .step(start("kafka-1").at(secs(40)).remove_config(key))
         .expect(never("kafka-1 is serving").during(secs(15)..=secs(40)))
         .expect(finally("kafka-1 is serving"));
     assert_eq!(problems(&run(&scenario, 1)), "");
 }
 
 #[test]
-fn a_change_that_one_node_has_not_read_is_inconclusive() {
+fn a_change_that_one_node_did_not_apply_is_inconclusive() {
     let scenario = scenario("3.9")
         .step(kill("kafka-1").at(secs(10)))
-        .step(restart("kafka-1, kafka-2").at(secs(15)).kafka_version("4.0"));
+        .step(start("kafka-1, kafka-2").at(secs(15)).kafka_version("4.0"));
     let run = run(&scenario, 1);
     assert_eq!(run.verdict, Verdict::Inconclusive);
     assert!(problems(&run).contains("kafka-2 was not started with the change"));
 }
 
 #[test]
-fn changes_that_are_not_simulated_are_refused() {
+fn changes_that_are_not_simulated_are_rejected() {
     for key in ["node.id", "listeners", "controller.quorum.voters", "ssl.protocol"] {
-        let step = restart("kafka-1").at(secs(15)).kafka_config(key, "1");
-        let error = scenario("3.9").step(step).build().expect_err("it would be ignored");
+        let step = start("kafka-1").at(secs(15)).kafka_config(key, "1");
+        let error = scenario("3.9").step(step).build().expect_err("the change is not simulated");
         assert!(error.to_string().contains("is not simulated"), "{error}");
+    }
+}
+
+#[test]
+fn restart_stops_a_running_node_and_starts_it_with_its_changes() {
+    let restarted = |nodes: &str| restart(nodes).id("bounce").at(secs(10));
+    for step in [restarted("kafka-1"), restarted("kafka-1").best_effort(true).kafka_version("4.1")]
+    {
+        let scenario = scenario("4.0")
+            .step(step)
+            .expect(eventually("kafka-1 is down").within(secs(10), time_of("bounce")))
+            .expect(finally("kafka-1 is registered and under-replicated-partitions = 0"));
+        let run = run(&scenario, 1);
+        assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
+    }
+}
+
+#[test]
+fn restart_starts_a_dead_node_and_is_inconclusive_for_a_paused_one() {
+    for (fault, verdict) in
+        [(kill("kafka-1"), Verdict::Pass), (pause("kafka-1"), Verdict::Inconclusive)]
+    {
+        let scenario = scenario("4.1")
+            .step(fault.at(secs(5)))
+            .step(restart("kafka-1").at(secs(20)))
+            .expect(finally("kafka-2 is up"));
+        let run = run(&scenario, 1);
+        assert_eq!(run.verdict, verdict, "{}", problems(&run));
     }
 }

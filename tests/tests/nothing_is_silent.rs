@@ -1,5 +1,6 @@
-//! A run that is not the one its scenario describes does not pass: steps without effect, topics
-//! that differ, and metadata that is destroyed. What is not simulated stands beside the verdict.
+//! A run must not pass if it deviates from its scenario: a step has no effect, a topic differs from
+//! its declaration, or metadata is destroyed. Features that are not simulated are reported with the
+//! verdict.
 
 use report::not_simulated::NotSimulated;
 use report::run::{Run, StepEffect, Verdict};
@@ -11,7 +12,7 @@ const KAFKA: &str = r#"zookeeper = 1
 brokers = 2
 topics = [{ name = "orders", replicas = [[1, 2], [2, 1]], config = { "retention.ms" = 900000 } }]"#;
 
-/// `rest` follows the timeline.
+/// Runs a scenario. `rest` is appended after its timeline.
 fn run(seconds: u64, cluster: &str, steps: &str, rest: &str) -> Run {
     let source = format!(
         "name = \"test\"\nduration = \"{seconds}s\"\n[cluster]\n{cluster}\n\
@@ -26,14 +27,15 @@ fn assert_verdict(run: &Run, verdict: Verdict, part: &str) {
     assert!(run.verdict == verdict && problems.contains(part), "no `{part}` in:\n{problems}");
 }
 
-/// `case` is the keys of an earlier step, those of the step without effect, and the reason.
-fn assert_idle(cluster: &str, case: &str) {
+/// `case` has three `|`-separated parts: an optional setup step, the step that has no effect, and
+/// the expected reason.
+fn assert_no_effect(cluster: &str, case: &str) {
     let parts: Vec<_> = case.split('|').map(str::trim).collect();
-    let [before, idle, reason] = parts[..] else { panic!("{case} has three parts") };
+    let [before, no_op, reason] = parts[..] else { panic!("{case} has three parts") };
     let before =
         if before.is_empty() { String::new() } else { format!("{{ at = '6s', {before} }},") };
     let with =
-        |key| run(9, cluster, &format!("{before} {{ id = 'it', at = '7s', {idle}{key} }}"), "");
+        |key| run(9, cluster, &format!("{before} {{ id = 'it', at = '7s', {no_op}{key} }}"), "");
     let strict = with("");
     assert_verdict(&strict, Verdict::Inconclusive, reason);
     assert_eq!(strict.inconclusive_reasons.len(), 1, "{case}");
@@ -42,10 +44,59 @@ fn assert_idle(cluster: &str, case: &str) {
 }
 
 #[test]
+fn a_fault_that_another_step_ends_early_makes_the_run_inconclusive() {
+    let partition = "do = 'partition', from = 'zk-1', to = 'zk-2'";
+    let isolate = "do = 'isolate', nodes = 'zk-1'";
+    let latency = |time| format!("do = 'latency', from = 'zk-1', to = 'zk-2', latency = '{time}'");
+    let overlap = |first: &str, second: &str| {
+        let steps =
+            format!("{{ id = 'a', at = '6s', {first} }}, {{ id = 'b', at = '7s', {second} }}");
+        run(12, ZOOKEEPER, &steps, "")
+    };
+    for (first, second) in [
+        (partition, isolate),
+        ("do = 'isolate', nodes = 'zk-2'", "do = 'partition', from = 'zk-1', to = 'zk-2, zk-3'"),
+        (&latency("5ms"), &latency("9ms")),
+        ("do = 'pause', nodes = 'zk-1'", "do = 'pause', nodes = 'zk-1, zk-2'"),
+    ] {
+        let second = format!("{second}, for = '1s'");
+        let reason = "step `a` ended early at 8.000s, when step `b`";
+        assert_verdict(&overlap(first, &second), Verdict::Inconclusive, reason);
+        assert_verdict(&overlap(&format!("{first}, for = '2s'"), &second), Verdict::Pass, "");
+        assert_verdict(
+            &overlap(&format!("{first}, best-effort = true"), &second),
+            Verdict::Pass,
+            "",
+        );
+    }
+    // A node stays isolated when another node reconnects.
+    let other = "do = 'isolate', nodes = 'zk-2', for = '1s'";
+    assert_verdict(&overlap(isolate, other), Verdict::Pass, "");
+}
+
+#[test]
+fn restarting_a_container_that_cannot_restart_is_reported_as_not_simulated() {
+    let compose = tests::root().join("scenarios/clusters/kraft-strimzi-single/docker-compose.yml");
+    let not_simulated = |step| {
+        let source = format!(
+            "name = 'test'\nduration = '12s'\ncluster.from = ['{}']\n\
+             timeline.steps = [{{ at = '6s', nodes = 'kafka-1', {step} }}]",
+            compose.display()
+        );
+        let scenario = scenario::parse(&source, "test.toml").expect("the scenario is valid");
+        let cluster = scenario::TargetCluster::FromScenario.resolve(&scenario);
+        scenario.not_simulated(&cluster.expect("the Compose file is valid"))
+    };
+    assert_eq!(not_simulated("do = 'restart'"), [NotSimulated::ContainerRestartFailure]);
+    assert_eq!(not_simulated("do = 'kill', for = '1s'"), [NotSimulated::ContainerRestartFailure]);
+    assert_eq!(not_simulated("do = 'kill'"), []);
+}
+
+#[test]
 fn a_fault_without_effect_makes_the_run_inconclusive() {
     let cases = "\
-        | do = 'restart', nodes = 'zk-1' | zk-1 is already running
-        do = 'pause', nodes = 'zk-1' | do = 'restart', nodes = 'zk-1' | zk-1 is paused, not down
+        | do = 'start', nodes = 'zk-1' | zk-1 is already running
+        do = 'pause', nodes = 'zk-1' | do = 'start', nodes = 'zk-1' | zk-1 is paused, not down
         do = 'kill', nodes = 'zk-1' | do = 'kill', nodes = 'zk-1' | zk-1 is down
         do = 'kill', nodes = 'zk-1' | do = 'stop', nodes = 'zk-1' | zk-1 is down
         do = 'kill', nodes = 'zk-1' | do = 'pause', nodes = 'zk-1', for = '1s' | zk-1 is down
@@ -53,40 +104,40 @@ fn a_fault_without_effect_makes_the_run_inconclusive() {
         do = 'power-loss', nodes = 'zk-1' | do = 'power-loss', nodes = 'zk-1' | already off
         | do = 'resume', nodes = 'zk-1' | zk-1 is not paused
         | do = 'kill', nodes = 'zk.looking' | matches no node
-        | do = 'cut', from = 'zk-1', to = 'zk.looking' | matches no node
-        | do = 'cut', from = 'zk-1', to = 'zk-1' | on the same host
-        do = 'kill', nodes = 'any 1 of zk.followers' | do = 'pause', nodes = 'any 2 of zk.followers' | asks for 2 nodes and finds 1
-        | do = 'heal' | nothing is cut
-        | do = 'rejoin', nodes = 'zk-1' | nothing is cut
-        do = 'isolate', nodes = 'zk-1' | do = 'cut', from = 'zk-1', to = 'zk-2' | already cut
-        | do = 'loss', from = 'zk-1', to = 'zk-2', percent = 0 | already in that state
+        | do = 'partition', from = 'zk-1', to = 'zk.looking' | matches no node
+        | do = 'partition', from = 'zk-1', to = 'zk-1' | on the same host
+        do = 'kill', nodes = 'any 1 of zk.followers' | do = 'pause', nodes = 'any 2 of zk.followers' | requests 2 nodes but matches only 1
+        | do = 'heal' | no network partition to heal
+        | do = 'reconnect', nodes = 'zk-1' | no network partition to heal
+        do = 'isolate', nodes = 'zk-1' | do = 'partition', from = 'zk-1', to = 'zk-2' | already partitioned
+        | do = 'packet-loss', from = 'zk-1', to = 'zk-2', percent = 0 | already in that state
         do = 'power-loss', nodes = 'zk-1' | do = 'corrupt-packet', from = 'zk-1', to = 'zk-2' | no packet
         | do = 'bit-rot', nodes = 'zk-1', path = 'nowhere' | contains `nowhere`
         | do = 'repair-disk', nodes = 'zk-1' | no failing disk
         | do = 'resume-disk', nodes = 'zk-1' | no stalled disk
         | do = 'free-disk-space', nodes = 'zk-1' | no full disk
-        | do = 'clock-drift', nodes = 'zk-1', ppm = 0 | such a clock
+        | do = 'clock-drift', nodes = 'zk-1', ppm = 0 | already has that clock setting
         | do = 'service-time', nodes = 'zk-1' | already in that state";
-    cases.lines().for_each(|case| assert_idle(ZOOKEEPER, case));
+    cases.lines().for_each(|case| assert_no_effect(ZOOKEEPER, case));
 }
 
 #[test]
-fn so_does_an_admin_tool_that_fails_or_has_nothing_to_do() {
+fn a_failed_or_no_op_admin_tool_makes_the_run_inconclusive() {
     let cases = "\
         | do = 'create-topic', topic = 'wide', replication-factor = 3 | its admin tool failed
-        do = 'kill', nodes = 'brokers' | do = 'list-topics' | had not ended
+        do = 'kill', nodes = 'brokers' | do = 'list-topics' | was still running when the run ended
         | do = 'elect-leaders' | no partition needs an election
-        | do = 'reassign-partitions', topic = 'orders', replicas = [[1, 2]] | no replica has to move
+        | do = 'reassign-partitions', topic = 'orders', replicas = [[1, 2]] | no replica needs to move
         | do = 'alter-config', topic = 'orders', config = { 'retention.ms' = 900000 } | already has";
-    cases.lines().for_each(|case| assert_idle(KAFKA, case));
+    cases.lines().for_each(|case| assert_no_effect(KAFKA, case));
 }
 
 #[test]
-fn each_repetition_counts_and_one_changed_node_is_enough() {
+fn each_repetition_must_affect_at_least_one_node() {
     let steps = "{ id = 'down', every = '2s', times = 3, do = 'kill', nodes = 'zk-1' },
-                 { id = 'up', at = '7s', do = 'restart', nodes = 'zk-1, zk-2' }";
+                 { id = 'up', at = '7s', do = 'start', nodes = 'zk-1, zk-2' }";
     let run = run(9, ZOOKEEPER, steps, "");
-    assert_verdict(&run, Verdict::Inconclusive, "zk-1 is down (the first of 2 times)");
+    assert_verdict(&run, Verdict::Inconclusive, "zk-1 is down (first of 2 occurrences)");
     assert_eq!(run.inconclusive_reasons.len(), 1);
     let had_effect: Vec<_> = run.steps.iter().map(|step| step.had_effect()).collect();
     assert_eq!(had_effect, [true, false, false, true]);
@@ -96,7 +147,7 @@ fn each_repetition_counts_and_one_changed_node_is_enough() {
 #[test]
 fn a_restart_waits_for_a_process_that_is_stopping() {
     let stop = "{ at = '8s', do = 'stop', nodes = 'kafka-1'";
-    let restart = "{ id = 'up', at = '8s', do = 'restart', nodes = 'kafka-1' }";
+    let restart = "{ id = 'up', at = '8s', do = 'start', nodes = 'kafka-1' }";
     let back = "[expect]\nfinally = ['kafka-1 is registered']";
     assert_verdict(&run(25, KAFKA, &format!("{stop} }}, {restart}"), back), Verdict::Pass, "");
     assert_verdict(&run(25, KAFKA, &format!("{stop}, for = '1ms' }}"), back), Verdict::Pass, "");
@@ -110,7 +161,8 @@ fn a_restart_waits_for_a_process_that_is_stopping() {
 fn a_topic_that_is_not_as_declared_makes_the_run_inconclusive() {
     let cluster = |key| {
         format!(
-            "zookeeper = 1\nbrokers = 2\ntopics = [{{ name = 'orders', replication-factor = 2{key} }}]"
+            "zookeeper = 1\nbrokers = 2\ntopics = [{{ name = 'orders', replication-factor = \
+             2{key} }}]"
         )
     };
     let kill = "{ at = '0s', do = 'kill', nodes = 'kafka-2' }";
@@ -123,7 +175,7 @@ fn a_topic_that_is_not_as_declared_makes_the_run_inconclusive() {
 }
 
 #[test]
-fn what_matters_and_is_not_simulated_stands_beside_the_verdict() {
+fn relevant_unsimulated_features_are_reported_with_the_verdict() {
     let cluster = |version| {
         format!("{KAFKA}\nkafka-version = '{version}'\nkafka-config = {{ 'log.dirs' = '/a,/b' }}")
     };
@@ -147,18 +199,18 @@ fn what_matters_and_is_not_simulated_stands_beside_the_verdict() {
     assert_eq!(recent.not_simulated, expected);
     assert_eq!(run(8, &cluster("2.8"), steps, clients).not_simulated, expected[..4]);
     assert_eq!(run(8, &cluster("3.9"), "", clients).not_simulated, expected[..1]);
-    let report = render::text::answer(&recent, &Style { colour: false, width: 200 });
+    let report = render::text::short(&recent, &Style { colour: false, width: 200 });
     assert!(report.lines().nth(2).is_some_and(|line| line.contains("`log.dirs`")), "{report}");
     assert!(recent.to_json().contains("\"kind\":\"several-log-dirs\""));
 }
 
 #[test]
-fn the_read_back_waits_for_a_new_leader_and_names_what_it_cannot_read() {
+fn the_read_back_waits_for_a_new_leader_and_reports_unreadable_partitions() {
     let unread = |brokers: &str| {
         let steps = format!("{{ at = '8s', do = 'kill', nodes = '{brokers}' }}");
-        let suspensions = run(9, KAFKA, &steps, "").suspensions.into_iter();
-        let unread = suspensions.filter(|it| it.exemption == "not-read-back");
-        unread.map(|it| it.subject).collect::<Vec<_>>()
+        let exempt_periods = run(9, KAFKA, &steps, "").exempt_periods.into_iter();
+        let unread = exempt_periods.filter(|period| period.exemption == "not-read-back");
+        unread.map(|period| period.subject).collect::<Vec<_>>()
     };
     assert_eq!(unread("kafka-1"), []);
     assert_eq!(unread("kafka-1, kafka-2"), [None]);
@@ -166,39 +218,39 @@ fn the_read_back_waits_for_a_new_leader_and_names_what_it_cannot_read() {
     let single =
         "zookeeper = 1\nbrokers = 2\ntopics = [{ name = 'orders', replicas = [[1], [2]] }]";
     let lost = run(9, single, "{ at = '8s', do = 'kill', nodes = 'kafka-2' }", "");
-    let report = render::text::answer(&lost, &Style { colour: false, width: 200 });
-    assert!(report.contains("for orders-1, between 9.000 s and the end: it could not"), "{report}");
+    let report = render::text::short(&lost, &Style { colour: false, width: 200 });
+    assert!(report.contains("- orders-1, from 9.000 s to the end: the data could not"), "{report}");
 }
 
 #[test]
-fn a_client_that_has_worked_before_its_restart_is_only_interrupted() {
+fn a_client_that_succeeded_before_its_restart_only_has_an_outage() {
     let steps = "{ at = '8s', do = 'kill', nodes = 'p, kafka-1, kafka-2' },
-        { at = '9s', do = 'restart', nodes = 'p' }";
+        { at = '9s', do = 'start', nodes = 'p' }";
     let restarted = run(40, KAFKA, steps, "[[clients]]\nid = 'p'\nproduce = { topic = 'orders' }");
     assert_verdict(&restarted, Verdict::Pass, "");
     assert!(restarted.impact.outages.iter().any(|outage| outage.to.is_none()));
 }
 
 #[test]
-fn the_warning_about_too_few_replicas_follows_the_version() {
-    for (version, effect) in [("2.8", "nobody could write"), ("3.9", "with only 1 copy")] {
+fn the_warning_about_too_few_replicas_depends_on_the_version() {
+    for (version, effect) in [("2.8", "will be rejected"), ("3.9", "by only 1 replica")] {
         let source = format!(
             "name = 'test'\nduration = '9s'\n[cluster]\nzookeeper = 1\nbrokers = 1\n\
              kafka-version = '{version}'\ntopics = [{{ name = 'a', min-insync-replicas = 2 }}]"
         );
-        let script = scenario::parse(&source, "test.toml").expect("Kafka creates such a topic");
-        let cluster = script.build_cluster(None).expect("it defines its own cluster");
-        assert!(script.lint(&cluster)[0].message.contains(effect), "{version}");
+        let scenario = scenario::parse(&source, "test.toml").expect("Kafka creates such a topic");
+        let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+        assert!(scenario.lint(&cluster)[0].message.contains(effect), "{version}");
     }
 }
 
 const METADATA_MAY_BE_LOST: &str =
-    "[expect]\nallowed-losses = [{ records = 'metadata', rule = 'E5' }]";
+    "[expect]\nallowed-losses = [{ records = 'metadata', rule = 'external-damage' }]";
 
 #[test]
-fn metadata_may_be_lost_only_if_the_scenario_says_so() {
+fn metadata_may_be_lost_only_if_the_scenario_allows_it() {
     let steps = "{ at = '8s', do = 'wipe', nodes = 'zk.servers' },
-                 { at = '9s', do = 'restart', nodes = 'zk.servers' }";
+                 { at = '9s', do = 'start', nodes = 'zk.servers' }";
     let topic = "brokers = 1\ntopics = [{ name = 'orders' }]";
     for quorum in ["zookeeper = 1", "zookeeper = 3", "controllers = 3"] {
         let cluster = format!("{quorum}\n{topic}");
@@ -211,27 +263,28 @@ fn metadata_may_be_lost_only_if_the_scenario_says_so() {
 }
 
 #[test]
-fn the_new_zookeeper_is_judged_by_its_own_history() {
+fn a_wiped_ensemble_is_evaluated_against_its_new_history() {
     let steps =
-        "{ at = '8s', do = 'wipe', nodes = 'zk-1' }, { at = '9s', do = 'restart', nodes = 'zk-1' },
+        "{ at = '8s', do = 'wipe', nodes = 'zk-1' }, { at = '9s', do = 'start', nodes = 'zk-1' },
         { at = '12s', do = 'kill', nodes = 'kafka-2', for = '1s' }";
-    let writers = "[[clients]]\nid = 'old'\nwrite = { path = '/app' }\n\
-                   [[clients]]\nid = 'new'\nstart = '12s'\nwrite = { path = '/app', every = '10ms' }";
+    let writers = "[[clients]]\nid = 'old'\nwrite = { path = '/app' }\n[[clients]]\nid = \
+         'new'\nstart = '12s'\nwrite = { path = '/app', every = '10ms' }";
     let outages = "outage = [{ operation = 'write(old)', may-begin = '7s..end' },
         { operation = 'session(old)', may-begin = '7s..end' }]";
     let run = run(25, KAFKA, steps, &format!("{writers}\n{METADATA_MAY_BE_LOST}\n{outages}"));
     assert_verdict(&run, Verdict::Pass, "");
-    let excused = run.metadata_loss.map(|loss| loss.excused_checks).unwrap_or_default();
-    assert_eq!(excused, ["committed-write-lost"]);
+    let exempted = run.metadata_loss.map(|loss| loss.exempted_invariants).unwrap_or_default();
+    assert_eq!(exempted, ["committed-write-lost"]);
 }
 
-/// `forceSync=no` loses the writes, and not the wipes: each server has its data back in time.
+/// The writes are lost because of `forceSync=no`, not because of the wipes: each wiped server
+/// resynchronises in time.
 #[test]
-fn wipes_one_after_another_allow_nothing() {
+fn sequential_wipes_do_not_allow_metadata_loss() {
     let cluster = "zookeeper = 3\nzookeeper-config = { forceSync = 'no' }";
     let steps =
-        "{ at = '3s', do = 'wipe', nodes = 'zk-1' }, { at = '4s', do = 'restart', nodes = 'zk-1' },
-        { at = '9s', do = 'wipe', nodes = 'zk-2' }, { at = '10s', do = 'restart', nodes = 'zk-2' },
+        "{ at = '3s', do = 'wipe', nodes = 'zk-1' }, { at = '4s', do = 'start', nodes = 'zk-1' },
+        { at = '9s', do = 'wipe', nodes = 'zk-2' }, { at = '10s', do = 'start', nodes = 'zk-2' },
         { at = '15s', do = 'power-loss', nodes = 'zk-*', for = '1s' }";
     let writer = "[[clients]]\nid = 'w1'\nstart = '13s'\nwrite = { path = '/app' }";
     let run = run(22, cluster, steps, &format!("{writer}\n{METADATA_MAY_BE_LOST}"));
@@ -241,9 +294,9 @@ fn wipes_one_after_another_allow_nothing() {
 
 #[test]
 fn a_majority_of_one_wiped_and_one_stale_voter_is_not_allowed_to_lose_metadata() {
-    let path =
-        tests::root().join("scenarios/failing/committed-metadata-lost--an-empty-disk-votes.toml");
-    let source = std::fs::read_to_string(path).expect("it is a file");
+    let path = tests::root()
+        .join("scenarios/failing/committed-metadata-lost--wiped-controller-votes.toml");
+    let source = std::fs::read_to_string(path).expect("the scenario file is readable");
     let run = run_source(&format!("{source}\n{METADATA_MAY_BE_LOST}"), "test.toml", 1);
     assert_verdict(&run, Verdict::Fail, "committed-metadata-lost");
 }

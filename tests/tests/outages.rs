@@ -1,11 +1,11 @@
-//! When the outages of clients begin and end.
+//! Tests when client outages start and end.
 
 use report::run::{Run, Verdict};
 use runner::{RunObserver, run};
 use scenario::plan;
 
 #[test]
-fn outages_end_with_their_client_and_start_anew() {
+fn an_outage_ends_when_its_client_stops_and_reopens_when_it_resumes() {
     let cases = [
         (r#"{ id = "gone", at = "25s", do = "kill", nodes = "p1" },"#, r#"ends = "gone..gone""#, 1),
         (
@@ -25,7 +25,7 @@ fn outages_end_with_their_client_and_start_anew() {
         let source = format!(
             r#"
 name     = "clients-that-end"
-about    = "A producer is gone or paused while its brokers are down."
+description    = "A producer is gone or paused while its brokers are down."
 duration = "60s"
 
 [cluster]
@@ -42,16 +42,16 @@ produce = {{ topic = "orders", rate = "10/s", acks = "all" }}
 steps = [
   {{ id = "dark", at = "20s", do = "kill", nodes = "kafka-1" }},
   {steps}
-  {{ id = "back", at = "40s", do = "restart", nodes = "kafka-1" }},
+  {{ id = "back", at = "40s", do = "start", nodes = "kafka-1" }},
 ]
 
 [expect]
 outage = [{{ operation = "produce(p1)", begins = "dark - 1s..dark + 1s", {outage} }}]
 "#
         );
-        let script = scenario::parse(&source, "clients").expect("the scenario parses");
-        let cluster = script.build_cluster(None).expect("it has its own cluster");
-        let plan = plan::make_plan(&script, &cluster, 1);
+        let scenario = scenario::parse(&source, "clients").expect("the scenario parses");
+        let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+        let plan = plan::make_plan(&scenario, &cluster, 1);
         let run = run(&plan, &cluster, &mut RunObserver::default());
         assert_eq!(run.verdict, Verdict::Pass, "{steps}: {:?}", run.violations);
         assert_eq!(run.impact.outages.len(), count, "{steps}: {:?}", run.impact.outages);
@@ -60,16 +60,16 @@ outage = [{{ operation = "produce(p1)", begins = "dark - 1s..dark + 1s", {outage
 
 fn run_of(cluster: &str, rest: &str) -> Run {
     let source = format!(
-        "name = \"run\"\nabout = \"run\"\nduration = \"60s\"\n[cluster]\n\
+        "name = \"run\"\ndescription = \"run\"\nduration = \"60s\"\n[cluster]\n\
              zookeeper = 1\nbrokers = 3\n{cluster}\n{rest}"
     );
-    let script = scenario::parse(&source, "clients").expect("the scenario parses");
-    let cluster = script.build_cluster(None).expect("it has its own cluster");
-    run(&plan::make_plan(&script, &cluster, 1), &cluster, &mut RunObserver::default())
+    let scenario = scenario::parse(&source, "clients").expect("the scenario parses");
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+    run(&plan::make_plan(&scenario, &cluster, 1), &cluster, &mut RunObserver::default())
 }
 
 #[test]
-fn a_producer_that_never_succeeds_is_interrupted_from_its_first_attempt() {
+fn a_producer_that_never_succeeds_has_an_outage_from_its_first_attempt() {
     let run = run_of(
         "kafka-version = \"2.8\"\nkafka-config = { \"min.insync.replicas\" = 2 }\n\
              topics = [{ name = \"orders\", partitions = 1, replication-factor = 1 }]",
@@ -83,20 +83,20 @@ fn a_producer_that_never_succeeds_is_interrupted_from_its_first_attempt() {
     assert!(run.clients[0].offered > 250, "{:?}", run.clients);
 }
 
-/// The high watermark stands still until the leader has removed the dead follower from the ISR.
-/// Without an `[expect]` table this is reported and does not fail the run.
+/// The high watermark does not advance until the leader removes the dead follower from the ISR.
+/// Without an `[expect]` table, the outage is reported but does not fail the run.
 #[test]
-fn a_consumer_that_receives_nothing_is_interrupted() {
+fn a_consumer_that_receives_nothing_has_an_outage() {
     let run = run_of(
         "kafka-version = \"2.3\"\n\
              topics = [{ name = \"orders\", replicas = [[1, 2, 3]], min-insync-replicas = 2 }]",
-        "[[clients]]\nid = \"p\"\nproduce = { topic = \"orders\", rate = \"5/s\", acks = 1 }\n\
-             [[clients]]\nid = \"c\"\nconsume = { topic = \"orders\" }\n\
-             [timeline]\nsteps = [{ id = \"down\", at = \"20s\", do = \"kill\", nodes = \"kafka-3\" }]",
+        "[[clients]]\nid = \"p\"\nproduce = { topic = \"orders\", rate = \"5/s\", acks = 1 \
+         }\n[[clients]]\nid = \"c\"\nconsume = { topic = \"orders\" }\n[timeline]\nsteps = [{ id \
+         = \"down\", at = \"20s\", do = \"kill\", nodes = \"kafka-3\" }]",
     );
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
     let [outage] = &run.impact.outages[..] else { panic!("{:?}", run.impact.outages) };
     assert_eq!(outage.operation, "consume(c)");
-    let length = outage.to.expect("it ends") - outage.from;
+    let length = outage.to.expect("the outage ends") - outage.from;
     assert!((5..20).contains(&length.as_secs()), "{outage:?}");
 }

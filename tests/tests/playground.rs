@@ -1,12 +1,12 @@
-//! Actions by hand: they change the future, never the past, and the saved file repeats them.
+//! Manual playground actions affect only later events, and the saved scenario file reproduces them.
 
 use lessons::playground::{Fork, ManualAction, Playground};
 use rehearsal::{Run, Scenario, TargetCluster};
-use report::recording;
+use report::run_data;
 use runner::RunObserver;
 
-/// It has everything that an action could disturb: choices by the seed, a time relative to the end,
-/// and expectations.
+/// Contains everything that a manual action could disturb: seeded random choices, a time relative
+/// to the end of the run, and expectations.
 const SCENARIO: &str = r#"
 name = "busy"
 duration = "20s"
@@ -22,66 +22,71 @@ expect.allowed-losses = [{ records = "acked(orders)", rule = "acks=1" }]
 const AT: u64 = 15_000_000;
 
 fn playground() -> Playground {
-    let script = scenario::parse(SCENARIO, "busy.toml").expect("it is valid");
-    let cluster = TargetCluster::FromScenario.resolve(&script).expect("it has one");
-    Playground { script, cluster, imported: Vec::new() }
+    let scenario = scenario::parse(SCENARIO, "busy.toml").expect("the scenario is valid");
+    let cluster = TargetCluster::FromScenario
+        .resolve(&scenario)
+        .expect("the scenario defines its own cluster");
+    Playground { scenario, cluster, imported: Vec::new() }
 }
 
 #[test]
-fn a_fork_has_the_same_past_and_its_file_repeats_it() {
+fn a_fork_preserves_the_past_and_is_reproduced_by_its_saved_file() {
     let actions = [
         ManualAction::Produce("orders".into(), "1".into()),
         ManualAction::Consume("orders".into()),
         ManualAction::ExpireSession("kafka-1".into()),
     ];
     let fork = Fork { extra_minutes: 1, actions: actions.map(|action| (AT, action)).into() };
-    let (plain, _) =
-        playground().run(&Fork::default(), 7, &mut RunObserver::default()).expect("it runs");
-    let (forked, file) = playground().run(&fork, 7, &mut RunObserver::default()).expect("it runs");
+    let (plain, _) = playground()
+        .run(&Fork::default(), 7, &mut RunObserver::default())
+        .expect("the scenario runs");
+    let (forked, file) =
+        playground().run(&fork, 7, &mut RunObserver::default()).expect("the scenario runs");
     let past = |run: &Run| {
-        let timeline = recording::timeline(run);
-        timeline[..timeline.partition_point(|it| it.at < AT)].to_vec()
+        let timeline = run_data::timeline(run);
+        timeline[..timeline.partition_point(|entry| entry.at < AT)].to_vec()
     };
     assert_eq!(past(&plain), past(&forked));
     assert_eq!(forked.clients[1].acknowledged, 1);
     assert!(forked.clients[2].read > 0);
     assert!(
-        recording::timeline(&forked)
+        run_data::timeline(&forked)
             .iter()
             .any(|line| line.message.to_string().contains("expires session"))
     );
-    let saved = Scenario::parse(&file).expect("it is valid").assert_holds();
+    let saved = Scenario::parse(&file).expect("the scenario is valid").assert_holds();
     assert_eq!(saved[0].fingerprint, forked.fingerprint);
 }
 
 #[test]
-fn nodes_of_an_imported_cluster_have_their_own_names() {
+fn nodes_of_an_imported_cluster_keep_their_names() {
     let file = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../scenarios/clusters/confluent-corrected/docker-compose.yml"
     );
-    let script = playground().script;
-    let cluster = TargetCluster::from(file).resolve(&script).expect("it fits");
-    let playground = Playground { script, cluster, imported: vec![file.into()] };
+    let scenario = playground().scenario;
+    let cluster =
+        TargetCluster::from(file).resolve(&scenario).expect("the scenario matches the cluster");
+    let playground = Playground { scenario, cluster, imported: vec![file.into()] };
     let actions = vec![(AT, ManualAction::Node("kill".into(), "cp-kafka-2".into()))];
     let (run, file) = playground
         .run(&Fork { extra_minutes: 0, actions }, 1, &mut RunObserver::default())
-        .expect("it runs");
-    let saved = Scenario::parse(&file).expect("it is valid").assert_holds();
+        .expect("the scenario runs");
+    let saved = Scenario::parse(&file).expect("the scenario is valid").assert_holds();
     assert_eq!(saved[0].fingerprint, run.fingerprint);
 }
 
 #[test]
-fn wrong_actions_are_refused() {
+fn invalid_actions_are_rejected() {
     for (at, action, expected) in [
         (AT, ManualAction::Node("kill".into(), "kafka-9".into()), "kafka-9"),
         (AT, ManualAction::ExpireSession("zk-1".into()), "not a broker"),
-        (2 * AT, ManualAction::Cut("zk-1".into(), "zk-2".into()), "after the end"),
+        (2 * AT, ManualAction::Partition("zk-1".into(), "zk-2".into()), "after the end"),
     ] {
         let fork = Fork { extra_minutes: 0, actions: vec![(at, action)] };
         let error = playground()
             .run(&fork, 1, &mut RunObserver::default())
-            .expect_err("it is wrong")
+            .expect_err("the action is invalid")
             .to_string();
         assert!(error.contains(expected), "{error}");
     }

@@ -1,6 +1,6 @@
-//! The nine scenarios of Kafka's `RaftEventSimulationTest`, which are in
-//! `scenarios/raft-simulation`: as they are there, and with the failing clocks and disks that
-//! Kafka's test leaves out.
+//! Runs the nine scenarios of Kafka's `RaftEventSimulationTest`, ported to
+//! `scenarios/raft-simulation`: first unchanged, then with the clock and disk faults that Kafka's
+//! test omits.
 //!
 //! The seed also chooses the version and the numbers of voters and observers. `REHEARSAL_SEEDS`
 //! runs more seeds.
@@ -8,7 +8,7 @@
 use rehearsal::Verdict;
 use tests::{problems, run_source, scenarios, seeds_or, stem};
 
-/// They overlap with the faults of the scenario, which begin after ten seconds.
+/// These faults overlap with the scenario's own faults, which start after ten seconds.
 const HARDWARE_FAULTS: &str = r#"steps = [
   { at = "0s", do = "clock-drift", nodes = "any 1 of controllers", ppm = 100000 },
   { at = "0s", do = "torn-tail", nodes = "controllers" },
@@ -19,7 +19,7 @@ const HARDWARE_FAULTS: &str = r#"steps = [
   { at = "11s..20s", do = "stall-disk", nodes = "any 1 of controllers", for = "5s" },
   { id = "eio", at = "11s..20s", do = "fail-disk", nodes = "any 1 of controllers", operations = "syncs", for = "3s" },
   { at = "eio + 3s", do = "power-loss", nodes = "victims(eio)", for = "2s" },
-  { at = "40s", do = "restart", nodes = "controllers" },
+  { at = "40s", do = "start", nodes = "controllers" },
 "#;
 
 fn run_all(adapt: fn(String) -> String) {
@@ -27,7 +27,7 @@ fn run_all(adapt: fn(String) -> String) {
     assert_eq!(paths.len(), 9);
     for path in paths {
         let name = stem(&path);
-        let text = std::fs::read_to_string(&path).expect("it is text");
+        let text = std::fs::read_to_string(&path).expect("the scenario file is readable");
         for seed in seeds_or(1..=2) {
             // Leadership is only stable with pre-vote.
             let is_old = seed % 2 == 0 && !name.starts_with("leadership");
@@ -45,19 +45,24 @@ fn run_all(adapt: fn(String) -> String) {
 }
 
 #[test]
-fn the_scenarios_of_kafka_hold() {
+fn kafkas_raft_scenarios_pass() {
     run_all(|text| text);
 }
 
-/// All checks apply. Of the expectations, only those for the end do.
+/// All invariants apply, but only the `finally` expectations are kept.
 #[test]
-fn they_end_well_with_failing_clocks_and_disks() {
+fn kafkas_raft_scenarios_converge_despite_clock_and_disk_faults() {
     run_all(|text| {
-        let (story, expectations) = text.split_once("[expect]").expect("it has expectations");
-        let (_, finally) = expectations.split_once("finally").expect("some are for the end");
-        // The faults of the two stories may meet on one node.
-        let story = story.replace(", best-effort = true", "").replace("steps = [", HARDWARE_FAULTS);
-        let story = story.replace(", do = ", ", best-effort = true, do = ");
-        format!("{story}[expect]\nknown = ['only-voter-commits-before-flush']\nfinally{finally}")
+        let (scenario, expectations) =
+            text.split_once("[expect]").expect("the scenario has expectations");
+        let (_, finally) = expectations.split_once("finally").expect("the scenario has `finally`");
+        // The original faults and the hardware faults may target the same node.
+        let scenario =
+            scenario.replace(", best-effort = true", "").replace("steps = [", HARDWARE_FAULTS);
+        let scenario = scenario.replace(", do = ", ", best-effort = true, do = ");
+        format!(
+            "{scenario}[expect]\nknown-issues = \
+             ['only-voter-commits-before-flush']\nfinally{finally}"
+        )
     });
 }

@@ -1,27 +1,27 @@
-//! The simulation against the recordings of real Kafka in `scenarios/real`. This needs no Java.
-//! `docs/reference/real-kafka.md` and the second half of each page in `docs/found-in-kafka` are
-//! generated here; with `INSTA_UPDATE=always` the tests write them.
+//! Compares the simulation with the real Kafka recordings in `scenarios/real`. Java is not
+//! required. These tests also generate `docs/reference/real-kafka.md` and the second half of each
+//! page in `docs/found-in-kafka`. Run with `INSTA_UPDATE=always` to update the files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
+use differential::comparison::{Agreement, Comparison, RESOLUTION_MS, TOLERANCE_PERCENT, compare};
+use differential::observation::{Fact, Observation};
+use differential::recording::RealRecording;
+use differential::text::{first_difference, side_by_side, time_cells, verdict};
 use rehearsal::Verdict;
 use report::style::Style;
-use runner::check_list::KnownBehaviour;
-use scenario::known_behaviour::Evidence;
-use scenario::move_to_platform;
+use runner::invariant_list::KnownIssue;
+use scenario::kafka_variant::KafkaVariant;
+use scenario::known_issue::Evidence;
+use scenario::move_to_variant;
 use scenario::plan::make_plan;
-use scenario::platform::Platform;
 use tests::{assert_generated, root, scenarios, stem};
-use witness::comparison::{Agreement, Comparison, RESOLUTION_MS, TOLERANCE_PERCENT, compare};
-use witness::observation::{Fact, Observation};
-use witness::recording::Recording;
-use witness::text::{first_difference, side_by_side, time_cells, verdict};
 
 const SEEDS: u64 = 20;
-/// Known behaviours whose stories are also on the page.
-const MIGRATION_BEHAVIOURS: [&str; 3] =
+/// Known issues whose scenarios are also listed in `docs/reference/real-kafka.md`.
+const MIGRATION_ISSUES: [&str; 3] =
     ["finalized-by-accident", "rollback-epoch-ahead", "stale-migration-znode"];
 const PLAIN: Style = Style { colour: false, width: 100 };
 
@@ -29,44 +29,45 @@ fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// Those of a control are in the file of its story.
-fn recordings_of(story: &str) -> Vec<Recording> {
-    let file = story.trim_end_matches("--control");
+/// Loads a scenario's recordings. Control runs are stored in the same file as the main scenario.
+fn recordings_of(scenario: &str) -> Vec<RealRecording> {
+    let file = scenario.trim_end_matches("--control");
     let text = read(&root().join(format!("scenarios/real/recordings/{file}.jsonl")));
-    let mut recordings = Recording::parse_all(&text).expect("the command has written them");
-    recordings.retain(|recording| recording.scenario == story);
+    let mut recordings = RealRecording::parse_all(&text).expect("the recordings file is valid");
+    recordings.retain(|recording| recording.scenario == scenario);
     recordings
 }
 
-/// Runs the plan of a recording with some seeds.
-fn simulate(story: &Path, recording: &Recording, seeds: u64) -> Vec<Observation> {
-    let script = scenario::parse(&read(story), stem(story)).expect("it was played");
-    let own = script.build_cluster(None).expect("it has its own");
-    let platform: Platform = recording.platform.parse().expect("it was simulated");
-    let script = move_to_platform(&script, &own, platform).expect("it was played there");
-    let cluster = script.build_cluster(None).expect("it has its own");
-    let mut plan = make_plan(&script, &cluster, recording.seed);
-    assert!(recording.is_of(&plan), "{} has changed: record it again", stem(story));
+/// Simulates a recording's plan with seeds 1 to `seeds`.
+fn simulate(path: &Path, recording: &RealRecording, seeds: u64) -> Vec<Observation> {
+    let scenario = scenario::parse(&read(path), stem(path)).expect("a recorded scenario is valid");
+    let original = scenario.build_cluster(None).expect("the scenario defines its cluster");
+    let kafka_variant: KafkaVariant = recording.model.parse().expect("the Kafka version is valid");
+    let scenario = move_to_variant(&scenario, &original, kafka_variant)
+        .expect("the scenario ran on this Kafka version");
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its cluster");
+    let mut plan = make_plan(&scenario, &cluster, recording.seed);
+    assert!(recording.is_of(&plan), "{} has changed: record it again", stem(path));
     recording.run.pin_replicas(&mut plan);
     (1..=seeds).map(|seed| Observation::of_simulation(&plan, &cluster, seed)).collect()
 }
 
-// -- the stories
+// -- scenario comparisons
 
-/// One story on one release.
+/// The real and simulated results for one scenario on one Kafka release.
 struct Row {
-    real: Vec<Recording>,
+    real: Vec<RealRecording>,
     comparison: Comparison,
 }
 
-fn rows_of(story: &Path) -> Vec<Row> {
-    let mut by_release: BTreeMap<String, Vec<Recording>> = BTreeMap::new();
-    for recording in recordings_of(stem(story)) {
+fn rows_of(scenario: &Path) -> Vec<Row> {
+    let mut by_release: BTreeMap<String, Vec<RealRecording>> = BTreeMap::new();
+    for recording in recordings_of(stem(scenario)) {
         by_release.entry(recording.kafka.clone()).or_default().push(recording);
     }
-    let row = |real: Vec<Recording>| {
+    let row = |real: Vec<RealRecording>| {
         let runs: Vec<_> = real.iter().map(|recording| &recording.run).collect();
-        let comparison = compare(&runs, &simulate(story, &real[0], SEEDS));
+        let comparison = compare(&runs, &simulate(scenario, &real[0], SEEDS));
         Row { real, comparison }
     };
     by_release.into_values().map(row).collect()
@@ -75,41 +76,46 @@ fn rows_of(story: &Path) -> Vec<Row> {
 impl Row {
     fn summary(&self) -> String {
         let runs = self.real.len();
-        let same = self.comparison.matches.iter().filter(|it| it.has_same_order()).count();
+        let same = self.comparison.matches.iter().filter(|found| found.has_same_order()).count();
         match self.comparison.agreement {
-            Agreement::Same => format!("same ({runs} runs)"),
-            Agreement::OtherTimes => format!("**other times** ({runs} runs)"),
-            Agreement::OtherOrder => format!("**other order** in {} of {runs} runs", runs - same),
+            Agreement::Same => format!("match ({runs} runs)"),
+            Agreement::OtherTimes => format!("**timing differs** ({runs} runs)"),
+            Agreement::OtherOrder => {
+                format!("**event order differs** in {} of {runs} runs", runs - same)
+            }
         }
     }
 
     fn details(&self) -> String {
-        let Recording { kafka, platform, .. } = &self.real[0];
+        let RealRecording { kafka, model: kafka_variant, .. } = &self.real[0];
         let runs: Vec<_> = self.real.iter().map(|recording| &recording.run).collect();
-        let mut text = format!("\n**Kafka {kafka}** (`{platform}`)\n\n");
+        let mut text = format!("\n**Kafka {kafka}** (`{kafka_variant}`)\n\n");
         text += &(PLAIN.wrap_after("", &verdict(&runs)) + "\n");
         let differences = self.comparison.matches.iter().filter_map(first_difference);
         for difference in BTreeSet::from_iter(differences) {
-            text += &(PLAIN.wrap_after("", &format!("Only real: {difference}")) + "\n");
+            text += &(PLAIN.wrap_after("", &format!("First difference: {difference}")) + "\n");
         }
-        text += "| after | | | real | simulated | |\n|---|---|---|---|---|---|\n";
+        text +=
+            "| after step | subject | event | real | simulated | |\n|---|---|---|---|---|---|\n";
         for time in &self.comparison.times {
             let step = time.step.as_ref().map_or("the start", |(id, _)| id);
-            let mark = if time.agrees() { "" } else { "**differs**" };
-            text += &format!("| {step} | {} | {mark} |\n", time_cells(time).join(" | "));
+            let note = if time.agrees() { "" } else { "**differs**" };
+            text += &format!("| {step} | {} | {note} |\n", time_cells(time).join(" | "));
         }
         text
     }
 }
 
-/// By story. A paragraph of the file begins with the names of its stories and a colon.
+/// The explanations in `differences.txt`, keyed by scenario name. Each paragraph in the file starts
+/// with a comma-separated list of scenario names, followed by a colon.
 fn explanations() -> BTreeMap<String, String> {
     let text = read(&root().join("scenarios/real/differences.txt"));
     let mut found = BTreeMap::new();
     for paragraph in text.split("\n\n") {
-        let (stories, why) = paragraph.split_once(':').expect("it begins with stories");
-        for story in stories.split(',') {
-            found.insert(story.trim().to_owned(), why.trim().to_owned());
+        let (scenarios, why) =
+            paragraph.split_once(':').expect("a paragraph starts with scenario names");
+        for scenario in scenarios.split(',') {
+            found.insert(scenario.trim().to_owned(), why.trim().to_owned());
         }
     }
     found
@@ -117,9 +123,9 @@ fn explanations() -> BTreeMap<String, String> {
 
 #[test]
 #[ignore = "full suite"]
-fn the_page_shows_every_story_and_explains_every_difference() {
-    let mut stories = scenarios("real");
-    stories.extend(MIGRATION_BEHAVIOURS.map(story_of));
+fn the_reference_shows_every_scenario_and_explains_every_difference() {
+    let mut scenarios = scenarios("real");
+    scenarios.extend(MIGRATION_ISSUES.map(scenario_of));
     let explanations = explanations();
     let mut table = String::new();
     let mut details = String::new();
@@ -127,17 +133,18 @@ fn the_page_shows_every_story_and_explains_every_difference() {
     let mut runs = 0;
     let mut same_order = 0;
     let mut within_tolerance = 0;
-    for story in &stories {
-        let name = stem(story);
-        let rows = rows_of(story);
+    for scenario in &scenarios {
+        let name = stem(scenario);
+        let rows = rows_of(scenario);
         let mut summaries: Vec<_> = rows.iter().map(Row::summary).collect();
         if rows[0].real[0].run.facts().contains_key("migration") {
-            summaries.push("cannot migrate".to_owned());
+            summaries.push("not applicable".to_owned());
         }
-        assert_eq!(summaries.len(), 2, "{name} is recorded on two releases");
-        let folder = if MIGRATION_BEHAVIOURS.contains(&name) { "real/known" } else { "real" };
+        assert_eq!(summaries.len(), 2, "{name} must be recorded on two releases");
+        let directory = if MIGRATION_ISSUES.contains(&name) { "real/known" } else { "real" };
         table += &format!("| [{name}](#{name}) | {} |\n", summaries.join(" | "));
-        details += &format!("\n## {name}\n\n[The story](../../scenarios/{folder}/{name}.toml).\n");
+        details +=
+            &format!("\n## {name}\n\n[Scenario file](../../scenarios/{directory}/{name}.toml).\n");
         details.extend(explanations.get(name).map(|why| format!("{why}\n")));
         details.extend(rows.iter().map(Row::details));
         runs += rows.iter().map(|row| row.real.len()).sum::<usize>();
@@ -151,36 +158,43 @@ fn the_page_shows_every_story_and_explains_every_difference() {
             within_tolerance += usize::from(times.all(|time| time.is_within_tolerance()));
         }
     }
-    let total = stories.len();
+    let total = scenarios.len();
     let agreeing = total - differing.len();
     let summary = format!(
-        "{total} stories were played on real Apache Kafka, {runs} times in all, and are compared \
-         with {SEEDS} seeds. **{agreeing} agree on each release**, and {same_order} have the same \
-         order of facts. Times agree if their ranges overlap, or miss each other by at most \
-         {TOLERANCE_PERCENT} % or {RESOLUTION_MS} ms. Without that allowance in ms, \
-         {within_tolerance} agree: what takes a real broker 0.1 s takes ours no time."
+        "This page compares the results of {total} scenarios on real Apache Kafka ({runs} runs \
+         in total) with simulated runs that use {SEEDS} different seeds. Of these scenarios, \
+         {agreeing} match on every release in both event order and timing, and {same_order} have \
+         the same event order. Timings match if their ranges overlap, or are at most \
+         {TOLERANCE_PERCENT} % or {RESOLUTION_MS} ms apart. Without the {RESOLUTION_MS} ms \
+         tolerance, only {within_tolerance} scenarios match, because work that takes a real \
+         broker 0.1 s takes no time in the simulation."
     );
     let page = format!(
-        "# The simulation beside real Kafka\n\n{}\n{INTRODUCTION}\n\
-         | story | Kafka 3.9 or 4.1 | Kafka 4.4 |\n|---|---|---|\n{table}{details}",
+        "# The simulation compared with real Kafka\n\n{}\n{INTRODUCTION}\n\
+         | scenario | Kafka 3.9 or 4.1 | Kafka 4.4 |\n|---|---|---|\n{table}{details}",
         PLAIN.wrap_after("", &summary)
     );
     assert_generated("docs/reference/real-kafka.md", &page);
     let explained: BTreeSet<_> = explanations.keys().map(String::as_str).collect();
-    assert_eq!(differing, explained, "scenarios/real/differences.txt explains what differs");
+    assert_eq!(
+        differing, explained,
+        "scenarios/real/differences.txt must list exactly the scenarios that differ"
+    );
 }
 
 const INTRODUCTION: &str = "\
-A real run has the same order if one seed has the same facts for every partition, broker, tool and
-client, each in the same order. Times are counted from the last step.
-[How close is it to Kafka?](../explanation/fidelity.md) says what this does not show.
+A real run has the same event order as the simulation if at least one seed produces the same events,
+in the same order, for every partition, broker, tool and client. Times are measured from the
+preceding step. Migration scenarios do not apply to Kafka 4.4, which has no ZooKeeper mode.
+[How close is the simulation to real Kafka?](../explanation/fidelity.md) describes the limitations
+of this comparison.
 
-`cargo xtask record` makes the recordings, and
-`INSTA_UPDATE=always cargo test --test main real_kafka -- --include-ignored` makes this page from
-them.
+`cargo xtask record` creates the recordings, and
+`INSTA_UPDATE=always cargo test --test main real_kafka -- --include-ignored` generates this page
+from them.
 ";
 
-/// A migration of Kafka 3.9.0 with three brokers, made by hand, had these states and znodes too.
+/// A manual migration of a three-broker Kafka 3.9.0 cluster produced the same states and znodes.
 #[test]
 fn a_migration_has_the_recorded_states_znodes_and_epochs() {
     let states = [
@@ -191,7 +205,7 @@ fn a_migration_has_the_recorded_states_znodes_and_epochs() {
         "SYNC_KRAFT_TO_ZK",
         "KRAFT_CONTROLLER_TO_BROKER_COMM",
         "DUAL_WRITE",
-        // After a failover, the driver neither waits for brokers nor copies.
+        // After a failover, the migration driver neither waits for brokers nor copies the metadata.
         "WAIT_FOR_CONTROLLER_QUORUM",
         "BECOME_CONTROLLER",
         "SYNC_KRAFT_TO_ZK",
@@ -199,89 +213,91 @@ fn a_migration_has_the_recorded_states_znodes_and_epochs() {
         "DUAL_WRITE",
         "is finalized",
     ];
-    // The controller that finalizes writes no znode.
-    let claim = "KRaft's leader, persistent, format 2";
+    // The controller that finalizes the migration does not write a znode.
+    let claim = "the KRaft leader, persistent, format 2";
     let controller = ["a broker, ephemeral, format 2", claim, claim];
     let progress = [
-        "nobody, no offset",
-        "KRaft's leader, no offset",
-        "KRaft's leader, offset of its epoch",
-        "KRaft's leader, offset of another epoch",
-        "KRaft's leader, offset of its epoch",
+        "no owner, no offset",
+        "the KRaft leader, no offset",
+        "the KRaft leader, offset from its own epoch",
+        "the KRaft leader, offset from another epoch",
+        "the KRaft leader, offset from its own epoch",
     ];
-    let story = root().join("scenarios/real/migration-completed.toml");
-    let recordings = recordings_of(stem(&story));
-    let simulated = simulate(&story, &recordings[0], 5);
-    for run in recordings.iter().map(|it| &it.run).chain(&simulated) {
+    let scenario = root().join("scenarios/real/migration-completed.toml");
+    let recordings = recordings_of(stem(&scenario));
+    let simulated = simulate(&scenario, &recordings[0], 5);
+    for run in recordings.iter().map(|recording| &recording.run).chain(&simulated) {
         let facts = run.facts();
         let texts = |subject: &str| Vec::from_iter(facts[subject].iter().map(Fact::to_string));
         assert_eq!(texts("migration"), states);
         assert_eq!(texts("/controller"), controller);
         assert_eq!(texts("/migration"), progress);
-        // Once for each controller, however many KRaft epochs its election has taken.
-        assert_eq!(texts("/controller_epoch"), ["rises by one"; 3]);
+        // `/controller_epoch` increases by one for each new controller, however many KRaft epochs
+        // its election took.
+        assert_eq!(texts("/controller_epoch"), ["increments by one"; 3]);
     }
 }
 
-// -- the known behaviours
+// -- known issues
 
-fn story_of(name: &str) -> std::path::PathBuf {
+fn scenario_of(name: &str) -> std::path::PathBuf {
     root().join(format!("scenarios/real/known/{name}.toml"))
 }
 
-fn releases_with(verdict: Verdict, story: &str) -> Vec<String> {
-    let recordings = recordings_of(story).into_iter().filter(|it| it.run.verdict == verdict);
+fn releases_with(verdict: Verdict, scenario: &str) -> Vec<String> {
+    let recordings =
+        recordings_of(scenario).into_iter().filter(|recording| recording.run.verdict == verdict);
     Vec::from_iter(BTreeSet::from_iter(recordings.map(|recording| recording.kafka)))
 }
 
 #[test]
-fn the_evidence_of_each_behaviour_is_what_was_recorded() {
-    let mut wrong = Vec::new();
-    for behaviour in KnownBehaviour::ALL {
-        let name = behaviour.name();
-        let evidence = behaviour.description().evidence;
-        if let Evidence::NotPlayable(_) | Evidence::SeenManually(_) = evidence {
-            assert!(!story_of(name).exists(), "{name} has a story");
+fn the_evidence_for_each_issue_matches_the_recordings() {
+    let mut errors = Vec::new();
+    for issue in KnownIssue::ALL {
+        let name = issue.name();
+        let evidence = issue.description().evidence;
+        if let Evidence::NotReproducible(_) | Evidence::SeenManually(_) = evidence {
+            assert!(!scenario_of(name).exists(), "{name} must not have a real-Kafka scenario");
             continue;
         }
         let failed = releases_with(Verdict::Fail, name);
         if failed != evidence.seen_on() {
-            wrong.push(format!("{name} has failed on {failed:?}"));
+            errors.push(format!("{name} failed on {failed:?}"));
         }
         let control = format!("{name}--control");
         if releases_with(Verdict::Pass, &control).is_empty()
             || !releases_with(Verdict::Fail, &control).is_empty()
         {
-            wrong.push(format!("{control} has not passed"));
+            errors.push(format!("{control} did not pass"));
         }
-        // The story must fail for this reason, which only a simulation can tell.
-        let simulated = simulate(&story_of(name), &recordings_of(name)[0], 3);
+        // The scenario must fail because of this issue. Only a simulation can identify the cause.
+        let simulated = simulate(&scenario_of(name), &recordings_of(name)[0], 3);
         let mut failures = simulated.iter().flat_map(|run| &run.failures);
         if !failures.any(|failure| failure.known.as_deref() == Some(name)) {
-            wrong.push(format!("the simulation of {name} does not show it"));
+            errors.push(format!("the simulation of {name} does not reproduce the issue"));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
 }
 
-/// The README's claim about Kafka 4.4 and 4.2.
+/// Verifies the README's claim about Kafka 4.4 and 4.2.
 #[test]
 fn two_reassignments_lose_a_partition_on_4_4_but_not_on_4_2() {
     let name = "eligible-without-log--default-settings";
     assert_eq!(releases_with(Verdict::Fail, name), ["4.4.0"]);
     assert_eq!(releases_with(Verdict::Pass, name), ["4.2.2"]);
     for recording in recordings_of(name) {
-        let simulated = simulate(&story_of(name), &recording, 1);
+        let simulated = simulate(&scenario_of(name), &recording, 1);
         assert_eq!(simulated[0].verdict, recording.run.verdict, "{}", recording.kafka);
     }
 }
 
-/// Where the generated half of a page begins.
+/// Marks the start of the generated half of a page.
 const MARKER: &str = "<!-- The rest is generated by tests/tests/real_kafka.rs. -->\n";
 
-/// Whether Kafka's tickets, KIPs or documents tell of it.
-fn is_on_record(behaviour: KnownBehaviour) -> bool {
-    let source = behaviour.description().source;
+/// Returns true if a Kafka ticket, a KIP or Kafka's documentation describes the issue.
+fn is_documented_upstream(issue: KnownIssue) -> bool {
+    let source = issue.description().source;
     ["KAFKA-", "KIP-", "documentation"].iter().any(|word| source.contains(word))
 }
 
@@ -289,52 +305,58 @@ fn is_on_record(behaviour: KnownBehaviour) -> bool {
 fn each_finding_without_a_ticket_has_a_page() {
     let fixes = read(&root().join("scenarios/real/proposed-fixes.patch"));
     let index = read(&root().join("docs/found-in-kafka/README.md"));
-    for behaviour in KnownBehaviour::ALL {
-        let known = behaviour.description();
+    for issue in KnownIssue::ALL {
+        let known = issue.description();
         let name = known.name;
         let path = format!("docs/found-in-kafka/{name}.md");
         if !matches!(known.evidence, Evidence::Seen(_))
-            || is_on_record(*behaviour) && !root().join(&path).exists()
+            || is_documented_upstream(*issue) && !root().join(&path).exists()
         {
             continue;
         }
-        assert!(fixes.contains(&format!("Proposed fix of {name}:")), "{name} has no fix");
-        let title = regenerate(&path, &generated_half(*behaviour));
+        assert!(fixes.contains(&format!("Proposed fix for {name}:")), "{name} has no proposed fix");
+        let title = regenerate(&path, &generated_half(*issue));
         let row = format!("| [{title}]({name}.md) | {} |", known.evidence.seen_on().join(", "));
-        assert!(index.contains(&row), "add this to the index, by its severity: {row}");
+        assert!(index.contains(&row), "add this row to the index, ordered by severity: {row}");
     }
 }
 
-/// Returns the title of the page.
+/// Checks or updates the generated half of a page, and returns the page title.
 fn regenerate(path: &str, generated: &str) -> String {
     let page = read(&root().join(path));
-    let written = page.split(MARKER).next().expect("there is a first part").trim_end();
+    let written = page.split(MARKER).next().expect("split returns at least one part").trim_end();
     assert_generated(path, &format!("{written}\n\n{MARKER}\n{generated}"));
-    written.lines().next().expect("it has a title").trim_start_matches("# ").to_owned()
+    written.lines().next().expect("the page has a title").trim_start_matches("# ").to_owned()
 }
 
-fn generated_half(behaviour: KnownBehaviour) -> String {
-    let known = behaviour.description();
+fn generated_half(issue: KnownIssue) -> String {
+    let known = issue.description();
     let name = known.name;
     let mut recordings = recordings_of(name);
     let recorded = recordings.len();
     recordings.retain(|recording| recording.run.verdict == Verdict::Fail);
-    let real = recordings.iter().max_by_key(|it| &it.kafka).expect("it was seen");
-    let (text, _) = side_by_side(real, &simulate(&story_of(name), real, 5), &PLAIN);
+    let real =
+        recordings.iter().max_by_key(|recording| &recording.kafka).expect("a recorded run failed");
+    let (text, _) = side_by_side(real, &simulate(&scenario_of(name), real, 5), &PLAIN);
     let controls = recordings_of(&format!("{name}--control"));
-    let source = read(&story_of(&format!("{name}--control")));
-    let about = source.split("\"\"\"").nth(1).expect("a control says what it changes").trim();
+    let source = read(&scenario_of(&format!("{name}--control")));
+    let description =
+        source.split("\"\"\"").nth(1).expect("the control scenario has a description").trim();
+    let failed_runs = match (recordings.len(), recorded) {
+        (1, 1) => "the only recorded run".to_owned(),
+        (2, 2) => "both recorded runs".to_owned(),
+        (failed, _) if failed == recorded => format!("all {recorded} recorded runs"),
+        (failed, _) => format!("{failed} of the {recorded} recorded runs"),
+    };
     format!(
-        "## What avoids it\n\n{}\n\
-         ## Reproduction on real Kafka\n\n```text\n{}```\n\n\
-         It was {}, in {} of {recorded} recorded runs.\n\n\
-         ```text\n$ {}\n{text}```\n\n\
-         {about}\n[Its real run](../../scenarios/real/known/{name}--control.toml) on Kafka {}: {}.\n\n\
-         [What we have not checked](README.md#what-we-have-not-checked).\n",
-        PLAIN.wrap_after("", known.avoided_by),
-        read(&story_of(name)),
+        "## Workaround\n\n{}\n## Reproduction on real Kafka\n\n```text\n{}```\n\nThis issue was \
+         {}. It occurred in {failed_runs}.\n\n```text\n$ {}\n{text}```\n\n## Control \
+         scenario\n\n{description}\n\nThe result of [the control \
+         scenario](../../scenarios/real/known/{name}--control.toml) on real Kafka {} was \
+         {}.\n\nSee also [what we have not checked](README.md#what-we-have-not-checked).\n",
+        PLAIN.wrap_after("", known.workaround),
+        read(&scenario_of(name)),
         known.evidence,
-        recordings.len(),
         real.command.replace(" --seed", " \\\n    --seed"),
         controls[0].kafka,
         verdict(&[&controls[0].run]),

@@ -1,8 +1,8 @@
-//! Reasons are true: the terminal, `explain` and the page name the same cause, the run without it
-//! is better, and so is the run with each remedy. The changes are made here a second time, from the
-//! words of the report.
+//! Verifies diagnoses. The terminal report, `explain` and the HTML report must name the same cause,
+//! and both removing that cause and applying each mitigation must shorten the outage. This test
+//! applies the changes independently, by parsing the text of the report.
 //!
-//! `REHEARSAL_SEEDS=1..450 cargo test --test main reasons -- --include-ignored` tries more.
+//! `REHEARSAL_SEEDS=1..450 cargo test --test main reasons -- --include-ignored` runs more seeds.
 
 use std::fs;
 
@@ -19,52 +19,54 @@ use report::time::Micros;
 use runner::RunObserver;
 use scenario::action::ActionKind;
 use scenario::client::ClientWorkload;
+use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::{self, Plan};
-use scenario::platform::Platform;
 use scenario::selector::Selector;
 use tests::{library_sample, seeds_or, stem};
 
 #[test]
 #[ignore = "full suite"]
-fn the_library_has_true_reasons() {
+fn library_diagnoses_are_correct() {
     let mut causes = 0;
     for path in library_sample() {
-        let source = fs::read_to_string(&path).expect("a scenario file is text");
-        let script = scenario::parse(&source, stem(&path)).expect("it is valid");
-        let cluster = script.build_cluster(None).expect("it defines its own cluster");
-        causes += verify(&plan::make_plan(&script, &cluster, 1), &cluster);
+        let source = fs::read_to_string(&path).expect("the scenario file is readable");
+        let scenario = scenario::parse(&source, stem(&path)).expect("the scenario is valid");
+        let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+        causes += verify(&plan::make_plan(&scenario, &cluster, 1), &cluster);
     }
-    assert!(causes > 0, "the sample has interruptions");
+    assert!(causes > 0, "the sample must include outages");
 }
 
 #[test]
-fn random_runs_have_true_reasons() {
-    let mut interrupted = 0;
+fn diagnoses_of_random_runs_are_correct() {
+    let mut unavailable = 0;
     for seed in seeds_or(1..=4) {
         let source = if seed % 2 == 0 {
             ChaosSource::Default
         } else {
-            ChaosSource::Platform(Platform::KRAFT)
+            ChaosSource::KafkaVariant(KafkaVariant::KRAFT)
         };
-        let (script, cluster) = source.draw(seed).expect("the default needs no files");
-        interrupted += verify(&plan::make_plan(&script, &cluster, seed), &cluster).min(1);
+        let (scenario, cluster) =
+            source.generate(seed).expect("the default cluster needs no files");
+        unavailable += verify(&plan::make_plan(&scenario, &cluster, seed), &cluster).min(1);
     }
-    assert!(interrupted > 0, "some runs have interruptions");
-    println!("{interrupted} random runs had an interruption");
+    assert!(unavailable > 0, "some runs must have outages");
+    println!("{unavailable} random runs had an outage");
 }
 
-/// Returns how many interruptions have a cause.
+/// Verifies the diagnoses of one run. Returns the number of outages that have a cause.
 fn verify(plan: &Plan, cluster: &Cluster) -> usize {
-    let mut observer = RunObserver { records_story: true, ..RunObserver::default() };
+    let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
     let run = diagnosis::run(plan, cluster, &mut observer);
     let context = format!("{} with seed {}", plan.scenario, plan.seed);
-    assert_same_words(&run, &context);
+    assert_same_diagnosis(&run, &context);
 
     let mut causes = 0;
     for (index, outage) in run.impact.outages.iter().enumerate() {
-        let diagnosis = run.diagnosis(Subject::Outage(index)).expect("each has a diagnosis");
+        let diagnosis =
+            run.diagnosis(Subject::Outage(index)).expect("every outage has a diagnosis");
         let context = format!("{context}: {outage:?} {diagnosis:?}");
-        let left = |change: &dyn Fn(&mut Plan, &mut Cluster)| {
+        let remaining_outage = |change: &dyn Fn(&mut Plan, &mut Cluster)| {
             let mut plan = plan.clone();
             let mut cluster = cluster.clone();
             change(&mut plan, &mut cluster);
@@ -78,64 +80,81 @@ fn verify(plan: &Plan, cluster: &Cluster) -> usize {
             _ => panic!("{context}"),
         };
         let ids: Vec<_> = named.iter().map(|step| &run.steps[*step].id).collect();
-        assert!(left(&|plan, _| disarm(plan, &ids)) < length.max(1), "{context}");
+        assert!(
+            remaining_outage(&|plan, _| disable_steps(plan, &ids)) < length.max(1),
+            "{context}"
+        );
         causes += 1;
-        for remedy in &diagnosis.remedies {
-            let after = left(&|plan, cluster| follow(&remedy.change, &run, plan, cluster));
-            assert!(after < length, "{}: {context}", remedy.change);
+        for mitigation in &diagnosis.mitigations {
+            let after = remaining_outage(&|plan, cluster| {
+                apply_mitigation(&mitigation.change, &run, plan, cluster)
+            });
+            assert!(after < length, "{}: {context}", mitigation.change);
         }
     }
     causes
 }
 
-fn assert_same_words(run: &Run, context: &str) {
+fn assert_same_diagnosis(run: &Run, context: &str) {
     let Some(main) = run.main_subject().and_then(|subject| run.diagnosis(subject)) else { return };
     let style = Style { colour: false, width: 160 };
-    let page = html::page(run).expect("its story was recorded");
+    let page = html::page(run).expect("recording was enabled");
     let explanation =
         Explanation::of(run, None).expect("there is something to explain").render(&style);
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
-    for report in [text::answer(run, &style), explanation, page] {
+    for report in [text::short(run, &style), explanation, page] {
         for (_, line) in main.lines(run) {
             assert!(words(&report).contains(&words(&line)), "{context}: {line}");
         }
     }
 }
 
-/// For how long the same client is interrupted in `other` during an outage of `run`.
+/// The total time during `outage` (from `run`) for which the same client is also unavailable in
+/// `other`, in µs.
 fn overlap(outage: &Outage, run: &Run, other: &Run) -> u64 {
-    let own = other.impact.outages.iter().filter(|one| one.operation == outage.operation);
+    let own =
+        other.impact.outages.iter().filter(|candidate| candidate.operation == outage.operation);
     let end = outage.to.unwrap_or(run.end());
-    own.map(|one| one.to.unwrap_or(other.end()).min(end).saturating_sub(one.from.max(outage.from)))
-        .map(Micros::micros)
-        .sum()
+    own.map(|candidate| {
+        candidate.to.unwrap_or(other.end()).min(end).saturating_sub(candidate.from.max(outage.from))
+    })
+    .map(Micros::micros)
+    .sum()
 }
 
-/// Replaces steps by ones that do nothing, so that others can still refer to them.
-fn disarm(plan: &mut Plan, ids: &[&String]) {
+/// Replaces steps with no-ops, so that other steps can still refer to them.
+fn disable_steps(plan: &mut Plan, ids: &[&String]) {
     for step in plan.steps.iter_mut().filter(|step| ids.contains(&&step.id)) {
         step.action.kind = ActionKind::ClockJump { by: 0 };
         step.undo = None;
     }
 }
 
-/// Does what a remedy says.
-fn follow(advice: &str, run: &Run, plan: &mut Plan, cluster: &mut Cluster) {
+/// Parses the text of a mitigation and applies it to the plan and the cluster.
+fn apply_mitigation(advice: &str, run: &Run, plan: &mut Plan, cluster: &mut Cluster) {
     let words: Vec<_> = advice.split([' ', '=', '`']).filter(|word| !word.is_empty()).collect();
     match words[..] {
-        ["an", "orderly", "stop", .., id] => {
+        ["a", "controlled", "shutdown", .., id] => {
             let steps = plan.steps.iter_mut().filter(|step| step.id == id);
             steps.for_each(|step| step.action.kind = ActionKind::Stop);
         }
-        ["keeping", node, .., id] => {
-            let mut nodes = run.steps.iter().find(|it| it.id == id).expect("it ran").nodes.clone();
+        ["excluding", node, .., id] => {
+            let mut nodes = run
+                .steps
+                .iter()
+                .find(|step| step.id == id)
+                .expect("the step was executed")
+                .nodes
+                .clone();
             nodes.retain(|other| other != node);
-            let step = plan.steps.iter_mut().find(|step| step.id == id).expect("it is planned");
+            let step =
+                plan.steps.iter_mut().find(|step| step.id == id).expect("the step is in the plan");
             step.action.targets = Selector::Nodes(nodes);
         }
-        ["all", "brokers", "in", "bootstrap.servers"] => {
-            for client in plan.clients.iter_mut().filter(|it| !it.bootstrap.is_empty()) {
-                client.bootstrap = cluster.brokers.iter().map(|it| it.client_address()).collect();
+        ["listing", "all", "brokers", "in", "bootstrap.servers"] => {
+            for client in plan.clients.iter_mut().filter(|client| !client.bootstrap.is_empty()) {
+                client.bootstrap =
+                    cluster.brokers.iter().map(|broker| broker.client_address()).collect();
             }
         }
         ["request.timeout.ms", ms, "for", "clients"] => {
@@ -148,8 +167,12 @@ fn follow(advice: &str, run: &Run, plan: &mut Plan, cluster: &mut Cluster) {
                 }
             }
         }
-        [key, value, "for", name] => {
-            let topic = plan.topics.iter_mut().find(|it| it.name == name).expect("it is declared");
+        [key, value, "for", "topic", name] => {
+            let topic = plan
+                .topics
+                .iter_mut()
+                .find(|topic| topic.name == name)
+                .expect("the topic is declared");
             if key != "replication-factor" {
                 topic.config.insert(key.to_owned(), value.to_owned());
                 return;
@@ -167,7 +190,7 @@ fn follow(advice: &str, run: &Run, plan: &mut Plan, cluster: &mut Cluster) {
         ["a", "quorum", "of", count, "servers"] => {
             scenario::cluster_section::extend_voters(cluster, count.parse().expect("a number"));
             plan.servers = cluster.voters().into_iter().map(str::to_owned).collect();
-            for client in plan.clients.iter_mut().filter(|it| !it.connect.is_empty()) {
+            for client in plan.clients.iter_mut().filter(|client| !client.connect.is_empty()) {
                 client.connect.clone_from(&cluster.connect_string);
             }
         }
@@ -178,6 +201,6 @@ fn follow(advice: &str, run: &Run, plan: &mut Plan, cluster: &mut Cluster) {
                 node.properties.push(Property { key: key.into(), value: value.into(), origin });
             }
         }
-        _ => panic!("nobody can follow `{advice}`"),
+        _ => panic!("cannot parse the mitigation `{advice}`"),
     }
 }

@@ -1,4 +1,4 @@
-//! Faults that hit single requests of simulated clients.
+//! Tests faults that affect individual requests from simulated clients.
 
 use kafka_wire::error;
 use rehearsal::build::*;
@@ -27,14 +27,14 @@ fn assert_passes(scenario: &Builder) {
 }
 
 #[test]
-fn only_a_fault_after_the_append_repeats_a_record_and_only_without_idempotence() {
+fn only_a_fault_after_the_append_without_idempotence_duplicates_a_record() {
     let third = || request(Api::Produce).from("shop").topic("orders").nth(3);
     for (step, duplicates) in [
         (drop_request(third()), 0),
         (drop_response(third()), 1),
         (delay_response(third(), millis(300)), 0),
-        (answer_error(third(), "NOT_ENOUGH_REPLICAS"), 0),
-        (answer_error(third(), "NOT_ENOUGH_REPLICAS_AFTER_APPEND"), 1),
+        (return_error(third(), "NOT_ENOUGH_REPLICAS"), 0),
+        (return_error(third(), "NOT_ENOUGH_REPLICAS_AFTER_APPEND"), 1),
     ] {
         for (idempotent, duplicates) in [(false, duplicates), (true, 0)] {
             let expected = finally(format!("duplicated(shop) = {duplicates} and failed(shop) = 0"));
@@ -48,23 +48,23 @@ fn only_a_fault_after_the_append_repeats_a_record_and_only_without_idempotence()
 }
 
 #[test]
-fn a_step_at_a_response_comes_between_the_broker_and_the_client() {
+fn a_response_trigger_fires_before_the_client_receives_the_response() {
     let step = pause("shop").id("held").response(request(Api::Produce).nth(3));
-    let expected =
-        "acked(shop) = 2 and high-watermark(orders-0) = 3 and marked(held) is leader(orders-0)";
+    let expected = "acked(shop) = 2 and high-watermark(orders-0) = 3 and trigger-node(held) is \
+         leader(orders-0)";
     let waits = outage("produce(shop)").may_begin(START..=END);
     assert_passes(&scenario(produce("orders")).step(step).expect(finally(expected)).expect(waits));
 }
 
 #[test]
-fn a_request_that_never_comes_is_no_pass() {
+fn a_fault_whose_request_is_never_sent_is_inconclusive() {
     let scenario =
         scenario(produce("orders")).step(drop_request(request(Api::Produce).topic("invoices")));
     assert_eq!(run_source(&text_of(&scenario), "requests", 1).verdict, Verdict::Inconclusive);
 }
 
 #[test]
-fn no_error_of_any_api_breaks_a_guarantee() {
+fn guarantees_hold_for_every_error_code_of_every_api() {
     let output = produce("invoices").transactional().transaction_version(1);
     let scenario = scenario(produce("orders"))
         .client(client("reader").does(
@@ -74,7 +74,7 @@ fn no_error_of_any_api_breaks_a_guarantee() {
         .step(stop("biller").at(secs(20)).best_effort(true));
     for api in Api::ALL {
         for code in kafka_proxy::errors::of_api(*api) {
-            assert_passes(&scenario.clone().step(answer_error(request(*api), &error::name(*code))));
+            assert_passes(&scenario.clone().step(return_error(request(*api), &error::name(*code))));
         }
     }
 }

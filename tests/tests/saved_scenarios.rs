@@ -1,43 +1,44 @@
-//! A generated scenario is run as a value. Its saved file must load as the same value, or the
-//! replay command of a failure would run something else.
+//! A generated scenario runs from memory. It must survive a round trip through its saved file, or
+//! the replay command for a failure would run a different scenario.
 
 use explore::chaos::ChaosSource;
 use import::{Source, import_sources};
 use scenario::Scenario;
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 use tests::seeds_or;
 
 #[track_caller]
-fn assert_loads_as_saved(script: &Scenario) {
-    let text = script.to_toml();
+fn assert_round_trips(scenario: &Scenario) {
+    let text = scenario.to_toml();
     let loaded = scenario::parse(&text, "saved.toml");
     let loaded = loaded.unwrap_or_else(|found| panic!("{}", scenario::render(&found, false)));
-    assert_eq!(loaded, *script, "{text}");
+    assert_eq!(loaded, *scenario, "{text}");
 }
 
 #[test]
-fn random_scenarios_load_as_they_were_saved() {
-    for source in Platform::all().map(ChaosSource::Platform) {
+fn random_scenarios_round_trip() {
+    for source in KafkaVariant::all().map(ChaosSource::KafkaVariant) {
         for seed in seeds_or(1..=40) {
-            assert_loads_as_saved(&source.draw(seed).expect("it needs no files").0);
+            assert_round_trips(&source.generate(seed).expect("no cluster files are needed").0);
         }
     }
 }
 
 #[test]
-fn random_migrations_load_as_they_were_saved() {
+fn random_migrations_round_trip() {
     let text = r#"name = "migration"
         duration = "60s"
         cluster = { zookeeper = 3, brokers = 3, kafka-version = "3.9", migrate-to.controllers = 3 }"#;
-    let script = scenario::parse(text, "migration.toml").expect("it is valid");
-    let cluster = script.build_cluster(None).expect("it needs no files");
-    let source = ChaosSource::Scenario(script.into(), cluster.into());
+    let scenario = scenario::parse(text, "migration.toml").expect("the scenario is valid");
+    let cluster = scenario.build_cluster(None).expect("no cluster files are needed");
+    let source = ChaosSource::Scenario(scenario.into(), cluster.into());
     for seed in seeds_or(1..=20) {
-        assert_loads_as_saved(&source.draw(seed).expect("it needs no files").0);
+        assert_round_trips(&source.generate(seed).expect("no cluster files are needed").0);
     }
 }
 
-/// As a keyword, `controller` is the active controller, so nothing would restart a dead one.
+/// The keyword `controller` selects the active controller, so it would never restart a dead node of
+/// that name.
 #[test]
 fn a_node_may_be_named_like_a_keyword() {
     let text = "services:
@@ -52,10 +53,11 @@ fn a_node_may_be_named_like_a_keyword() {
       KAFKA_CONTROLLER_QUORUM_VOTERS: 1@controller:9093
 ";
     let file = Source { name: "docker-compose.yml".to_owned(), text: text.to_owned() };
-    let cluster = import_sources(std::slice::from_ref(&file)).expect("it is valid");
-    let (script, _) =
-        ChaosSource::Files(vec![file.name], cluster.into(), None).draw(1).expect("it fits");
-    let healed = script.step("healed").expect("every random run has it");
+    let cluster = import_sources(std::slice::from_ref(&file)).expect("the Compose file is valid");
+    let (scenario, _) = ChaosSource::Files(vec![file.name], cluster.into(), None)
+        .generate(1)
+        .expect("a scenario can be generated");
+    let healed = scenario.step("healed").expect("every generated scenario has this step");
     assert_eq!(healed.action.targets.to_string(), "node(controller)");
-    assert_loads_as_saved(&script);
+    assert_round_trips(&scenario);
 }

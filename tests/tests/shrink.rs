@@ -1,4 +1,4 @@
-//! What `shrink` writes runs, and fails in the same way as the run from which it was made.
+//! The scenario that `shrink` writes must run, and must fail in the same way as the original run.
 
 use std::fs;
 
@@ -11,54 +11,60 @@ use scenario::{Scenario, plan};
 use tests::{root, seeds_or};
 
 fn load(source: &str, file: &str) -> (Scenario, Cluster) {
-    let script = scenario::parse(source, file).unwrap_or_else(|_| panic!("not valid:\n{source}"));
-    let cluster = TargetCluster::FromScenario.resolve(&script);
-    (script, cluster.unwrap_or_else(|error| panic!("{error}\n{source}")))
+    let scenario =
+        scenario::parse(source, file).unwrap_or_else(|_| panic!("invalid scenario:\n{source}"));
+    let cluster = TargetCluster::FromScenario.resolve(&scenario);
+    (scenario, cluster.unwrap_or_else(|error| panic!("{error}\n{source}")))
 }
 
-fn run(script: &Scenario, cluster: &Cluster, seed: u64) -> Run {
-    runner::run(&plan::make_plan(script, cluster, seed), cluster, &mut RunObserver::default())
+fn run(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Run {
+    runner::run(&plan::make_plan(scenario, cluster, seed), cluster, &mut RunObserver::default())
 }
 
-/// Shrinks a run, and runs the result as a file in another directory. Returns its text.
-fn assert_same_failure(script: &Scenario, cluster: &Cluster, seed: u64) -> String {
-    let before = run(script, cluster, seed);
+/// Shrinks a run, then runs the result as if it were a file in another directory. Returns the
+/// shrunk scenario's source.
+fn assert_same_failure(scenario: &Scenario, cluster: &Cluster, seed: u64) -> String {
+    let before = run(scenario, cluster, seed);
     let before = before.main_violation().expect("the run has a violation");
-    let text = shrink(script, cluster, seed, &mut |_| {}).expect("it fails").scenario.to_toml();
-    let (script, cluster) = load(&text, "elsewhere/shrunk.toml");
-    let after = run(&script, &cluster, script.seed.expect("it has its seed"));
+    let text =
+        shrink(scenario, cluster, seed, &mut |_| {}).expect("the run fails").scenario.to_toml();
+    let (scenario, cluster) = load(&text, "elsewhere/shrunk.toml");
+    let after = run(&scenario, &cluster, scenario.seed.expect("the shrunk scenario has a seed"));
     assert_eq!(
         (after.verdict, Some(&after.fingerprint)),
-        (Verdict::Fail, script.fingerprint.as_ref())
+        (Verdict::Fail, scenario.fingerprint.as_ref())
     );
-    let after = after.main_violation().expect("it fails");
+    let after = after.main_violation().expect("the run fails");
     assert_eq!(after.identity(), before.identity(), "{text}");
     text
 }
 
 #[test]
-fn random_runs_with_a_defect() {
+fn shrinking_preserves_the_failure_of_an_injected_bug() {
     for seed in seeds_or(1..=2) {
-        let (mut script, _) = ChaosSource::Default.draw(seed).expect("the default needs no files");
-        let mechanisms = &mut script.cluster_section.kafka_mechanisms;
-        mechanisms.set("injected-defects", "answers-wrong-offset").expect("the defect exists");
-        let cluster = script.build_cluster(None).expect("it defines its own cluster");
-        assert_same_failure(&script, &cluster, seed);
+        let (mut scenario, _) =
+            ChaosSource::Default.generate(seed).expect("the default cluster needs no files");
+        let mechanisms = &mut scenario.cluster_section.kafka_mechanisms;
+        mechanisms.set("injected-bugs", "answers-wrong-offset").expect("the injected bug exists");
+        let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+        assert_same_failure(&scenario, &cluster, seed);
     }
 }
 
 #[test]
-fn a_run_that_passes_with_a_known_behaviour() {
+fn shrinking_preserves_an_accepted_known_issue() {
     let path =
-        root().join("scenarios/failing/isr-has-committed-records--eligible-without-a-log.toml");
-    let source = fs::read_to_string(path).expect("it is text") + "known = [\"*\"]\n";
-    let (script, cluster) = load(&source, "known");
-    assert_same_failure(&script, &cluster, 1);
+        root().join("scenarios/failing/isr-has-committed-records--removed-replica-in-elr.toml");
+    let source = fs::read_to_string(path).expect("the scenario file is readable")
+        + "known-issues = [\"*\"]\n";
+    let (scenario, cluster) = load(&source, "known");
+    assert_same_failure(&scenario, &cluster, 1);
 }
 
-/// The topic is the scenario's, but looks like one of the imported cluster once that is built.
+/// The scenario declares the topic, but once the cluster is built, the topic is indistinguishable
+/// from an imported one.
 #[test]
-fn an_imported_cluster_loses_a_topic_and_what_is_expected_of_it() {
+fn shrinking_removes_a_topic_and_its_expectations_from_an_imported_cluster() {
     let source = r#"
         name = "imported"
         duration = "20s"
@@ -66,10 +72,10 @@ fn an_imported_cluster_loses_a_topic_and_what_is_expected_of_it() {
         from = ["kraft-apache-dedicated/docker-compose.yml"]
         topics = [{ name = "orders", replication-factor = 3 }]
         [expect]
-        allowed-losses = [{ records = "acked(orders)", rule = "E2" }]
+        allowed-losses = [{ records = "acked(orders)", rule = "disk-loss" }]
         finally = ["offline-partitions = 1"]
     "#;
     let file = root().join("scenarios/clusters/imported.toml").display().to_string();
-    let (script, cluster) = load(source, &file);
-    assert!(!assert_same_failure(&script, &cluster, 1).contains("orders"));
+    let (scenario, cluster) = load(source, &file);
+    assert!(!assert_same_failure(&scenario, &cluster, 1).contains("orders"));
 }

@@ -5,22 +5,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tests::defects::{FailingScenario, INJECTED, declared_defects};
+use tests::defects::{FailingScenario, INJECTED, declared_bugs};
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace is above").to_path_buf()
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .expect("the workspace root is the parent directory")
+        .to_path_buf()
 }
 
-/// All files below `folder` with this extension, sorted, without build output.
-pub fn files(folder: &Path, ending: &str) -> Vec<PathBuf> {
+/// All files under `directory` whose names end with `ending`, sorted, excluding build output.
+pub fn files(directory: &Path, ending: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let mut folders = vec![folder.to_path_buf()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).expect("a folder can be read") {
-            let path = entry.expect("an entry can be read").path();
+    let mut directories = vec![directory.to_path_buf()];
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(&directory).expect("the directory is readable") {
+            let path = entry.expect("the directory entry is readable").path();
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
             if path.is_dir() && !["target", ".git", "node_modules"].contains(&name) {
-                folders.push(path);
+                directories.push(path);
             } else if name.ends_with(ending) {
                 found.push(path);
             }
@@ -31,10 +34,10 @@ pub fn files(folder: &Path, ending: &str) -> Vec<PathBuf> {
 }
 
 pub fn read(path: &Path) -> String {
-    fs::read_to_string(path).expect("a source file is text")
+    fs::read_to_string(path).expect("the source file is readable")
 }
 
-fn shown(path: &Path) -> String {
+fn relative_path(path: &Path) -> String {
     path.strip_prefix(root()).unwrap_or(path).display().to_string()
 }
 
@@ -48,10 +51,10 @@ fn assert_none(what: &str, found: Vec<String>) {
     assert!(found.is_empty(), "{what}:\n{}", found.join("\n"));
 }
 
-/// All places in the code below `folder` that contain one of `words`.
-fn mentions(folder: &str, words: &[&str]) -> Vec<String> {
+/// All locations in the code under `directory` that contain one of `words`.
+fn mentions(directory: &str, words: &[&str]) -> Vec<String> {
     let mut found = Vec::new();
-    for path in files(&root().join(folder), ".rs") {
+    for path in files(&root().join(directory), ".rs") {
         let text = read(&path);
         for (line, content) in code(&text) {
             let is_named = |word: &str| {
@@ -61,15 +64,15 @@ fn mentions(folder: &str, words: &[&str]) -> Vec<String> {
                 })
             };
             for word in words.iter().filter(|word| is_named(word)) {
-                found.push(format!("{}:{line}: {word}", shown(&path)));
+                found.push(format!("{}:{line}: {word}", relative_path(&path)));
             }
         }
     }
     found
 }
 
-/// The crates of this workspace from bottom to top, each with its folder and the workspace crates
-/// on which it may depend. Those may be given as a group: see [`is_in_group`].
+/// The workspace crates from the lowest layer to the highest, each with its directory and the
+/// workspace crates that it may depend on. A dependency may name a group: see [`is_in_group`].
 const CRATES: [(&str, &str, &[&str]); 38] = [
     ("locales-macro", "reports/locales-macro", &[]),
     ("locales", "reports/locales", &["locales-macro"]),
@@ -91,7 +94,7 @@ const CRATES: [(&str, &str, &[&str]); 38] = [
     ("import", "scenarios/crates/import", &["protocols", "report", "cluster"]),
     ("snapshot", "scenarios/crates/snapshot", &["protocols", "cluster", "import"]),
     ("scenario", "scenarios/crates/scenario", &["input"]),
-    // The model of what clients may expect knows no server.
+    // The client guarantee model must not depend on any server crate.
     ("guarantees", "scenarios/crates/guarantees", &["machine", "kafka-wire", "kafka-client"]),
     ("history", "scenarios/crates/history", &["input", "world", "guarantees"]),
     ("invariants", "scenarios/crates/invariants", &["input", "world", "guarantees", "history"]),
@@ -107,8 +110,13 @@ const CRATES: [(&str, &str, &[&str]); 38] = [
         &["input", "engine", "render", "explore", "what-if"],
     ),
     ("lessons", "scenarios/crates/lessons", &["input", "engine", "what-if"]),
-    ("witness", "scenarios/crates/witness", &["input", "engine", "render", "live", "launcher"]),
-    // A user's tests compile this crate, so it needs no other analysis.
+    (
+        "differential",
+        "scenarios/crates/differential",
+        &["input", "engine", "render", "live", "launcher"],
+    ),
+    // Users compile this crate for their tests, so it depends on no analysis crate except
+    // `explore`.
     ("rehearsal", "scenarios/crates/rehearsal", &["input", "engine", "render", "guest", "explore"]),
     ("web", "scenarios/crates/web", &["input", "engine", "render", "what-if", "lessons"]),
     ("rehearsal-browser", "scenarios/crates/browser", &["import", "web"]),
@@ -123,7 +131,7 @@ const CRATES: [(&str, &str, &[&str]); 38] = [
 const PROTOCOLS: [&str; 7] =
     ["machine", "zookeeper", "kraft", "kafka-wire", "kafka-client", "kafka-proxy", "broker"];
 
-/// Whether `group` is the name of this crate, or of a group of crates that contains it.
+/// Returns whether `group` names `package` or a group of crates that contains it.
 fn is_in_group(package: &str, group: &str) -> bool {
     let members: &[&str] = match group {
         "protocols" => &PROTOCOLS,
@@ -131,35 +139,35 @@ fn is_in_group(package: &str, group: &str) -> bool {
         "engine" => {
             &["world", "process", "guarantees", "history", "invariants", "application", "runner"]
         }
-        "analyses" => &["explore", "inspect", "what-if", "operations", "lessons", "witness"],
+        "analyses" => &["explore", "inspect", "what-if", "operations", "lessons", "differential"],
         _ => return package == group,
     };
     members.iter().any(|member| is_in_group(package, member))
 }
 
 #[test]
-fn crates_depend_only_on_those_below() {
-    let mut wrong = Vec::new();
-    for (name, folder, allowed) in CRATES {
-        let manifest = read(&root().join(folder).join("Cargo.toml"));
+fn crates_depend_only_on_lower_layers() {
+    let mut offenders = Vec::new();
+    for (name, directory, allowed) in CRATES {
+        let manifest = read(&root().join(directory).join("Cargo.toml"));
         let dependencies = manifest.split("[dev-dependencies]").next().unwrap_or_default();
         for line in dependencies.lines() {
             let package = line.split(['.', ' ']).next().unwrap_or_default();
             let is_ours = package != name && CRATES.iter().any(|(other, ..)| *other == package);
-            // Any crate above the machines may create messages.
-            let is_ours = is_ours && (package != "locales" || folder.starts_with("sim/"));
+            // Any crate outside `sim/` may depend on `locales` to create messages.
+            let is_ours = is_ours && (package != "locales" || directory.starts_with("sim/"));
             if is_ours && !allowed.iter().any(|group| is_in_group(package, group)) {
-                wrong.push(format!("{folder} depends on {package}"));
+                offenders.push(format!("{directory} depends on {package}"));
             }
         }
     }
-    assert_none("dependencies that point up", wrong);
+    assert_none("dependencies on a higher layer", offenders);
 }
 
-/// A broker has one replication and one set of coordinators. Only its control plane, and the config
-/// that chooses it, know whether the cluster has ZooKeeper or KRaft.
+/// Both modes share the broker's replication and coordinator code. Only the control plane, and the
+/// config that selects it, may depend on whether the cluster uses ZooKeeper or KRaft.
 #[test]
-fn only_the_control_plane_knows_who_coordinates() {
+fn only_the_control_plane_distinguishes_zookeeper_from_kraft() {
     let mut found = mentions(
         "broker/broker/src",
         &[".roles", "ProcessRoles", "is_kraft", "zookeeper_connect."],
@@ -169,16 +177,17 @@ fn only_the_control_plane_knows_who_coordinates() {
         ["kafka_broker", "kafka_process", "metadata_cache", "replica", "log", "coordinator"];
     let sides =
         mentions("broker/broker/src", &["kraft", "Raft", "zookeeper::", "zk::", "ZkServer"]);
-    let is_shared = |place: &String| shared.iter().any(|it| place.contains(&format!("/src/{it}")));
+    let is_shared =
+        |place: &String| shared.iter().any(|module| place.contains(&format!("/src/{module}")));
     found.extend(sides.into_iter().filter(is_shared));
-    assert_none("code outside the control plane that depends on one of its sides", found);
+    assert_none("code outside the control plane that depends on the cluster mode", found);
 }
 
-/// Releases have no order, so the compiler rejects `<`. This rejects the other ways to ask which
-/// release it is. Only tests name a row of the tables.
+/// Releases are not ordered, so the compiler rejects `<`. This test rejects the other ways to
+/// branch on a specific release. Only tests may name a row of the release tables.
 #[test]
-fn code_asks_releases_for_facts() {
-    let questions = [
+fn code_queries_release_properties_instead_of_versions() {
+    let patterns = [
         "table::V",
         "Release::named(\"",
         "release == ",
@@ -191,15 +200,17 @@ fn code_asks_releases_for_facts() {
         "release.first_version()",
     ];
     let mut found = Vec::new();
-    for (_, folder, _) in CRATES.iter().filter(|(name, ..)| *name != "tests") {
-        for (module, text) in modules(&root().join(folder).join("src")) {
+    for (_, directory, _) in CRATES.iter().filter(|(name, ..)| *name != "tests") {
+        for (module, text) in modules(&root().join(directory).join("src")) {
             if module.first().is_none_or(|name| name != "release") {
-                let asked = questions.iter().filter(|question| text.contains(**question));
-                found.extend(asked.map(|it| format!("{folder}: {}: {it}", module.join("/"))));
+                let matched = patterns.iter().filter(|pattern| text.contains(**pattern));
+                found.extend(
+                    matched.map(|pattern| format!("{directory}: {}: {pattern}", module.join("/"))),
+                );
             }
         }
     }
-    assert_none("code that asks for a release instead of a fact in its row", found);
+    assert_none("code that branches on a release instead of a release property", found);
 }
 
 /// The source of every module of a crate, by module path: `["log", "log_segment"]`.
@@ -208,7 +219,7 @@ type Modules = BTreeMap<Vec<String>, String>;
 fn modules(src: &Path) -> Modules {
     let mut found = Modules::new();
     for path in files(src, ".rs") {
-        let inside = path.strip_prefix(src).expect("it lies below").with_extension("");
+        let inside = path.strip_prefix(src).expect("the path is under `src`").with_extension("");
         let parts = inside.iter().map(|part| part.to_string_lossy().into_owned());
         let module: Vec<_> =
             parts.filter(|part| !["mod", "lib", "main"].contains(&part.as_str())).collect();
@@ -222,7 +233,7 @@ fn modules(src: &Path) -> Modules {
 }
 
 /// Expands the braces of an import: `a::{b, c::d}` becomes `a::b` and `a::c::d`.
-fn written_out(import: &str) -> Vec<String> {
+fn expand_braces(import: &str) -> Vec<String> {
     let Some((prefix, rest)) = import.split_once('{') else {
         return vec![import.split(" as ").next().unwrap_or_default().trim().to_owned()];
     };
@@ -232,17 +243,17 @@ fn written_out(import: &str) -> Vec<String> {
         depth += i32::from(symbol == '{') - i32::from(symbol == '}');
         symbol == ',' && depth == 0
     });
-    parts.flat_map(|part| written_out(&format!("{}{}", prefix.trim(), part.trim()))).collect()
+    parts.flat_map(|part| expand_braces(&format!("{}{}", prefix.trim(), part.trim()))).collect()
 }
 
 /// The paths that the `use` statements of a module import.
 fn imported_paths(text: &str) -> impl Iterator<Item = String> {
     let statements = text.split("use ").skip(1).filter_map(|rest| rest.split(';').next());
     // A trailing comma leaves a path without a name.
-    statements.flat_map(written_out).filter(|path| !path.ends_with("::"))
+    statements.flat_map(expand_braces).filter(|path| !path.ends_with("::"))
 }
 
-/// The module of this crate that defines what `module` imports under this name, if there is one.
+/// The module in this crate that defines the item that `module` imports as `name`, if any.
 fn follow_import(modules: &Modules, module: &[String], name: &str) -> Option<Vec<String>> {
     let definitions = ["struct", "enum", "trait", "type", "fn", "const", "static"];
     imported_paths(&modules[module]).find_map(|path| {
@@ -296,9 +307,9 @@ fn reached<'a>(imports: &'a Imports, from: &'a Vec<String>) -> BTreeSet<&'a Vec<
     found
 }
 
-/// Import cycles between modules in the same folder. `x.rs` and everything in `x/` count as one
-/// module. Imports of a folder's `mod.rs` from its own submodules are ignored.
-fn circles(modules: &Modules) -> Vec<BTreeSet<Vec<String>>> {
+/// Finds import cycles between modules in the same directory. `x.rs` and everything in `x/` count
+/// as one module. Imports between a directory's `mod.rs` and its own submodules are ignored.
+fn cycles(modules: &Modules) -> Vec<BTreeSet<Vec<String>>> {
     let mut imports = Imports::new();
     for (here, text) in modules {
         let named = text.split(|symbol: char| !symbol.is_alphanumeric() && !"_:".contains(symbol));
@@ -307,7 +318,7 @@ fn circles(modules: &Modules) -> Vec<BTreeSet<Vec<String>>> {
         let named = named.filter(|word| !word.ends_with("::"));
         for path in imported_paths(text).chain(named.map(str::to_owned)) {
             let Some(there) = target(modules, here, &path) else { continue };
-            let shared = here.iter().zip(&there).take_while(|(one, other)| one == other).count();
+            let shared = here.iter().zip(&there).take_while(|(part, other)| part == other).count();
             if shared < here.len() && shared < there.len() {
                 let from = here[..=shared].to_vec();
                 let to = there[..=shared].to_vec();
@@ -317,41 +328,42 @@ fn circles(modules: &Modules) -> Vec<BTreeSet<Vec<String>>> {
     }
     let all: BTreeMap<_, _> =
         imports.keys().map(|module| (module, reached(&imports, module))).collect();
-    let circle = |module: &Vec<String>| -> BTreeSet<Vec<String>> {
+    let cycle = |module: &Vec<String>| -> BTreeSet<Vec<String>> {
         let back = |other: &&Vec<String>| all.get(*other).is_some_and(|to| to.contains(module));
         all[module].iter().copied().filter(back).cloned().collect()
     };
-    let found: BTreeSet<_> = imports.keys().map(circle).filter(|one| one.len() > 1).collect();
+    let found: BTreeSet<_> =
+        imports.keys().map(cycle).filter(|members| members.len() > 1).collect();
     found.into_iter().collect()
 }
 
-/// A cycle between two files of one folder is allowed if ARCHITECTURE.md names both on one line,
-/// with the reason. Cycles between folders are not allowed.
+/// A cycle between two files in one directory is allowed if ARCHITECTURE.md names both on one line,
+/// with the reason. Cycles between directories are not allowed.
 #[test]
 fn modules_import_in_one_direction() {
     let architecture = read(&root().join("ARCHITECTURE.md"));
-    let mut wrong = Vec::new();
-    for (_, folder, _) in CRATES {
-        let modules = modules(&root().join(folder).join("src"));
-        for circle in circles(&modules) {
-            let has_inside = |module: &Vec<String>| {
+    let mut offenders = Vec::new();
+    for (_, directory, _) in CRATES {
+        let modules = modules(&root().join(directory).join("src"));
+        for cycle in cycles(&modules) {
+            let has_submodules = |module: &Vec<String>| {
                 modules.keys().any(|other| other.len() > module.len() && other.starts_with(module))
             };
             let file = |module: &Vec<String>| format!("`{}.rs`", module[module.len() - 1]);
             let is_explained = architecture.lines().any(|line| {
-                line.contains(folder) && circle.iter().all(|one| line.contains(&file(one)))
+                line.contains(directory) && cycle.iter().all(|module| line.contains(&file(module)))
             });
-            if circle.iter().any(has_inside) || !is_explained {
-                let names: Vec<_> = circle.iter().map(|module| module.join("/")).collect();
-                wrong.push(format!("{folder}: {}", names.join(", ")));
+            if cycle.iter().any(has_submodules) || !is_explained {
+                let names: Vec<_> = cycle.iter().map(|module| module.join("/")).collect();
+                offenders.push(format!("{directory}: {}", names.join(", ")));
             }
         }
     }
-    assert_none("modules that import each other in a circle", wrong);
+    assert_none("import cycles between modules", offenders);
 }
 
 #[test]
-fn a_circle_is_found() {
+fn an_import_cycle_is_found() {
     let file = |path: &str, text: &str| {
         (path.split('/').map(str::to_owned).collect::<Vec<_>>(), text.to_owned())
     };
@@ -362,10 +374,10 @@ fn a_circle_is_found() {
         file("wire", "fn size() -> crate::id::Offset {}"),
     ];
     let mut modules = Modules::from(straight);
-    assert!(circles(&modules).is_empty());
+    assert!(cycles(&modules).is_empty());
     modules.extend([file("wire/frame", "use crate::{id, log::{segment::{self, Segment}, Log}};")]);
-    let circle = BTreeSet::from([vec!["log".to_owned()], vec!["wire".to_owned()]]);
-    assert_eq!(circles(&modules), [circle]);
+    let cycle = BTreeSet::from([vec!["log".to_owned()], vec!["wire".to_owned()]]);
+    assert_eq!(cycles(&modules), [cycle]);
 }
 
 #[test]
@@ -381,12 +393,12 @@ fn a_cycle_through_re_exports_is_found() {
             file("chaos", "use crate::Scenario;"),
         ]);
         let cycle = BTreeSet::from([vec!["chaos".to_owned()], vec!["testing".to_owned()]]);
-        assert_eq!(circles(&modules), [cycle], "{re_export}");
+        assert_eq!(cycles(&modules), [cycle], "{re_export}");
     }
 }
 
 #[test]
-fn protocols_do_not_know_their_environment() {
+fn protocol_crates_are_independent_of_their_environment() {
     let outside = [
         "world::",
         "madsim",
@@ -400,10 +412,10 @@ fn protocols_do_not_know_their_environment() {
         "HashSet",
         "SystemTime",
     ];
-    for (name, folder, _) in CRATES {
+    for (name, directory, _) in CRATES {
         if PROTOCOLS.contains(&name) {
-            let found = mentions(&format!("{folder}/src"), &outside);
-            assert_none("protocol code that names its environment", found);
+            let found = mentions(&format!("{directory}/src"), &outside);
+            assert_none("protocol code that depends on its environment", found);
         }
     }
 }
@@ -438,49 +450,51 @@ fn identifiers(text: &str) -> impl Iterator<Item = &str> {
 }
 
 #[test]
-fn a_defect_in_an_expression_is_no_statement() {
-    let text = "fn f() {\ndefect!(cx, A => {\ng();\n});\nlet a =\ndefect!(cx, B => 1);\ndefect!(cx, C => 1)\n}";
+fn a_defect_macro_in_an_expression_is_not_a_statement() {
+    let text = "fn f() {\ndefect!(cx, A => {\ng();\n});\nlet a =\ndefect!(cx, B => \
+         1);\ndefect!(cx, C => 1)\n}";
     let (statements, rest) = split_defects(text);
     assert_eq!(statements, ["defect!(cx, A => {g();});"]);
     assert_eq!(rest.matches("defect!").count(), 2);
 }
 
-/// Protocol code without its `defect!` statements knows nothing of defects, except that each
-/// machine hands those of its config to its context. CI also compiles it without them.
+/// Outside `defect!` statements, protocol code must not refer to injected bugs, except where a
+/// state machine passes the configured bugs to its context. CI also compiles the code without these
+/// statements.
 #[test]
-fn defects_occur_only_in_defect_statements() {
-    let declared = declared_defects();
+fn injected_bugs_occur_only_in_defect_statements() {
+    let declared = declared_bugs();
     let switches = [
-        "pub injected_defects: SortedSet<defect::InjectedDefect>,",
-        "cx.inject_defects(&self.config.injected_defects);",
-        "cx.inject_defects(&self.config.mechanisms.injected_defects);",
+        "pub injected_bugs: SortedSet<defect::InjectedBug>,",
+        "cx.inject_defects(&self.config.injected_bugs);",
+        "cx.inject_defects(&self.config.mechanisms.injected_bugs);",
     ];
     let is_forbidden = |word: &str| {
         word != "defect" && word.to_lowercase().contains("defect")
             || declared.iter().any(|defect| defect.variant == word)
     };
-    let mut wrong = Vec::new();
+    let mut offenders = Vec::new();
     let mut sites = BTreeSet::new();
-    for (folder, table) in [
+    for (directory, table) in [
         ("broker/kafka-wire", "kafka-mechanisms"),
         ("broker/kafka-client", "kafka-mechanisms"),
         ("broker/broker", "kafka-mechanisms"),
         ("coordinator/kraft", "kraft-mechanisms"),
         ("coordinator/zookeeper", "zookeeper-mechanisms"),
     ] {
-        for (module, text) in modules(&root().join(folder).join("src")) {
+        for (module, text) in modules(&root().join(directory).join("src")) {
             if module == ["defect"] || module == ["mechanism"] {
                 continue;
             }
             let (statements, rest) = split_defects(&text);
             for line in rest.lines().filter(|line| !switches.contains(line)) {
                 if line.contains("defect!") || identifiers(line).any(is_forbidden) {
-                    wrong.push(format!("{folder}: {}: {line}", module.join("/")));
+                    offenders.push(format!("{directory}: {}: {line}", module.join("/")));
                 }
             }
             for statement in statements {
                 let name =
-                    statement.split([',', ' ']).nth(2).expect("the second argument names it");
+                    statement.split([',', ' ']).nth(2).expect("the second argument names the bug");
                 sites.insert(match name.strip_prefix("kraft::") {
                     Some(name) => ("kraft-mechanisms", name.to_owned()),
                     None => (table, name.to_owned()),
@@ -488,23 +502,31 @@ fn defects_occur_only_in_defect_statements() {
             }
         }
     }
-    assert_none("defects outside of a defect! statement", wrong);
-    let unused = declared.iter().filter(|it| !sites.contains(&(it.table, it.variant.clone())));
-    assert_none("defects without a statement", unused.map(|it| it.variant.clone()).collect());
+    assert_none("injected bugs outside a defect! statement", offenders);
+    let unused = declared.iter().filter(|bug| !sites.contains(&(bug.table, bug.variant.clone())));
+    assert_none(
+        "injected bugs without a defect! statement",
+        unused.map(|bug| bug.variant.clone()).collect(),
+    );
 }
 
 #[test]
-fn every_defect_has_a_failing_scenario() {
+fn every_injected_bug_has_a_failing_scenario() {
     let failing = FailingScenario::all();
-    let mut missing = declared_defects();
-    missing.retain(|it| !failing.iter().any(|one| one.switches_on(it.table, INJECTED, &it.word)));
-    assert_none("defects without a scenario", missing.into_iter().map(|it| it.word).collect());
+    let mut missing = declared_bugs();
+    missing.retain(|bug| {
+        !failing.iter().any(|scenario| scenario.enables(bug.table, INJECTED, &bug.word))
+    });
+    assert_none(
+        "injected bugs without a failing scenario",
+        missing.into_iter().map(|bug| bug.word).collect(),
+    );
 }
 
 #[test]
-fn only_environments_reach_the_outside() {
+fn simulated_code_uses_no_sockets_threads_or_runtimes() {
     let outside = ["tokio::", "madsim::", "std::net", "std::thread"];
-    for folder in [
+    for directory in [
         "sim/world",
         "scenarios/crates/cluster",
         "scenarios/crates/scenario",
@@ -512,19 +534,19 @@ fn only_environments_reach_the_outside() {
         "scenarios/crates/history",
         "scenarios/crates/invariants",
     ] {
-        let found = mentions(&format!("{folder}/src"), &outside);
+        let found = mentions(&format!("{directory}/src"), &outside);
         assert_none("sockets, threads or a runtime in simulated code", found);
     }
 }
 
 /// Lines end at 100 columns, except tables, diagrams, links and quoted text.
 #[test]
-fn files_say_what_they_are_for_and_fit_the_page() {
-    let mut wrong = Vec::new();
+fn files_have_a_module_comment_and_fit_in_100_columns() {
+    let mut offenders = Vec::new();
     for path in files(&root(), ".rs") {
         let text = read(&path);
         if !text.starts_with("//!") && !text.starts_with("#!") {
-            wrong.push(format!("{}: does not open with //!", shown(&path)));
+            offenders.push(format!("{}: does not open with //!", relative_path(&path)));
         }
     }
     for path in [files(&root(), ".rs"), files(&root(), ".md")].concat() {
@@ -539,16 +561,20 @@ fn files_say_what_they_are_for_and_fit_the_page() {
             let is_free =
                 is_quoted || ["|", "](", "://", "\""].iter().any(|free| line.contains(free));
             if line.chars().count() > 100 && !is_free {
-                wrong.push(format!("{}:{}: more than 100 columns", shown(&path), index + 1));
+                offenders.push(format!(
+                    "{}:{}: more than 100 columns",
+                    relative_path(&path),
+                    index + 1
+                ));
             }
         }
     }
-    assert_none("files", wrong);
+    assert_none("badly formatted files", offenders);
 }
 
 #[test]
-fn nothing_is_left_undone_or_silenced() {
-    let marks = [
+fn there_are_no_placeholders_or_suppressed_lints() {
+    let forbidden = [
         concat!("to", "do!("),
         concat!("unimple", "mented!("),
         concat!("allow(", "dead_code"),
@@ -558,10 +584,10 @@ fn nothing_is_left_undone_or_silenced() {
         concat!("std::thread::sl", "eep"),
     ];
     let mut found = Vec::new();
-    for folder in ["sim", "coordinator", "broker", "reports", "scenarios", "tests"] {
-        found.extend(mentions(folder, &marks));
+    for directory in ["sim", "coordinator", "broker", "reports", "scenarios", "tests"] {
+        found.extend(mentions(directory, &forbidden));
     }
-    assert_none("left undone", found);
+    assert_none("forbidden constructs", found);
 }
 
 /// `.ci/full-suite` runs every ignored test. No test is ignored for any other reason.
@@ -572,7 +598,7 @@ fn only_the_full_suite_is_ignored() {
     for path in files(&root(), ".rs") {
         for (line, content) in code(&read(&path)) {
             if content.contains(attribute) && !content.ends_with(" = \"full suite\"]") {
-                found.push(format!("{}:{line}", shown(&path)));
+                found.push(format!("{}:{line}", relative_path(&path)));
             }
         }
     }
@@ -581,19 +607,22 @@ fn only_the_full_suite_is_ignored() {
 }
 
 #[test]
-fn every_scenario_of_the_library_tells_its_story() {
-    let mut wrong = Vec::new();
+fn every_library_scenario_has_a_name_a_description_and_expectations() {
+    let mut offenders = Vec::new();
     for path in files(&root().join("scenarios/library"), ".toml") {
         let text = read(&path);
         let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
         if !text.contains(&format!("\"{stem}\"")) {
-            wrong.push(format!("{}: its name is not that of its file", shown(&path)));
+            offenders.push(format!(
+                "{}: the scenario name differs from the file name",
+                relative_path(&path)
+            ));
         }
-        for part in ["about", "[expect]"] {
+        for part in ["description", "[expect]"] {
             if !text.contains(part) {
-                wrong.push(format!("{}: no {part}", shown(&path)));
+                offenders.push(format!("{}: no {part}", relative_path(&path)));
             }
         }
     }
-    assert_none("library", wrong);
+    assert_none("incomplete library scenarios", offenders);
 }

@@ -1,17 +1,17 @@
-//! The moving picture is true: the messages, counts and timeouts that are read off the wire and out
-//! of the nodes agree with the history, which only knows their events.
+//! Verifies the data behind the animation. The messages, vote counts and timeouts captured from the
+//! network and from node state must match the history, which is built only from node events.
 
 use lessons::playground::{Fork, Playground};
 use machine::Instant;
-use report::recording;
-use report::story::{ServerState, Story};
+use report::recording::{Recording, ServerState};
+use report::run_data;
 use report::traffic::{CountdownKind, Message, MessageKind, Purpose, Traffic};
 use runner::{RunObserver, TrafficWindow};
 use tests::seeds_or;
 
-/// The leader of the quorum is cut off, and later that of the partition is killed.
-fn stories() -> Vec<Story> {
-    let mut stories = Vec::new();
+/// Records runs in which the quorum leader is isolated and the partition leader is killed later.
+fn recordings() -> Vec<Recording> {
+    let mut recordings = Vec::new();
     for (servers, release, leader) in [
         ("zookeeper", "2.5", "zk.leader"),
         ("controllers", "3.9", "controller"),
@@ -29,74 +29,86 @@ fn stories() -> Vec<Story> {
               {{ at = "40s", do = "kill", nodes = "leader(orders-0)" }},
             ]"#
         );
-        let playground = Playground::of_scenario(&source, "traffic").expect("it is valid");
+        let playground =
+            Playground::of_scenario(&source, "traffic").expect("the scenario is valid");
         for seed in seeds_or(1..=2) {
             let run = |traffic| {
                 let mut observer =
-                    RunObserver { records_story: true, traffic, ..Default::default() };
-                playground.run(&Fork::default(), seed, &mut observer).expect("it runs").0
+                    RunObserver { builds_recording: true, traffic, ..Default::default() };
+                playground.run(&Fork::default(), seed, &mut observer).expect("the scenario runs").0
             };
             let recorded = run(Some(TrafficWindow::complete(Instant::ZERO)));
-            assert_eq!(recorded.fingerprint, run(None).fingerprint, "watching changes nothing");
-            stories.push(recording::story(&recorded).expect("it was recorded").clone());
+            assert_eq!(
+                recorded.fingerprint,
+                run(None).fingerprint,
+                "capture must not affect the run"
+            );
+            recordings.push(run_data::recording(&recorded).expect("recording was enabled").clone());
         }
     }
-    stories
+    recordings
 }
 
 fn of_kind(traffic: &Traffic, kind: MessageKind) -> impl Iterator<Item = &Message> {
-    traffic.messages.iter().filter(move |it| traffic.types[it.message_type].kind == kind)
+    traffic.messages.iter().filter(move |message| traffic.types[message.message_type].kind == kind)
 }
 
 fn node(traffic: &Traffic, name: &str) -> u32 {
-    traffic.nodes.iter().position(|it| it == name).expect("it is a node") as u32
+    traffic.nodes.iter().position(|node| node == name).expect("the node exists") as u32
 }
 
 #[test]
 fn the_traffic_agrees_with_the_history() {
-    for story in stories() {
-        let traffic = story.traffic.as_ref().expect("it was recorded");
-        assert_eq!(traffic.until, story.end);
-        records_are_acknowledged_by_messages(&story, traffic);
-        leaders_have_counted_a_majority(&story, traffic);
-        nothing_passes_a_cut(&story, traffic);
-        a_session_ends_when_its_timer_does(&story, traffic);
+    for recording in recordings() {
+        let traffic = recording.traffic.as_ref().expect("recording was enabled");
+        assert_eq!(traffic.until, recording.end);
+        records_are_acknowledged_by_messages(&recording, traffic);
+        leaders_won_a_majority(&recording, traffic);
+        no_message_crosses_a_network_partition(&recording, traffic);
+        a_session_expires_at_its_deadline(&recording, traffic);
     }
 }
 
-fn records_are_acknowledged_by_messages(story: &Story, traffic: &Traffic) {
+fn records_are_acknowledged_by_messages(recording: &Recording, traffic: &Traffic) {
     let shop = node(traffic, "shop");
-    let written = of_kind(traffic, MessageKind::Written).filter(|it| it.to == shop);
-    let arrivals: Vec<u64> = written.filter_map(|it| it.arrived).collect();
+    let written = of_kind(traffic, MessageKind::Written).filter(|message| message.to == shop);
+    let arrivals: Vec<u64> = written.filter_map(|message| message.arrived).collect();
     for (count, at) in (1..).zip(&arrivals) {
-        let acknowledged = story.clients[0].done.at(&story.samples, *at);
+        let acknowledged = recording.clients[0].done.at(&recording.samples, *at);
         assert!(acknowledged >= 2 * count, "{acknowledged} records at {at} µs");
-        assert!(story.clients[0].done.at(&story.samples, at - 1) < acknowledged);
+        assert!(recording.clients[0].done.at(&recording.samples, at - 1) < acknowledged);
     }
-    let sent: i64 = of_kind(traffic, MessageKind::Produce).filter_map(|it| it.number).sum();
-    assert!(arrivals.len() > 100 && sent >= story.clients[0].done.last());
+    let sent: i64 =
+        of_kind(traffic, MessageKind::Produce).filter_map(|message| message.number).sum();
+    assert!(arrivals.len() > 100 && sent >= recording.clients[0].done.last());
 }
 
-fn leaders_have_counted_a_majority(story: &Story, traffic: &Traffic) {
+fn leaders_won_a_majority(recording: &Recording, traffic: &Traffic) {
     let mut elections = 0;
-    for server in &story.servers {
+    for server in &recording.servers {
         let own = node(traffic, &server.name);
-        let terms = server.state.intervals(story.end).filter(|it| *it.2 == ServerState::Leading);
+        let terms = server
+            .state
+            .intervals(recording.end)
+            .filter(|interval| *interval.2 == ServerState::Leading);
         for (elected, ..) in terms {
             elections += 1;
             let epoch = server.epoch.at(elected).map(|epoch| i64::from(*epoch));
-            let mut votes = of_kind(traffic, MessageKind::Yes).filter(|it| it.to == own);
-            let mut tallies = traffic.tallies.iter().filter(|it| it.0 == own && it.1 <= elected);
-            let last =
-                tallies.rfind(|it| it.2.is_some()).and_then(|it| it.2).expect("it has stood");
+            let mut votes = of_kind(traffic, MessageKind::Yes).filter(|message| message.to == own);
+            let mut tallies =
+                traffic.tallies.iter().filter(|tally| tally.0 == own && tally.1 <= elected);
+            let last = tallies
+                .rfind(|tally| tally.2.is_some())
+                .and_then(|tally| tally.2)
+                .expect("the leader was a candidate");
             assert_eq!(last.candidate, server.id as i64);
-            if story.is_kraft {
-                // With the deciding vote it leads, and counts no more.
+            if recording.is_kraft {
+                // The deciding vote makes the candidate the leader, so that vote never appears in a
+                // tally.
                 assert_eq!((last.votes, last.is_pre_vote), (1, false));
-                assert!(
-                    votes
-                        .any(|it| it.number == epoch && it.arrived.is_some_and(|at| at <= elected))
-                );
+                assert!(votes.any(
+                    |vote| vote.number == epoch && vote.arrived.is_some_and(|at| at <= elected)
+                ));
             } else {
                 assert!(last.votes >= 2, "{last:?}");
             }
@@ -105,30 +117,37 @@ fn leaders_have_counted_a_majority(story: &Story, traffic: &Traffic) {
     assert!(elections >= 2);
 }
 
-fn nothing_passes_a_cut(story: &Story, traffic: &Traffic) {
-    let step = &story.steps[0];
+fn no_message_crosses_a_network_partition(recording: &Recording, traffic: &Traffic) {
+    let step = &recording.steps[0];
     let isolated = node(traffic, &step.nodes[0]);
     let mut lost = 0;
     for message in &traffic.messages {
-        let is_cut = [message.from, message.to].contains(&isolated)
+        let is_partitioned = [message.from, message.to].contains(&isolated)
             && (step.at..step.until).contains(&message.sent);
-        assert_eq!(message.meets_cut, is_cut, "{message:?}");
-        assert!(!is_cut || message.arrived.is_none_or(|at| at >= step.until), "{message:?}");
-        lost +=
-            usize::from(is_cut && traffic.types[message.message_type].purpose != Purpose::Other);
+        assert_eq!(message.meets_cut, is_partitioned, "{message:?}");
+        assert!(
+            !is_partitioned || message.arrived.is_none_or(|at| at >= step.until),
+            "{message:?}"
+        );
+        lost += usize::from(
+            is_partitioned && traffic.types[message.message_type].purpose != Purpose::Other,
+        );
     }
     assert!(lost > 0);
 }
 
-fn a_session_ends_when_its_timer_does(story: &Story, traffic: &Traffic) {
-    let name = &story.steps.last().expect("there are steps").nodes[0];
-    let broker = story.brokers.iter().find(|it| it.name == *name).expect("it is a broker");
-    let (ended, _, is_registered) = broker.registered.intervals(story.end).last().expect("it was");
+fn a_session_expires_at_its_deadline(recording: &Recording, traffic: &Traffic) {
+    let name = &recording.steps.last().expect("there are steps").nodes[0];
+    let broker =
+        recording.brokers.iter().find(|broker| broker.name == *name).expect("the node is a broker");
+    let (ended, _, is_registered) =
+        broker.registered.intervals(recording.end).last().expect("the broker was registered");
     let mut timers = traffic.countdowns.iter();
-    let timer =
-        timers.rfind(|it| it.subject == node(traffic, name) && it.kind == CountdownKind::Session);
-    let deadline = timer.expect("it has had a session").deadline;
-    // Kafka 4 looks for expired sessions eight times in each timeout.
+    let timer = timers.rfind(|timer| {
+        timer.subject == node(traffic, name) && timer.kind == CountdownKind::Session
+    });
+    let deadline = timer.expect("the broker had a session").deadline;
+    // Kafka 4 checks for expired sessions eight times per session timeout.
     assert!(
         !is_registered && (deadline - 20_000..deadline + 1_200_000).contains(&ended),
         "{ended} {deadline}"

@@ -1,21 +1,22 @@
-//! Runs that were once judged wrongly: what the application saw, and what a fault may excuse.
+//! Regression tests for incorrect verdicts. They cover the impact that clients observe and the
+//! exemptions that a fault grants.
 
 use report::run::{Run, Symptom, Verdict};
 use report::style::Style;
 use tests::{problems, run_source};
 
-/// A run on Kafka 4.1. `rest` continues the table `[cluster]`.
+/// Runs a scenario on Kafka 4.1. `rest` is appended to its `[cluster]` table.
 fn run(seconds: u32, rest: &str, seed: u64) -> Run {
     let head = format!("name = 'test'\nduration = '{seconds}s'\n[cluster]\ncontrollers = 3\n");
     run_source(&(head + rest), "test", seed)
 }
 
-fn answer(run: &Run) -> String {
-    render::text::answer(run, &Style { colour: false, width: 400 })
+fn short_report(run: &Run) -> String {
+    render::text::short(run, &Style { colour: false, width: 400 })
 }
 
 #[test]
-fn records_that_linger_behind_a_dead_broker_are_waiting() {
+fn records_buffered_for_a_dead_broker_count_as_waiting() {
     let rest = r#"
         brokers = 3
         topics = [{ name = "t", replicas = [[1]] }]
@@ -36,7 +37,7 @@ fn records_that_linger_behind_a_dead_broker_are_waiting() {
 }
 
 #[test]
-fn a_backlog_in_the_producer_is_an_interruption_and_its_expired_records_are_told() {
+fn a_producer_backlog_is_an_outage_and_expired_records_are_reported() {
     let rest = r#"
         brokers = 2
         topics = [{ name = "t", replicas = [[1], [2]] }]
@@ -49,7 +50,7 @@ fn a_backlog_in_the_producer_is_an_interruption_and_its_expired_records_are_told
     let p = &run.clients[0];
     assert!(p.expired > 0 && p.longest_wait.as_secs() >= 31, "{p:?}");
     assert!(run.impact.outages.iter().any(|outage| outage.to.is_none()));
-    assert!(answer(&run).contains("expired"), "{}", answer(&run));
+    assert!(short_report(&run).contains("expired"), "{}", short_report(&run));
 }
 
 const NEW_PARTITIONS: &str = r#"
@@ -62,7 +63,7 @@ const NEW_PARTITIONS: &str = r#"
     [[clients]]
     id = "c"
     start = "100s"
-    consume = { topic = "t", group = "g", from = "end" }
+    consume = { topic = "t", group-id = "g", from = "latest" }
     [timeline]
     steps = [{ at = "150s", do = "add-partitions", topic = "t", partitions = 2 }]"#;
 
@@ -75,11 +76,15 @@ fn records_of_a_new_partition_are_unread_until_the_group_skips_them() {
         "{:?}",
         before.readers
     );
-    assert!(answer(&before).contains("unread in new partitions"), "{}", answer(&before));
+    assert!(
+        short_report(&before).contains("unread in new partitions"),
+        "{}",
+        short_report(&before)
+    );
     let after = run(430, NEW_PARTITIONS, 1);
     let g = &after.readers[0];
     assert!(g.skipped > 60 && g.committed == g.read + g.skipped + g.unread, "{g:?}");
-    assert!(answer(&after).contains("auto.offset.reset=latest"), "{}", answer(&after));
+    assert!(short_report(&after).contains("auto.offset.reset=latest"), "{}", short_report(&after));
 }
 
 #[test]
@@ -101,7 +106,7 @@ fn a_consumer_does_not_wait_for_records_that_were_truncated() {
 }
 
 #[test]
-fn fetches_that_come_back_empty_are_not_failures_to_read() {
+fn empty_fetch_responses_are_not_reported_as_read_failures() {
     let rest = r#"
         brokers = 2
         topics = [{ name = "t", replicas = [[1, 2]], min-insync-replicas = 2 }]
@@ -115,10 +120,14 @@ fn fetches_that_come_back_empty_are_not_failures_to_read() {
         steps = [{ at = "10s", do = "stop", nodes = "kafka-2" }]"#;
     let run = run(30, rest, 1);
     let outage = run.impact.outages.iter().find(|outage| outage.operation == "consume(c)");
-    assert_eq!(outage.map(|it| (it.symptom, it.to)), Some((Symptom::NothingCommitted, None)));
+    assert_eq!(
+        outage.map(|outage| (outage.symptom, outage.to)),
+        Some((Symptom::NothingCommitted, None))
+    );
 }
 
-/// One topic on three brokers, a producer with these settings, other clients, and a step at 15 s.
+/// Runs a scenario with one topic on three brokers, a producer with the given settings, the
+/// `others` clients, and one step at 15 s.
 fn run_with(producer: &str, others: &str, step: &str) -> Run {
     let rest = format!(
         "brokers = 3\ntopics = [{{ name = 't', replicas = [[1, 2, 3], [2, 3, 1]] }}]\n\
@@ -128,10 +137,10 @@ fn run_with(producer: &str, others: &str, step: &str) -> Run {
     run(80, &rest, 1)
 }
 
-const GROUP: &str = "[[clients]]\nid = 'c'\nconsume = { topic = 't', group = 'g', members = 2 }";
+const GROUP: &str = "[[clients]]\nid = 'c'\nconsume = { topic = 't', group-id = 'g', members = 2 }";
 
 #[test]
-fn a_group_is_interrupted_until_the_partitions_of_a_lost_member_are_read_again() {
+fn a_group_outage_lasts_until_a_failed_members_partitions_are_consumed_again() {
     for fault in ["kill", "pause", "isolate"] {
         let run = run_with("rate = '20/s'", GROUP, &format!("do = '{fault}', nodes = 'c-1'"));
         let [outage] = &run.impact.outages[..] else { panic!("{fault}: {:?}", run.impact.outages) };
@@ -141,27 +150,31 @@ fn a_group_is_interrupted_until_the_partitions_of_a_lost_member_are_read_again()
 }
 
 #[test]
-fn what_acks_0_sends_into_the_void_is_told() {
+fn records_lost_with_acks_0_are_reported() {
     let reader = "[[clients]]\nid = 'c'\nconsume = { topic = 't' }";
     let run = run_with("rate = '20/s', acks = 0", reader, "do = 'isolate', nodes = 'kafka-1'");
     let p = &run.clients[0];
     let c = &run.readers[0];
-    // What was sent in the last second may still arrive.
+    // Records sent in the last second may still be in flight.
     let stored = p.acknowledged - p.never_arrived;
     assert!(p.never_arrived > 100 && (c.committed..=c.committed + 20).contains(&stored));
-    assert!(answer(&run).contains("sent with acks=0 and never stored"), "{}", answer(&run));
+    assert!(
+        short_report(&run).contains("sent with acks=0 and never stored"),
+        "{}",
+        short_report(&run)
+    );
 }
 
 #[test]
-fn a_producer_that_is_fenced_for_good_does_not_recover_by_exiting() {
+fn the_outage_of_a_fenced_producer_does_not_end_when_it_exits() {
     let settings = "transactional = true, transaction-timeout = '10s'";
     let run = run_with(settings, "", "do = 'isolate', nodes = 'p', for = '30s'");
-    let last = run.impact.outages.last().expect("it was cut off");
+    let last = run.impact.outages.last().expect("the isolated producer has an outage");
     assert_eq!((last.symptom, last.to), (Symptom::Exited, None));
 }
 
 #[test]
-fn waits_that_the_settings_ask_for_are_no_interruptions() {
+fn configured_delays_are_not_outages() {
     let reader =
         "[[clients]]\nid = 'c'\nconsume = { topic = 't', isolation-level = 'read_committed' }";
     for settings in ["linger = '2s'", "transactional = true, commit-after = '3s'"] {
@@ -171,18 +184,18 @@ fn waits_that_the_settings_ask_for_are_no_interruptions() {
 }
 
 #[test]
-fn a_client_that_misses_the_story_makes_the_run_inconclusive() {
+fn a_client_that_starts_after_the_end_makes_the_run_inconclusive() {
     let late = "[[clients]]\nid = 'c'\nstart = '200s'\nconsume = { topic = 't' }";
     let run = run_with("rate = '1/s'", late, "do = 'describe-topic', topic = 't'");
     assert_eq!(run.verdict, Verdict::Inconclusive);
 }
 
-/// With a defect, the quorum finds no leader after 8 s.
+/// The quorum leader is killed at 8 s, and an injected bug prevents the election of a new one.
 fn without_elections(slow_disk: &str) -> Run {
     let rest = format!(
         r#"
         kafka-version = "3.9"
-        kraft-mechanisms = {{ injected-defects = ["never-repeats-election"] }}
+        kraft-mechanisms = {{ injected-bugs = ["never-repeats-election"] }}
         [timeline]
         steps = [
           {{ do = "slow-fsync", nodes = "controllers", {slow_disk} }},
@@ -193,21 +206,25 @@ fn without_elections(slow_disk: &str) -> Run {
 }
 
 #[test]
-fn a_slow_disk_excuses_by_its_size_and_while_it_lasts() {
+fn a_slow_disk_exemption_depends_on_its_latency_and_duration() {
     let small = without_elections(r#"at = "1s", min = "1ms", max = "4ms""#);
     assert_eq!(small.verdict, Verdict::Fail);
-    assert!(small.suspensions.iter().all(|it| it.exemption != "slow-quorum"));
+    assert!(small.exempt_periods.iter().all(|period| period.exemption != "slow-quorum"));
 
     let large = without_elections(r#"at = "3s", min = "900ms", max = "900ms", for = "1s""#);
-    let slow = large.suspensions.iter().filter(|it| it.exemption == "slow-quorum");
-    let ends: Vec<_> = slow.map(|it| it.to).collect();
+    let slow = large.exempt_periods.iter().filter(|period| period.exemption == "slow-quorum");
+    let ends: Vec<_> = slow.map(|period| period.to).collect();
     assert!(
         ends.len() == 3 && ends.iter().all(|to| to.is_some_and(|to| to.as_micros() <= 5_000_000))
     );
 
     let lasting = without_elections(r#"at = "7900ms", min = "900ms", max = "900ms""#);
     assert_eq!(lasting.verdict, Verdict::Pass, "{}", problems(&lasting));
-    assert!(answer(&lasting).contains("elections can time out"), "{}", answer(&lasting));
+    assert!(
+        short_report(&lasting).contains("slow enough for elections to time out"),
+        "{}",
+        short_report(&lasting)
+    );
 }
 
 #[test]
@@ -238,7 +255,7 @@ fn a_member_that_waits_for_its_output_cannot_join_for_new_partitions() {
         produce = { topic = "t" }
         [[clients]]
         id = "c"
-        consume = { topic = "t", group = "g", metadata-max-age = "1s", output = { topic = "u" } }
+        consume = { topic = "t", group-id = "g", metadata-max-age = "1s", output = { topic = "u" } }
         [timeline]
         steps = [
           { at = "10s", do = "stop", nodes = "kafka-4" },
@@ -248,7 +265,7 @@ fn a_member_that_waits_for_its_output_cannot_join_for_new_partitions() {
 }
 
 #[test]
-fn a_consumer_follows_the_lower_epoch_of_a_topic_that_is_created_again() {
+fn a_consumer_accepts_the_lower_epoch_of_a_recreated_topic() {
     let rest = r#"
         brokers = 2
         topics = [{ name = "t", replicas = [[1, 2]] }]
@@ -273,7 +290,7 @@ fn a_consumer_follows_the_lower_epoch_of_a_topic_that_is_created_again() {
 }
 
 #[test]
-fn a_partition_that_has_lost_its_last_marker_still_refuses_those_of_earlier_epochs() {
+fn a_partition_that_lost_its_last_marker_still_rejects_markers_from_earlier_epochs() {
     let rest = r#"
         brokers = 1
         topics = [
@@ -294,14 +311,14 @@ fn a_partition_that_has_lost_its_last_marker_still_refuses_those_of_earlier_epoc
           { at = "17s", do = "kill", nodes = "p", for = "2s" },
         ]
         [expect]
-        known = ["hanging-transaction"]
+        known-issues = ["hanging-transaction"]
         recovers = { within = "60s after dark" }
         outage = [{ operation = "produce(*)", may-begin = "0s..end" }]
         allowed-losses = [
-          { records = "acked(__transaction_state)", rule = "E2" },
-          { records = "acked(t)", rule = "E2" },
+          { records = "acked(__transaction_state)", rule = "disk-loss" },
+          { records = "acked(t)", rule = "disk-loss" },
         ]"#;
     let run = run(80, rest, 6);
     assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
-    assert!(run.accepted.iter().any(|it| it.check == "recovery"));
+    assert!(run.accepted.iter().any(|violation| violation.invariant == "recovery"));
 }

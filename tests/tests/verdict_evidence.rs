@@ -1,9 +1,10 @@
-//! Runs in which nothing objects, and which still must not pass; and what their messages say.
+//! Tests runs that must not pass even though no invariant is violated, and the messages that
+//! explain why.
 
 use report::run::{ExpectationStatus, InconclusiveKind, Run, Verdict};
 use tests::{problems, run_source};
 
-/// Three brokers, a topic on all of them, and a producer.
+/// Runs a scenario with three brokers, a topic replicated on all three, and a producer.
 fn run(seconds: u32, cluster: &str, steps: &str, expect: &str) -> Run {
     let source = format!(
         "name = 'test'\nduration = '{seconds}s'\n\
@@ -28,14 +29,14 @@ fn assert_verdict(run: &Run, verdict: Verdict, part: &str) {
 }
 
 #[test]
-fn a_run_that_ends_inside_the_window_of_a_broken_cluster_is_inconclusive() {
+fn a_run_that_ends_unrecovered_inside_the_recovery_window_is_inconclusive() {
     let steps = "{ id = 'x', when = 'acked(p) > 9', do = 'kill', nodes = 'brokers' }";
     let run = recovery(30, KRAFT, steps, "within = '60s after x'");
     assert_verdict(&run, Verdict::Inconclusive, "kafka-1 is not serving");
 }
 
 #[test]
-fn a_cluster_has_not_recovered_before_it_has_detected_a_fault() {
+fn recovery_does_not_count_before_the_fault_is_detected() {
     let steps = "{ id = 'x', at = '10s', do = 'isolate', nodes = 'kafka-3' }";
     for ends_run in [false, true] {
         for within in ["3s", "30s"] {
@@ -51,8 +52,8 @@ fn a_cluster_has_not_recovered_before_it_has_detected_a_fault() {
 
 #[test]
 fn a_harmless_lasting_fault_and_a_later_step_do_not_prevent_a_recovery() {
-    let cut = "{ id = 'x', at = '10s', do = 'cut', from = 'kafka-2', to = 'kafka-3' }";
-    assert_verdict(&recovery(60, KRAFT, cut, "within = '5s after x'"), Verdict::Pass, "");
+    let partition = "{ id = 'x', at = '10s', do = 'partition', from = 'kafka-2', to = 'kafka-3' }";
+    assert_verdict(&recovery(60, KRAFT, partition, "within = '5s after x'"), Verdict::Pass, "");
     let steps = "{ id = 'x', at = '10s', do = 'pause', nodes = 'kafka-2', for = '1s' }, \
                  { at = '20s', do = 'kill', nodes = 'kafka-3' }";
     assert_verdict(&recovery(45, KRAFT, steps, "within = '30s after x'"), Verdict::Pass, "");
@@ -67,27 +68,28 @@ fn a_minority_of_the_voters_does_not_recover() {
 }
 
 #[test]
-fn a_recreated_topic_exempts_its_producer_only_until_that_has_used_it() {
+fn a_recreated_topic_exempts_its_producer_only_until_first_use() {
     let cluster = "zookeeper = 1\nkafka-config = { 'auto.create.topics.enable' = false }";
     let steps = "{ at = '10s', do = 'delete-topic', topic = 't' }, \
                  { at = '13s', do = 'create-topic', topic = 't', replicas = [[1, 2, 3]] }, \
-                 { id = 'x', at = '60s', do = 'cut', from = 'p', to = 'kafka-1' }";
+                 { id = 'x', at = '60s', do = 'partition', from = 'p', to = 'kafka-1' }";
     let run = recovery(85, cluster, steps, "within = '20s after x'");
     assert_verdict(&run, Verdict::Fail, "produce(p) is unavailable");
 }
 
 #[test]
-fn a_client_without_a_network_is_no_known_issue() {
+fn an_isolated_client_is_not_a_known_issue() {
     let steps = "{ id = 'x', at = '10s', do = 'isolate', nodes = 'p' }";
-    let expect = format!("{ANY_OUTAGE}\nrecovers = {{ within = '90s after x' }}\nknown = ['*']");
+    let expect =
+        format!("{ANY_OUTAGE}\nrecovers = {{ within = '90s after x' }}\nknown-issues = ['*']");
     let run = run(105, KRAFT, steps, &expect);
     assert_verdict(&run, Verdict::Fail, "produce(p) cannot reach the cluster");
     assert_eq!(run.accepted, []);
 }
 
 #[test]
-fn a_reassignment_that_does_not_finish_is_no_recovery() {
-    let steps = "{ at = '10s', do = 'cut', from = 'kafka-1', to = 'kafka-3' }, \
+fn an_unfinished_reassignment_prevents_recovery() {
+    let steps = "{ at = '10s', do = 'partition', from = 'kafka-1', to = 'kafka-3' }, \
                  { id = 'x', at = '11s', do = 'reassign-partitions', topic = 't', \
                  replicas = [[1, 2]] }, \
                  { id = 'y', at = '15s', do = 'reassign-partitions', topic = 't', \
@@ -97,13 +99,17 @@ fn a_reassignment_that_does_not_finish_is_no_recovery() {
 }
 
 #[test]
-fn a_window_that_the_run_covers_in_part_is_not_evaluated() {
+fn a_partly_covered_window_is_not_evaluated() {
     let steps = "{ id = 'x', when = 'acked(p) > 9', do = 'nothing' }";
     let expect = "always = [{ condition = 'kafka-1 is up', during = 'x..x + 60s' }]\n\
                   eventually = [{ condition = 'kafka-1 is down', within = '60s after x' }]";
     let run = run(20, KRAFT, steps, expect);
     assert_verdict(&run, Verdict::Inconclusive, "before the end of");
-    assert!(run.expectations.iter().all(|it| it.status == ExpectationStatus::NotEvaluated));
+    assert!(
+        run.expectations
+            .iter()
+            .all(|expectation| expectation.status == ExpectationStatus::NotEvaluated)
+    );
 }
 
 #[test]
@@ -112,13 +118,13 @@ fn an_outage_with_a_limit_must_end_and_a_long_one_is_one_failure() {
     let expect =
         |rest| format!("outage = [{{ operation = 'produce(p)', begins = 'x..x + 1s', {rest} }}]");
     let open = run(14, KRAFT, steps, &expect("lasts = '<= 5s'"));
-    assert_verdict(&open, Verdict::Inconclusive, "its length is unknown");
+    assert_verdict(&open, Verdict::Inconclusive, "its duration is unknown");
     let long = run(30, KRAFT, steps, &expect("ends = '<= x + 3s'"));
     assert_eq!(long.violations.len(), 1, "{}", problems(&long));
 }
 
 #[test]
-fn a_failed_condition_shows_the_values_of_its_false_parts() {
+fn a_failed_condition_shows_the_values_of_its_false_terms() {
     let expect =
         "finally = ['acked(p) > 5000 and offline-partitions = 0', 'leader(t-0) is kafka-2']";
     let run = run(12, KRAFT, "", expect);
@@ -135,7 +141,7 @@ fn a_run_that_ends_with_its_recovery_does_not_skip_steps_silently() {
     assert_eq!(run.inconclusive_reasons[0].kind, InconclusiveKind::StepNotExecuted);
 }
 
-/// The known issue costs `scratch` its records at 22 s.
+/// The known issue causes the topic `scratch` to lose its records at 22 s.
 #[test]
 fn a_run_continues_after_a_known_issue_that_loses_data() {
     let source = r#"
@@ -158,7 +164,7 @@ fn a_run_continues_after_a_known_issue_that_loses_data() {
           { at = "40s", do = "kill", nodes = "kafka-4" },
         ]
         [expect]
-        known = ["eligible-without-log"]
+        known-issues = ["eligible-without-log"]
         outage = [{ operation = "produce(p)", may-begin = "0s..end" }]
         always = ["kafka-4 is up"]"#;
     let run = run_source(source, "test", 1);
@@ -172,6 +178,6 @@ fn an_outage_that_lasts_too_long_is_one_failure_even_if_its_request_preceded_the
                  { id = 'x', at = '9800ms', do = 'kill', nodes = 'kafka-1' }";
     let outage = "{ operation = 'produce(p)', begins = 'x..x + 1s', ends = '<= x + 3s' }";
     let run = run(30, KRAFT, steps, &format!("outage = [{outage}]"));
-    assert_verdict(&run, Verdict::Fail, "expected: begins x");
+    assert_verdict(&run, Verdict::Fail, "starts 0s to 1s after step `x`");
     assert_eq!(run.violations.len(), 1, "{}", problems(&run));
 }

@@ -1,6 +1,6 @@
-//! The mistakes in the files below `scenarios/clusters` have the reported consequences: the
-//! scenarios beside these files pass on the imported clusters. (The `rehearsal` command fails such
-//! runs because of the errors in the files; these tests only check the consequences.)
+//! The configuration errors in the files under `scenarios/clusters` have the reported consequences:
+//! the scenarios next to those files pass on the imported clusters. (The `rehearsal` command fails
+//! such runs because of the configuration errors; these tests only check the consequences.)
 
 use std::fs;
 use std::path::Path;
@@ -13,11 +13,11 @@ use tests::{problems, root, scenarios, stem};
 
 fn passes(path: &Path, seed: u64) -> Result<(), String> {
     let name = path.display();
-    let (script, cluster) = tests::load(path);
-    if !cluster.findings.iter().any(|one| one.severity == Severity::Error) {
-        return Err(format!("{name}: no errors are found in its files"));
+    let (scenario, cluster) = tests::load(path);
+    if !cluster.findings.iter().any(|finding| finding.severity == Severity::Error) {
+        return Err(format!("{name}: no errors found in the cluster files"));
     }
-    let plan = plan::make_plan(&script, &cluster, seed);
+    let plan = plan::make_plan(&scenario, &cluster, seed);
     let run = runner::run(&plan, &cluster, &mut RunObserver::default());
     match run.verdict {
         Verdict::Pass => Ok(()),
@@ -26,14 +26,16 @@ fn passes(path: &Path, seed: u64) -> Result<(), String> {
 }
 
 #[test]
-fn mistakes_have_the_reported_consequences() {
-    let folders = fs::read_dir(root().join("scenarios/clusters")).expect("the folder exists");
-    let folders = folders.map(|entry| entry.expect("an entry can be read").path());
-    let folders = folders.filter(|path| path.is_dir());
+fn configuration_errors_have_the_reported_consequences() {
+    let directories =
+        fs::read_dir(root().join("scenarios/clusters")).expect("the directory exists");
+    let directories =
+        directories.map(|entry| entry.expect("the directory entry is readable").path());
+    let directories = directories.filter(|path| path.is_dir());
     let files: Vec<_> =
-        folders.flat_map(|path| scenarios(&format!("clusters/{}", stem(&path)))).collect();
+        directories.flat_map(|path| scenarios(&format!("clusters/{}", stem(&path)))).collect();
     assert!(files.len() >= 3, "only {files:?}");
     let runs = files.iter().flat_map(|path| (1..=3).map(|seed| passes(path, seed)));
-    let wrong: Vec<_> = runs.filter_map(Result::err).collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let failures: Vec<_> = runs.filter_map(Result::err).collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }

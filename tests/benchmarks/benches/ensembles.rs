@@ -1,5 +1,5 @@
-//! Cost of one simulated second of a ZooKeeper ensemble with all checks enabled: idle and under
-//! load, with 3 to 9 servers.
+//! Measures the cost per simulated second of a ZooKeeper ensemble with all invariants enabled: idle
+//! and under load, with 3 to 9 servers.
 //!
 //! Run with `cargo bench -p benchmarks --bench ensembles`. Results and how to read them:
 //! `docs/explanation/benchmarks.md`.
@@ -8,16 +8,19 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use runner::RunObserver;
 use scenario::plan;
 
-/// Simulates an ensemble of `servers` with these clients for `seconds`.
-fn play(servers: u32, seconds: u32, clients: &str) {
+/// Simulates an ensemble of `servers` nodes with the given clients for `seconds`.
+fn simulate(servers: u32, seconds: u32, clients: &str) {
     let source = format!(
-        "name = \"bench\"\nabout = \"bench\"\nduration = \"{seconds}s\"\n\
+        "name = \"bench\"\ndescription = \"bench\"\nduration = \"{seconds}s\"\n\
          [cluster]\nzookeeper = {servers}\n{clients}"
     );
-    let script = scenario::parse(&source, "bench.toml").expect("a good scenario");
-    let cluster = script.build_cluster(None).expect("it stages its own cluster");
-    let run =
-        runner::run(&plan::make_plan(&script, &cluster, 1), &cluster, &mut RunObserver::default());
+    let scenario = scenario::parse(&source, "bench.toml").expect("the scenario is valid");
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+    let run = runner::run(
+        &plan::make_plan(&scenario, &cluster, 1),
+        &cluster,
+        &mut RunObserver::default(),
+    );
     assert!(run.violations.is_empty(), "{:?}", run.violations);
 }
 
@@ -31,7 +34,7 @@ fn ensembles(criterion: &mut Criterion) {
         group.sample_size(10).throughput(Throughput::Elements(u64::from(seconds)));
         for servers in [3, 5, 7, 9] {
             let id = BenchmarkId::from_parameter(servers);
-            group.bench_function(id, |bench| bench.iter(|| play(servers, seconds, clients)));
+            group.bench_function(id, |bench| bench.iter(|| simulate(servers, seconds, clients)));
         }
         group.finish();
     }

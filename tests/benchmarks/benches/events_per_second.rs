@@ -1,5 +1,5 @@
-//! How many events the simulated world handles per second of CPU time: clients and a server send
-//! 100-byte frames back and forth, several at a time.
+//! Measures the simulator's throughput in events per CPU second. Clients and a server exchange
+//! 100-byte frames, with several in flight at a time.
 //!
 //! Run with `cargo bench -p benchmarks --bench events_per_second`.
 
@@ -8,12 +8,11 @@ use machine::testing::TextEvent;
 use machine::{Context, Duration, Input, Instant, Machine};
 use world::{Fault, HostSpec, World};
 
-/// Answers each frame with another one, and moves its wake-up timer each time, as a heartbeat
-/// would.
+/// Echoes every frame and resets its wake-up timer each time, as a heartbeat would.
 struct EchoMachine {
     is_client: bool,
     frame: Bytes,
-    /// Received bytes of the unfinished frame, by connection.
+    /// Number of bytes received so far for the current partial frame, per connection.
     pending: Vec<usize>,
     deadline: Instant,
 }
@@ -65,7 +64,7 @@ impl Machine for EchoMachine {
     fn view(&self) {}
 }
 
-/// A world of one server and `clients` clients, each on a host of its own, all running.
+/// Builds a world with one running server and `clients` running clients, each on its own host.
 fn echo_world(seed: u64, clients: usize) -> World<EchoMachine> {
     let mut world = World::new(seed);
     let host = world.add_host(HostSpec::simple("server"));
@@ -86,8 +85,8 @@ const EVENTS: u64 = 20_000_000;
 /// CPU time used by this process, in ticks of 1/100 s (Linux). Elapsed time would include other
 /// processes.
 fn cpu_ticks() -> u64 {
-    let stat = std::fs::read_to_string("/proc/self/stat").expect("this needs Linux");
-    let after_name = stat.rsplit_once(')').expect("the name is in brackets").1;
+    let stat = std::fs::read_to_string("/proc/self/stat").expect("this benchmark requires Linux");
+    let after_name = stat.rsplit_once(')').expect("the process name is in parentheses").1;
     let fields: Vec<&str> = after_name.split_whitespace().collect();
     let ticks = |field: usize| fields[field].parse::<u64>().expect("a number of ticks");
     ticks(11) + ticks(12)

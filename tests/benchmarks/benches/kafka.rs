@@ -1,6 +1,6 @@
-//! Cost of simulating Kafka with all checks enabled: a shortened reference load, the cost per event
-//! with 3 to 30 brokers and 3 to 3,000 partitions in a steady state, and the cost of creating the
-//! partitions.
+//! Measures the cost of simulating Kafka with all invariants enabled: a shortened reference load,
+//! the steady-state cost per event with 3 to 30 brokers and 3 to 3,000 partitions, and the cost of
+//! creating the partitions.
 //!
 //! Run with `cargo bench -p benchmarks --bench kafka`. Results and how to read them:
 //! `docs/explanation/benchmarks.md`.
@@ -22,15 +22,16 @@ const WARM: u64 = 60;
 /// The measured time in simulated seconds.
 const SPAN: u64 = 60;
 
-/// Three ZooKeeper servers, the given number of brokers and partitions, and `clients`.
+/// Builds a scenario with three ZooKeeper servers, the given number of brokers and partitions, and
+/// `clients`.
 fn scenario(brokers: u32, partitions: u32, seconds: u64, clients: &str) -> Scenario {
     let source = format!(
-        "name = \"bench\"\nabout = \"bench\"\nduration = \"{seconds}s\"\n\
+        "name = \"bench\"\ndescription = \"bench\"\nduration = \"{seconds}s\"\n\
          [cluster]\nzookeeper = 3\nbrokers = {brokers}\n\
          topics = [{{ name = \"orders\", partitions = {partitions}, replication-factor = 3, \
          min-insync-replicas = 2 }}]\n{clients}"
     );
-    Scenario::parse(&source).expect("a good scenario")
+    Scenario::parse(&source).expect("the scenario is valid")
 }
 
 /// A producer that sends 200 batches per second, without a consumer.
@@ -40,18 +41,19 @@ const LOAD: &str = "[[clients]]\nid = \"p1\"\n\
 /// The reference load without its `[expect]` table.
 fn reference() -> Scenario {
     let whole = include_str!("../../../scenarios/library/reference-load.toml");
-    let source = whole.split("[expect]").next().expect("there is a first part");
-    Scenario::parse(source).expect("a good scenario")
+    let source = whole.split("[expect]").next().expect("split returns at least one item");
+    Scenario::parse(source).expect("the scenario is valid")
 }
 
 /// The number of events in a run.
 fn events(scenario: &Scenario) -> u64 {
-    let run = scenario.clone().seed(1).run().expect("it stages its own cluster").remove(0);
+    let run =
+        scenario.clone().seed(1).run().expect("the scenario defines its own cluster").remove(0);
     assert!(run.violations.is_empty(), "{:?}", run.violations);
     run.statistics.events
 }
 
-/// Measures the [`SPAN`] after the first `warm` seconds, per element.
+/// Times the [`SPAN`] that follows the first `warm` seconds, and reports the time per element.
 fn time(
     group: &mut BenchmarkGroup<'_, WallTime>,
     id: BenchmarkId,
@@ -61,18 +63,18 @@ fn time(
 ) {
     group.throughput(Throughput::Elements(elements));
     group.bench_function(id, |bench| {
-        let one = |_| {
-            let mut sim = scenario.start(1).expect("it stages its own cluster");
+        let measure_round = |_| {
+            let mut sim = scenario.start(1).expect("the scenario defines its own cluster");
             sim.run_for(Duration::from_secs(warm));
-            let began = Instant::now();
+            let started = Instant::now();
             sim.run_for(Duration::from_secs(SPAN));
-            began.elapsed()
+            started.elapsed()
         };
-        bench.iter_custom(|rounds| (0..rounds).map(one).sum());
+        bench.iter_custom(|rounds| (0..rounds).map(measure_round).sum());
     });
 }
 
-/// Measures [`LOAD`] with this number of brokers and partitions, per event.
+/// Measures the time per event under [`LOAD`] with the given number of brokers and partitions.
 fn time_load(
     group: &mut BenchmarkGroup<'_, WallTime>,
     id: BenchmarkId,
@@ -85,26 +87,26 @@ fn time_load(
 }
 
 fn kafka(criterion: &mut Criterion) {
-    let mut group = criterion.benchmark_group("reference load, by simulated second");
+    let mut group = criterion.benchmark_group("reference load, per simulated second");
     group.sample_size(10);
     time(&mut group, BenchmarkId::from_parameter("60s"), &reference(), 0, SPAN);
     group.finish();
 
-    let mut group = criterion.benchmark_group("brokers, by event");
+    let mut group = criterion.benchmark_group("brokers, per event");
     group.sample_size(10);
     for brokers in [3, 10, 30] {
         time_load(&mut group, BenchmarkId::from_parameter(brokers), brokers, 3);
     }
     group.finish();
 
-    let mut group = criterion.benchmark_group("partitions, by event");
+    let mut group = criterion.benchmark_group("partitions, per event");
     group.sample_size(10);
     for partitions in [3, 30, 300, 3_000] {
         time_load(&mut group, BenchmarkId::from_parameter(partitions), 3, partitions);
     }
     group.finish();
 
-    let mut group = criterion.benchmark_group("partitions, each made");
+    let mut group = criterion.benchmark_group("partition creation, per partition");
     group.sample_size(10);
     let without_clients = scenario(3, 3_000, SPAN, "");
     time(&mut group, BenchmarkId::from_parameter(3_000), &without_clients, 0, 3_000);

@@ -1,19 +1,21 @@
-//! The whole answer of `what-if` for clusters of production size: every broker, disk, controller
-//! and zone, every pair, and the fixes. Reading the snapshot is included.
+//! Measures a complete `what-if` analysis of production-sized clusters: the failure of every
+//! broker, disk, controller and zone, every pair of failures, and the suggested fixes. The time
+//! includes reading the snapshot.
 //!
 //! Run with `cargo bench -p benchmarks --bench what_if`. Results: `docs/explanation/benchmarks.md`.
 
 use std::path::PathBuf;
 
 use criterion::{BenchmarkId, Criterion, SamplingMode, criterion_group, criterion_main};
-use what_if::{Question, SurveyOptions, Surveyor, read_source};
+use what_if::{Question, ToleranceAnalyzer, ToleranceOptions, read_source};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const PARTITIONS_PER_TOPIC: usize = 20;
 
-/// Brokers in three zones. Of twenty topics, one has a single replica and one ignores the zones.
+/// Generates a snapshot with brokers in three zones. One topic in twenty has a single replica, and
+/// one in twenty has a placement that is not rack-aware.
 fn snapshot(brokers: usize, partitions: usize) -> String {
     let mut text = "rehearsal-snapshot: 1\nkafka-version: '4.1'\n\
                     settings: { min.insync.replicas: 2 }\nbrokers:\n"
@@ -37,14 +39,15 @@ fn snapshot(brokers: usize, partitions: usize) -> String {
     text
 }
 
-fn answer(file: &PathBuf) {
-    let source = read_source(std::slice::from_ref(file), &Default::default()).expect("a snapshot");
+fn analyse(file: &PathBuf) {
+    let source = read_source(std::slice::from_ref(file), &Default::default())
+        .expect("the snapshot is valid");
     let question = Question { seeds: 1..=2, ..Question::default() };
-    let options = SurveyOptions::default();
-    let mut surveyor = Surveyor::new(&question, &options, &|_, _| {});
-    let mut survey = surveyor.survey(&source).expect("it can be asked");
-    surveyor.add_fixes(&source, &mut survey).expect("it can be asked");
-    assert_eq!(survey.fixes.len(), 2);
+    let options = ToleranceOptions::default();
+    let mut analyzer = ToleranceAnalyzer::new(&question, &options, &|_, _| {});
+    let mut tolerance = analyzer.tolerance(&source).expect("the analysis succeeds");
+    analyzer.add_fixes(&source, &mut tolerance).expect("the analysis succeeds");
+    assert_eq!(tolerance.fixes.len(), 2);
 }
 
 fn what_if(criterion: &mut Criterion) {
@@ -52,9 +55,9 @@ fn what_if(criterion: &mut Criterion) {
     group.sample_size(10).sampling_mode(SamplingMode::Flat);
     for (brokers, partitions) in [(6, 600), (30, 10_000), (100, 100_000)] {
         let file = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("cluster.yaml");
-        std::fs::write(&file, snapshot(brokers, partitions)).expect("it can be written");
+        std::fs::write(&file, snapshot(brokers, partitions)).expect("the file is writable");
         let id = BenchmarkId::new(format!("{brokers} brokers"), partitions);
-        group.bench_function(id, |bench| bench.iter(|| answer(&file)));
+        group.bench_function(id, |bench| bench.iter(|| analyse(&file)));
     }
     group.finish();
 }

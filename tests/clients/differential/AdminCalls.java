@@ -9,7 +9,7 @@ import org.apache.kafka.common.message.*;
 import org.apache.kafka.common.quota.*;
 import org.apache.kafka.common.resource.*;
 
-/** The calls about the cluster, its topics and their settings. */
+/** Admin calls for the cluster, its topics and their configs. */
 class AdminCalls extends Caller {
     static final Uuid UNKNOWN_ID = new Uuid(7, 7);
     static final TopicPartition MOVED = new TopicPartition("moved", 0);
@@ -263,7 +263,7 @@ class AdminCalls extends Caller {
             List.of(new ClientQuotaAlteration.Op("producer_byte_rate", 1e6))))).all());
     }
 
-    /** Broker 2 has been killed. */
+    /** The calls that run after broker 2 is killed. */
     static void withoutBroker() throws Exception {
         area = "a broker is down";
         await(() -> admin.describeCluster().nodes().get().size() == 1);
@@ -291,7 +291,7 @@ class AdminCalls extends Caller {
         raw("its partitions", broker1, "DescribeTopicPartitions", "{topics: [{name: 'lonely'}]}");
     }
 
-    /** Without the settings of the new topic. */
+    /** Creates a topic, and omits its configs from the result. */
     static Object brief(NewTopic topic) {
         var created = create(topic);
         return List.of(
@@ -330,7 +330,7 @@ class AdminCalls extends Caller {
             "nodes", byId(cluster.nodes().get()), "operations", cluster.authorizedOperations());
     }
 
-    /** The entries with these keys, or all. */
+    /** Returns the config entries with the given keys, or all entries if no key is given. */
     static List<ConfigEntry> describe(Admin admin, ConfigResource resource, String... keys)
             throws Exception {
         var options = new DescribeConfigsOptions().includeSynonyms(true);

@@ -4,13 +4,13 @@ import java.util.*;
 import java.util.concurrent.*;
 import org.apache.kafka.common.Uuid;
 
-/** Turns any result of Kafka's clients into maps, lists and scalars, by reflection. */
+/** Converts any Kafka client result to maps, lists and scalars by reflection. */
 class Answers {
-    /** Links and caches of Java's objects, which are no part of an answer. */
+    /** Internal references and caches in Java objects, which are not part of a result. */
     static final Set<String> INTERNAL = Set.of(
         "_unknownTaggedFields", "next", "prev", "hash", "idString");
 
-    /** An element of a collection is known by the first of these fields that it has. */
+    /** A collection element is identified by the first of these fields that it has. */
     static final List<String> KEYS = List.of(
         "clientId", "apiKey", "groupId", "transactionalId", "resourceName", "name", "topic",
         "partitionIndex", "partition", "brokerId", "nodeId", "replicaId");

@@ -17,7 +17,7 @@ import org.apache.kafka.common.protocol.*;
 import org.apache.kafka.common.requests.*;
 import org.apache.kafka.common.serialization.*;
 
-/** Makes calls, and prints a line for each: its name, a tab, and the answer in JSON. */
+/** Makes calls and prints one line per call: its name, a tab, and the result as JSON. */
 class Caller {
     static final ObjectMapper JSON = new ObjectMapper()
         .enable(Feature.ALLOW_UNQUOTED_FIELD_NAMES, Feature.ALLOW_SINGLE_QUOTES)
@@ -26,7 +26,7 @@ class Caller {
         .registerModule(new SimpleModule().addDeserializer(Uuid.class, new UuidReader()));
     static final int TIMEOUT_MS = 20_000;
 
-    /** Addresses. `controller` is empty with ZooKeeper. */
+    /** Node addresses. `controller` is empty in ZooKeeper mode. */
     static String broker1, broker2, controller;
     static List<String> runningBrokers;
     static Admin admin;
@@ -48,13 +48,16 @@ class Caller {
         System.out.println(area + ": " + name + "\t" + JSON.writeValueAsString(Answers.of(call)));
     }
 
-    /** A call that changes metadata. Returns when all brokers know of the change. */
+    /** Makes a call that changes metadata, and waits until all brokers have applied the change. */
     static void change(String name, Callable<?> call) throws Exception {
         call(name, call);
         awaitMetadata();
     }
 
-    /** Brokers apply changes in order: one that has a later change has all before it. */
+    /**
+     * Brokers apply changes in order, so a broker that has a later change also has all earlier
+     * ones.
+     */
     static void awaitMetadata() throws Exception {
         var mark = "" + (ProcessHandle.current().pid() * 1000 + ++barriers);
         alter(admin, topic("barrier"), "SET retention.ms " + mark).get();
@@ -65,7 +68,7 @@ class Caller {
         }
     }
 
-    /** Gives up silently: the answers that follow show what has not happened. */
+    /** Waits for a condition. Times out silently, because later results will reveal the problem. */
     static void await(Callable<Boolean> condition) throws InterruptedException {
         long deadline = System.currentTimeMillis() + TIMEOUT_MS;
         while (Answers.of(condition).equals(false) && System.currentTimeMillis() < deadline) {
@@ -73,18 +76,20 @@ class Caller {
         }
     }
 
-    /** For what the clients refuse to send, hide, or repeat until they time out. */
+    /**
+     * Sends a raw request, for cases that the clients reject, hide, or retry until they time out.
+     */
     static void raw(String name, String address, String api, String fields) throws Exception {
         call(name, () -> send(address, api, fields));
     }
 
-    /** `fields` are those of Kafka's class for the request, in JSON without double quotes. */
+    /** `fields` holds the fields of Kafka's request class, as JSON without double quotes. */
     static ApiMessage send(String address, String api, String fields) throws Exception {
         var type = Class.forName("org.apache.kafka.common.message." + api + "RequestData");
         return send(address, (ApiMessage) JSON.readValue(fields, type));
     }
 
-    /** In the highest version that the server offers. */
+    /** Sends a request using the highest API version that the server supports. */
     static ApiMessage send(String address, ApiMessage request) throws Exception {
         var offered = (ApiVersionsResponseData) send(address, new ApiVersionsRequestData(), 0);
         var versions = offered.apiKeys().find(request.apiKey());

@@ -3,7 +3,9 @@ import static org.apache.kafka.clients.admin.FeatureUpdate.UpgradeType.SAFE_DOWN
 import java.util.List;
 import org.apache.kafka.clients.admin.Admin;
 
-/** Arguments: `healthy` or `degraded`, the addresses of brokers 1 and 2, that of the controller. */
+/**
+ * Arguments: `healthy` or `degraded`, then the addresses of broker 1, broker 2 and the controller.
+ */
 public class Calls extends Caller {
     public static void main(String[] arguments) throws Exception {
         broker1 = arguments[1];
@@ -33,7 +35,7 @@ public class Calls extends Caller {
     static void prepare() throws Exception {
         await(() -> admin.describeCluster().nodes().get().size() == 2);
         create(placed("barrier", "1"), placed("lonely", "2")).all().get();
-        // These groups are not simulated. Releases that do not have them refuse the call.
+        // Share and streams groups are not simulated. Releases without them reject the call.
         for (var feature : List.of("share.version", "streams.version")) {
             Answers.of(() -> AdminCalls.updateFeature(feature, 0, SAFE_DOWNGRADE));
         }

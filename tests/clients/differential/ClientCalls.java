@@ -10,12 +10,15 @@ import org.apache.kafka.common.header.internals.RecordHeader;
 import org.apache.kafka.common.message.*;
 import org.apache.kafka.common.record.internal.*;
 
-/** The calls of producers and consumers, and those of the admin client about them. */
+/** Producer and consumer calls, and the related admin client calls. */
 class ClientCalls extends Caller {
     static final TopicPartition RECORDS = new TopicPartition("records", 0);
     static final TopicPartition PAYMENTS = new TopicPartition("payments", 0);
     static final TopicPartition UNKNOWN = new TopicPartition("unknown", 0);
-    /** Recent, so that retention spares the records, and equal in both runs but for the day. */
+    /**
+     * A base timestamp that is recent enough to survive retention, and has the same time of day in
+     * both runs.
+     */
     static final long MIDNIGHT = System.currentTimeMillis() / 86_400_000 * 86_400_000 - 86_400_000;
 
     static void records() throws Exception {

@@ -1,5 +1,5 @@
-"""Sends the same calls to real Kafka and to `rehearsal up`, and compares the answers by field.
-Each difference must be in DIFFERENCES.md, and each entry there must still be one."""
+"""Sends the same calls to real Kafka and to `rehearsal up`, and compares the results field by
+field. Every difference must be listed in DIFFERENCES.md, and every entry there must still occur."""
 
 import argparse
 import hashlib
@@ -18,12 +18,12 @@ from drivers.tools import Tools
 
 HERE = Path(__file__).resolve().parent
 ANSWERS = INSTALLED / "answers"
-# What `up` sets for two brokers.
+# The settings that `up` uses for two brokers.
 SETTINGS = """{ "default.replication.factor" = 2, "offsets.topic.replication.factor" = 2, \
 "transaction.state.log.replication.factor" = 2, "transaction.state.log.min.isr" = 1, \
 "group.initial.rebalance.delay.ms" = 0, "controlled.shutdown.enable" = false }"""
 
-# Their numbers differ from run to run. Only -1, which means "none", is compared.
+# These fields vary between runs. Only the value -1, which means "none", is compared.
 VOLATILE_NUMBERS = {
     *("port", "producerId", "coordinatorId", "controllerId", "totalBytes", "usableBytes"),
     *("finalizedFeaturesEpoch", "highWatermark", "logEndOffset"),
@@ -53,7 +53,7 @@ def normalised(value, field=""):
     elif isinstance(value, int) and field in VOLATILE_NUMBERS and value >= 0:
         return "NUMBER"
     elif isinstance(value, int) and 10**12 < value < 10**13:
-        # The calls give their records times in the first second of a day.
+        # The calls set record timestamps within the first second of a day.
         return f"MIDNIGHT+{value % DAY_MS}" if value % DAY_MS < 1000 else "TIME"
     return value
 
@@ -70,7 +70,7 @@ def differences(path, real, ours):
 
 
 def ask(bootstrap, controller, java_options, kill):
-    """Returns the lines of `Calls`, and one for each run of a tool."""
+    """Returns the output lines of `Calls`, plus one line per tool invocation."""
     brokers = bootstrap.split(",")
 
     def calls(phase):
@@ -82,7 +82,7 @@ def ask(bootstrap, controller, java_options, kill):
     for line in (HERE / "tools.txt").read_text().splitlines():
         if line and not line.startswith("#") and (controller or "CONTROLLER" not in line):
             code, output = tools.run(line.replace("CONTROLLER", controller))
-            # Without stack traces, the widths of columns, and the order of lines.
+            # Ignore stack traces, column widths and line order.
             lines = [" ".join(one.split()) for one in output.splitlines() if "\tat " not in one]
             printed = {one: "printed" for one in lines if one}
             answers += f"tools: {line}\t{json.dumps({'exit code': code, **printed})}\n"
@@ -92,7 +92,7 @@ def ask(bootstrap, controller, java_options, kill):
 
 def ask_real_kafka(binary, platform):
     quorum = "controllers" if platform.endswith("kraft") else "zookeeper"
-    section = f'platform = "{platform}"\n{quorum} = 1\nbrokers = 2\nkafka-config = {SETTINGS}'
+    section = f'run-on = "{platform}"\n{quorum} = 1\nbrokers = 2\nkafka-config = {SETTINGS}'
     # `cargo xtask clients` sets XTASK.
     xtask = os.environ.get("XTASK", binary.with_name("xtask"))
     command = [xtask, "real-kafka", f"[cluster]\n{section}"]
@@ -105,9 +105,9 @@ def ask_real_kafka(binary, platform):
 
 def ask_up(binary, platform):
     Cluster.kraft = platform.endswith("kraft")
-    with Cluster(binary, "--platform", platform, "--zookeepers", "1", "--brokers", "2") as cluster:
+    with Cluster(binary, "--kafka-version", platform, "--zookeepers", "1", "--brokers", "2") as cluster:
         if not Cluster.kraft:
-            # So that the first broker is the controller.
+            # Make the first broker the controller.
             cluster.ctl("restart/kafka-2")
             cluster.ctl("wait")
 
@@ -124,7 +124,7 @@ def parse(answers):
 
 
 def listed_patterns(platform):
-    """The rows of DIFFERENCES.md are: patterns, the platforms that have them, the reason."""
+    """Parses DIFFERENCES.md. Each row has patterns, the affected Kafka versions and a reason."""
     for row in (HERE.parent / "DIFFERENCES.md").read_text().splitlines():
         if row.startswith("| `"):
             patterns, platforms, _ = row[2:].split(" | ")
@@ -140,25 +140,25 @@ def matches(pattern, difference):
 def main():
     parser = argparse.ArgumentParser(prog="tests/clients/run differential", description=__doc__)
     parser.add_argument("binary", nargs="?", type=Path, default=DEFAULT_BINARY)
-    parser.add_argument("--platform", default="kafka-4.4-kraft", help="default: %(default)s")
+    parser.add_argument("--kafka-version", default="4.4-kraft", help="default: %(default)s")
     parser.add_argument("--again", action="store_true", help="do not reuse real Kafka's answers")
     args = parser.parse_args()
-    # A client may repeat a call for ever. The interrupt also ends the clusters.
+    # A client may retry a call forever. The interrupt also shuts down the clusters.
     signal.signal(signal.SIGALRM, signal.default_int_handler)
     signal.alarm(600)
     ANSWERS.mkdir(exist_ok=True)
     sources = sorted([*HERE.glob("*.java"), HERE / "tools.txt"])
     calls = b"".join(file.read_bytes() for file in sources)
-    real_file = ANSWERS / f"{args.platform}-real-{hashlib.sha256(calls).hexdigest()[:8]}.txt"
+    real_file = ANSWERS / f"{args.kafka_version}-real-{hashlib.sha256(calls).hexdigest()[:8]}.txt"
     if args.again or not real_file.exists():
-        real_file.write_text(ask_real_kafka(args.binary, args.platform))
-    our_file = ANSWERS / f"{args.platform}-up.txt"
-    our_file.write_text(ask_up(args.binary, args.platform))
+        real_file.write_text(ask_real_kafka(args.binary, args.kafka_version))
+    our_file = ANSWERS / f"{args.kafka_version}-up.txt"
+    our_file.write_text(ask_up(args.binary, args.kafka_version))
 
     real, ours = parse(real_file.read_text()), parse(our_file.read_text())
     found = [one for name in real for one in differences(name, real[name], ours[name])]
-    (ANSWERS / f"{args.platform}-differences.txt").write_text("\n".join(found) + "\n")
-    patterns = list(listed_patterns(args.platform))
+    (ANSWERS / f"{args.kafka_version}-differences.txt").write_text("\n".join(found) + "\n")
+    patterns = list(listed_patterns(args.kafka_version))
     unlisted = [one for one in found if not any(matches(pattern, one) for pattern in patterns)]
     gone = [pattern for pattern in patterns if not any(matches(pattern, one) for one in found)]
     for difference in unlisted:

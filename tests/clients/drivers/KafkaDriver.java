@@ -8,7 +8,7 @@ import org.apache.kafka.common.*;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.*;
 
-/** kafka-clients behind the commands of `LineDriver` in programs.py. */
+/** Implements the `LineDriver` commands from programs.py with kafka-clients. */
 public class KafkaDriver {
     static String bootstrap;
     static final Map<String, Producer<String, String>> producers = new HashMap<>();
@@ -104,7 +104,7 @@ public class KafkaDriver {
                     }
                     var line = new StringBuilder("partitions " + name);
                     for (var assigned : consumer.assignment()) {
-                        // Waits until the consumer knows where it begins.
+                        // Block until the consumer has resolved its starting offset.
                         consumer.position(assigned);
                         line.append(" " + assigned.partition());
                     }
@@ -115,7 +115,7 @@ public class KafkaDriver {
         consumers.get(name).start();
     }
 
-    /** The calls of `kafka-topics --describe`. Returns the size of each partition's ISR. */
+    /** Makes the same calls as `kafka-topics --describe`. Returns each partition's ISR size. */
     static List<String> describe(Admin admin, String topic) throws Exception {
         var names = admin.listTopics(new ListTopicsOptions().listInternal(true)).names().get();
         require(names.contains(topic), "the topic");
@@ -128,7 +128,7 @@ public class KafkaDriver {
             partitions.add(new TopicPartition(topic, partition.partition()));
         }
         admin.listPartitionReassignments(partitions).reassignments().get();
-        return described.partitions().stream().map(one -> "" + one.isr().size()).toList();
+        return described.partitions().stream().map(info -> "" + info.isr().size()).toList();
     }
 
     static void administer(Admin admin, String topic, String group) throws Exception {
@@ -144,7 +144,7 @@ public class KafkaDriver {
         admin.listOffsets(Map.of(first, OffsetSpec.forTimestamp(1))).all().get();
         admin.deleteRecords(Map.of(first, RecordsToDelete.beforeOffset(0))).all().get();
         var brokers = admin.describeCluster().nodes().get().stream().map(Node::id).toList();
-        // By default, it waits a minute for a broker that has just died.
+        // By default, the admin client waits a minute for a broker that has just died.
         var briefly = new DescribeLogDirsOptions().timeoutMs(5000);
         var dirs = admin.describeLogDirs(brokers, briefly).allDescriptions().get();
         require(dirs.toString().contains(topic), "the log");

@@ -6,7 +6,10 @@ import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.*;
 
-/** With the settings of a file, writes a record to partition 0 of a topic, and reads up to it. */
+/**
+ * Writes a record to partition 0 of a topic and reads up to that record, using the client settings
+ * from a file.
+ */
 public class RoundTrip {
     public static void main(String[] arguments) throws Exception {
         var settings = new Properties();

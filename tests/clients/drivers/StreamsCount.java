@@ -4,8 +4,8 @@ import org.apache.kafka.streams.*;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler;
 
 /**
- * Counts the values of `numbers` by their last digit, through a repartition topic and RocksDB, and
- * writes each new count to `counts`, as `DIGIT:COUNT`. Arguments: the bootstrap servers, a folder.
+ * Counts the values in `numbers` by their last digit, using a repartition topic and RocksDB, and
+ * writes each new count to `counts` as `DIGIT:COUNT`. Arguments: bootstrap servers and a directory.
  */
 public class StreamsCount {
     public static void main(String[] arguments) {
@@ -16,9 +16,9 @@ public class StreamsCount {
         settings.put("processing.guarantee", "exactly_once_v2");
         settings.put("default.key.serde", Serdes.StringSerde.class);
         settings.put("default.value.serde", Serdes.StringSerde.class);
-        // A cache would skip counts.
+        // Caching would suppress intermediate counts.
         settings.put("statestore.cache.max.bytes", 0);
-        // The next process need not wait until the session of a killed one has timed out.
+        // With static membership, a restarted process need not wait for the old session to expire.
         settings.put("group.instance.id", "only");
         var builder = new StreamsBuilder();
         builder.<String, String>stream("numbers")

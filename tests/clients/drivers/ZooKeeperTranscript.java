@@ -8,8 +8,8 @@ import org.apache.zookeeper.Watcher.WatcherType;
 import org.apache.zookeeper.data.*;
 
 /**
- * Uses what kazoo does not have, and prints the results. `zookeeper-3.8.0.txt` is its output with
- * real servers (extendedTypesEnabled=true, -Dznode.container.checkIntervalMs=1000).
+ * Exercises the features that kazoo lacks, and prints the results. `zookeeper-3.8.0.txt` is the
+ * output against real servers (extendedTypesEnabled=true, -Dznode.container.checkIntervalMs=1000).
  */
 public class ZooKeeperTranscript {
     static final byte[] DATA = {1};
@@ -37,7 +37,8 @@ public class ZooKeeperTranscript {
             show("create", () -> create(path, PERSISTENT));
             show("set", () -> zk.setData(path, DATA, -1).getVersion());
         }
-        // The client leaves a server that is not in its list, and sets its watches again.
+        // The client disconnects from a server that is not in its list, and re-registers its
+        // watches.
         var server = zk.toString().replaceAll(".*remoteserver:\\S*/(\\S+) .*", "$1");
         zk.updateServerList("127.0.0.1:1");
         zk.updateServerList(server);
@@ -106,7 +107,7 @@ public class ZooKeeperTranscript {
         } catch (KeeperException error) {
             result = error.code();
         }
-        // Callbacks and events are delivered in one order.
+        // Callbacks and events are delivered in a single total order.
         var delivered = new CountDownLatch(1);
         zk.sync("/", (code, path, context) -> delivered.countDown(), null);
         delivered.await();

@@ -1,4 +1,4 @@
-"""The Kafka clients behind one interface, each with its default settings.
+"""A common interface to the Kafka clients, each with its default settings.
 
 produce(topic, mode, values)    returns the acknowledged values; each value is also its key, and
                                 `mode` is `default`, `acks-all`, `idempotent` or a codec
@@ -15,7 +15,7 @@ CODECS = ("gzip", "snappy", "lz4", "zstd")
 
 
 class Member:
-    """A consumer on a thread of its own. It commits as its client does by default."""
+    """A consumer that runs on its own thread and uses its client's default commit behaviour."""
 
     def __init__(self, driver, topic, group, isolation="default"):
         self.topic, self.group, self.isolation = topic, group, isolation
@@ -48,7 +48,7 @@ def with_separator(settings, separator):
 
 class Driver:
     codecs = CODECS
-    # By flow: what the client does not have.
+    # The features that the client does not support, keyed by flow.
     lacks = {}
 
     def __init__(self, bootstrap):

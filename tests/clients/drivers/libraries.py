@@ -1,4 +1,4 @@
-"""The clients for Python."""
+"""Drivers for the Python client libraries."""
 
 import asyncio
 import functools
@@ -65,7 +65,7 @@ class ConfluentKafka(Driver):
     def admin(self, topic, group):
         api = confluent.admin
         admin = self.make(api.AdminClient, {})
-        # By default, it waits a minute for a controller that has just died.
+        # By default, the admin client waits a minute for a controller that has just died.
         admin.create_topics([api.NewTopic(topic, 1, 2)])[topic].result(5)
         admin.create_partitions([api.NewPartitions(topic, 2)])[topic].result(5)
         entry = api.ConfigEntry("retention.ms", "12345678")
@@ -101,8 +101,8 @@ class KafkaPython(Driver):
         return self.send(self.producer(mode), topic, values)
 
     def transact(self, topic, end, values):
-        # If the coordinator refuses a connection, kafka-python drops the request and waits for its
-        # answer for ever (Sender._maybe_send_pending_request). The next producer fences this one.
+        # If the coordinator refuses a connection, kafka-python drops the request and waits forever
+        # for the response (Sender._maybe_send_pending_request). The next producer fences this one.
         ThreadPoolExecutor().submit(self.run_transaction, topic, end, values).result(15)
 
     def run_transaction(self, topic, end, values):
@@ -181,8 +181,8 @@ class Aiokafka(KafkaPython):
                 for records in (await consumer.getmany(timeout_ms=100)).values():
                     member.values += [record.value.decode() for record in records]
                 member.partitions = {one.partition for one in consumer.assignment()}
-            # `stop` repeats its last commit for ever if the coordinator has moved, because a
-            # closing consumer does not look for it (`ensure_coordinator_known`). This commit does.
+            # `stop` retries its last commit forever if the coordinator has moved, because a closing
+            # consumer does not rediscover it (`ensure_coordinator_known`). An explicit commit does.
             await consumer.commit()
 
     @on_event_loop

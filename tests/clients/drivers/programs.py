@@ -1,4 +1,4 @@
-"""The clients that run in processes of their own."""
+"""Drivers for the clients that run as separate processes."""
 
 import json
 import queue
@@ -14,7 +14,8 @@ INSTALLED = Path(__file__).resolve().parents[3] / "target/clients"
 
 
 def java(libraries="kafka-4"):
-    """The command for a class that `run` has compiled, with the jars in this folder."""
+    """The `java` command for a class compiled by `run`, with the jars in the `libraries`
+    directory."""
     classpath = f"{INSTALLED}/classes:{INSTALLED}/{libraries}/*"
     options = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
     return ["java", *options, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", classpath]
@@ -29,8 +30,8 @@ def for_each_line(stream, handle):
 
 
 class LineDriver(Driver):
-    """Sends a program one command per line. It answers `ok WORDS` or `error WORDS`, and reports
-    `value MEMBER VALUE` and `partitions MEMBER NUMBERS` at any time."""
+    """Sends one command per line to a program, which responds with `ok WORDS` or `error WORDS`. The
+    program may also print `value MEMBER VALUE` and `partitions MEMBER NUMBERS` at any time."""
 
     def __init__(self, bootstrap):
         command = [*self.command, bootstrap]
@@ -102,7 +103,7 @@ class Sarama(LineDriver):
 class Kafkajs(LineDriver):
     command = ["node", Path(__file__).with_name("kafkajs.js")]
     codecs = ("gzip",)
-    lacks = {"codecs": "has only gzip"}
+    lacks = {"codecs": "gzip only"}
 
 
 class Kcat(Driver):
@@ -132,7 +133,7 @@ class Kcat(Driver):
                 assigned = line.partition("assigned:")[2]
                 member.partitions = set(map(int, re.findall(r"\[(\d+)\]", assigned)))
 
-        # Without -E, kcat ends when it loses a connection.
+        # Without -E, kcat exits when it loses a connection.
         command = self.command(member.settings("."), "-uE", "-G", member.group, member.topic)
         process = subprocess.Popen(command, stdout=PIPE, stderr=PIPE, text=True)
         for_each_line(process.stdout, member.values.append)

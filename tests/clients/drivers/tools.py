@@ -6,7 +6,7 @@ from subprocess import PIPE
 
 from drivers.programs import java
 
-# By the name of the script, without `kafka-`.
+# Main classes, keyed by script name without the `kafka-` prefix.
 CLASSES = {
     "acls": "AclCommand",
     "cluster": "ClusterTool",
@@ -27,7 +27,7 @@ CLASSES = {
 
 
 class Tools:
-    """Runs them in one JVM, with the launcher's `Tools.java`."""
+    """Runs the tools in a single JVM, using the launcher's `Tools.java`."""
 
     def __init__(self, bootstrap, java_options=()):
         self.bootstrap = bootstrap
@@ -35,10 +35,11 @@ class Tools:
         self.process = subprocess.Popen(command, stdin=PIPE, stdout=PIPE, text=True)
 
     def run(self, line):
-        """Returns the exit code and the output. A word `@TEXT` stands for a file with that text."""
+        """Returns the exit code and output. An argument `@TEXT` stands for a file containing
+        TEXT."""
         tool, *words = line.split()
         if "--bootstrap-controller" not in words:
-            # Only this tool wants it after the subcommand.
+            # Only `kafka-cluster` expects the bootstrap option after the subcommand.
             place = len(words) if tool == "cluster" else 0
             words[place:place] = ["--bootstrap-server", self.bootstrap]
         with tempfile.NamedTemporaryFile("w") as file:
@@ -56,7 +57,7 @@ class Tools:
         return output
 
     def console_producer(self, topic, values):
-        """In a process of its own, because it reads its input."""
+        """Runs the console producer in a separate process, because it reads from stdin."""
         command = [*java(), "org.apache.kafka.tools.ConsoleProducer", "--topic", topic]
         command += ["--bootstrap-server", self.bootstrap]
         subprocess.run(command, input="\n".join(values), text=True, check=True)

@@ -24,20 +24,20 @@ use rdkafka::producer::{FutureProducer, FutureRecord};
 use rdkafka::{Offset, TopicPartitionList};
 
 /// Long enough for a session to expire and for an election on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Three servers and three brokers. Their files are deleted when the test ends.
+/// Three ZooKeeper servers and three brokers. Their files are deleted when the test ends.
 struct Cluster {
     live: LiveCluster,
     bootstrap: String,
-    _folder: tempfile::TempDir,
+    _directory: tempfile::TempDir,
 }
 
 impl Cluster {
     fn start() -> Self {
-        let folder = tempfile::tempdir().expect("a folder can be created");
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let mut live = LiveCluster::new(Options { seed: Some(1) });
-        let connect = tests::start_ensemble(&mut live, folder.path());
+        let connect = tests::start_ensemble(&mut live, directory.path());
         let names = ["kafka-1", "kafka-2", "kafka-3"];
         let addresses = names.map(|name| live.reserve_port(name, 9092).expect("a free port"));
         for ((index, name), address) in names.into_iter().enumerate().zip(addresses) {
@@ -54,13 +54,13 @@ impl Cluster {
             let release = table::V3_9;
             let mechanisms = Mechanisms::of(release);
             let (config, _) = BrokerConfig::from_properties(&settings, release, mechanisms)
-                .expect("a good configuration");
-            let root = folder.path().join(name);
+                .expect("the configuration is valid");
+            let root = directory.path().join(name);
             let spec = NodeSpec::new(name, root);
             live.start(spec, move |_| KafkaProcess::new(config.clone())).expect("a node starts");
         }
         let bootstrap = addresses.map(|address| address.to_string()).join(",");
-        Self { live, bootstrap, _folder: folder }
+        Self { live, bootstrap, _directory: directory }
     }
 
     fn client(&self) -> ClientConfig {
@@ -72,25 +72,26 @@ impl Cluster {
     /// Waits for all brokers: a topic with three replicas requires three registered brokers.
     fn wait_for_brokers(&self) {
         let consumer: BaseConsumer = self.client().create().expect("a client can be created");
-        let until = std::time::Instant::now() + PATIENCE;
+        let until = std::time::Instant::now() + TIMEOUT;
         while std::time::Instant::now() < until {
-            let metadata = consumer.fetch_metadata(None, PATIENCE).expect("a broker answers");
+            let metadata = consumer.fetch_metadata(None, TIMEOUT).expect("a broker responds");
             if metadata.brokers().len() == 3 {
                 return;
             }
         }
-        panic!("not all brokers have registered");
+        panic!("timed out waiting for all brokers to register");
     }
 
     async fn create(&self, topic: &str, partitions: i32) {
         self.wait_for_brokers();
         let admin: AdminClient<DefaultClientContext> =
             self.client().create().expect("a client can be created");
-        let options = AdminOptions::new().operation_timeout(Some(PATIENCE));
-        let options = options.request_timeout(Some(PATIENCE));
+        let options = AdminOptions::new().operation_timeout(Some(TIMEOUT));
+        let options = options.request_timeout(Some(TIMEOUT));
         let new = NewTopic::new(topic, partitions, TopicReplication::Fixed(3))
             .set("min.insync.replicas", "2");
-        let created = admin.create_topics([&new], &options).await.expect("the request is answered");
+        let created =
+            admin.create_topics([&new], &options).await.expect("CreateTopics gets a response");
         assert_eq!(created, [Ok(topic.to_owned())]);
     }
 
@@ -106,23 +107,23 @@ impl Cluster {
         config.set("group.id", "assigned").set("enable.auto.commit", "false");
         let consumer: BaseConsumer = config.create().expect("a client can be created");
         let mut assignment = TopicPartitionList::new();
-        assignment.add_partition_offset(topic, 0, Offset::Beginning).expect("it can be added");
-        consumer.assign(&assignment).expect("it can be assigned");
+        assignment.add_partition_offset(topic, 0, Offset::Beginning).expect("the offset is valid");
+        consumer.assign(&assignment).expect("assign succeeds");
         receive(&consumer, wanted)
     }
 
-    /// A member of the group `billing`.
+    /// Creates a consumer in the group `billing` and subscribes it to `topic`.
     fn subscribe(&self, topic: &str) -> BaseConsumer {
         let mut config = self.client();
         config.set("group.id", "billing").set("auto.offset.reset", "earliest");
         let consumer: BaseConsumer = config.create().expect("a client can be created");
-        consumer.subscribe(&[topic]).expect("it can subscribe");
+        consumer.subscribe(&[topic]).expect("subscribe succeeds");
         consumer
     }
 
     fn leader(&self, topic: &str, partition: i32) -> Option<i32> {
         let consumer: BaseConsumer = self.client().create().expect("a client can be created");
-        let metadata = consumer.fetch_metadata(Some(topic), PATIENCE).ok()?;
+        let metadata = consumer.fetch_metadata(Some(topic), TIMEOUT).ok()?;
         let mut partitions = metadata.topics().first()?.partitions().iter();
         let leader = partitions.find(|known| known.id() == partition)?.leader();
         (leader > 0).then_some(leader)
@@ -132,11 +133,11 @@ impl Cluster {
 /// Consumes until all `wanted` values have been received.
 fn receive(consumer: &BaseConsumer, wanted: &BTreeSet<String>) -> BTreeSet<String> {
     let mut seen = BTreeSet::new();
-    let until = std::time::Instant::now() + PATIENCE;
+    let until = std::time::Instant::now() + TIMEOUT;
     while !wanted.is_subset(&seen) && std::time::Instant::now() < until {
         if let Some(Ok(message)) = consumer.poll(Duration::from_millis(200)) {
-            let value = message.payload().expect("it has a value");
-            seen.insert(String::from_utf8(value.to_vec()).expect("it is our text"));
+            let value = message.payload().expect("the record has a value");
+            seen.insert(String::from_utf8(value.to_vec()).expect("the value is UTF-8"));
         }
     }
     seen
@@ -145,7 +146,7 @@ fn receive(consumer: &BaseConsumer, wanted: &BTreeSet<String>) -> BTreeSet<Strin
 async fn produce(producer: &FutureProducer, topic: &str, values: &BTreeSet<String>) {
     for value in values {
         let record = FutureRecord::<(), _>::to(topic).partition(0).payload(value);
-        producer.send(record, PATIENCE).await.expect("it is acknowledged");
+        producer.send(record, TIMEOUT).await.expect("the record is acknowledged");
     }
 }
 
@@ -169,13 +170,13 @@ async fn loses_nothing_while_the_leader_is_killed_and_restarted() {
     let producer = cluster.producer();
     let mut written = values("before", 50);
     produce(&producer, "orders", &written).await;
-    let leader = cluster.leader("orders", 0).expect("somebody leads");
+    let leader = cluster.leader("orders", 0).expect("the partition has a leader");
     let name = format!("kafka-{leader}");
-    cluster.live.kill(&name).expect("it was running");
+    cluster.live.kill(&name).expect("the node is running");
     let during = values("during", 50);
     produce(&producer, "orders", &during).await;
     assert_ne!(cluster.leader("orders", 0), Some(leader));
-    cluster.live.restart(&name).expect("it starts again");
+    cluster.live.restart(&name).expect("the node restarts");
     let after = values("after", 50);
     produce(&producer, "orders", &after).await;
     written.extend(during);
@@ -192,13 +193,15 @@ async fn a_group_continues_after_its_coordinator_was_killed() {
     produce(&producer, "orders", &before).await;
     let member = cluster.subscribe("orders");
     assert_eq!(receive(&member, &before), before);
-    member.commit_consumer_state(CommitMode::Sync).expect("the coordinator stores it");
-    // The partition for the group `billing`.
-    let coordinator = cluster.leader("__consumer_offsets", 9).expect("somebody leads");
-    cluster.live.kill(&format!("kafka-{coordinator}")).expect("it was running");
+    member.commit_consumer_state(CommitMode::Sync).expect("the offset commit succeeds");
+    // The group `billing` maps to partition 9 of `__consumer_offsets`.
+    let coordinator = cluster.leader("__consumer_offsets", 9).expect("the partition has a leader");
+    cluster.live.kill(&format!("kafka-{coordinator}")).expect("the node is running");
     produce(&producer, "orders", &during).await;
     assert_eq!(receive(&member, &during), during);
-    member.commit_consumer_state(CommitMode::Sync).expect("the new coordinator stores it");
+    member
+        .commit_consumer_state(CommitMode::Sync)
+        .expect("the offset commit succeeds on the new coordinator");
     drop(member);
     produce(&producer, "orders", &after).await;
     assert_eq!(receive(&cluster.subscribe("orders"), &after), after);

@@ -1,5 +1,5 @@
-//! The files that people write: those of a cluster, and scenarios. A word in the text chooses the
-//! reader, so that the files of `scenarios` can be the first corpus.
+//! Fuzzes the parsers for hand-written files: cluster configuration and scenarios. A keyword in the
+//! input selects the parser, so the files in `scenarios` can serve as the seed corpus.
 
 #![no_main]
 
@@ -10,7 +10,7 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     if text.contains("duration") {
         drop(scenario::parse(&text, "scenario.toml"));
     } else {
-        // Without a known name, the importer tells the kind of a file by its content.
+        // If the file name is not recognised, the importer detects the format from the content.
         let name = if text.contains("services") { "docker-compose.yml" } else { "file" };
         drop(import_sources(&[Source { name: name.to_owned(), text }]));
     }

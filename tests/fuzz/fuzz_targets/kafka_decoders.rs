@@ -1,4 +1,5 @@
-//! Kafka's requests, responses, record batches and metadata records. The first byte chooses which.
+//! Fuzzes the decoders for Kafka requests, responses, record batches and metadata records. The
+//! first input byte selects the decoder.
 
 #![no_main]
 

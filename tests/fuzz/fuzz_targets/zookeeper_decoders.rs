@@ -1,5 +1,5 @@
-//! ZooKeeper's client protocol, the protocols between its servers, and the entries of its log. The
-//! first byte chooses which.
+//! Fuzzes the decoders for ZooKeeper's client protocol, its quorum and election protocols, and its
+//! transaction log entries. The first input byte selects the decoder.
 
 #![no_main]
 

@@ -1,6 +1,6 @@
-//! A program for the tests of `[application]` that needs no client library. It copies `orders-0` to
-//! `invoices-0` on a single broker. Its argument names a mistake, or how it reports an effect
-//! instead.
+//! A minimal application for testing `[application]`, written without a client library. It copies
+//! records from `orders-0` to `invoices-0` on a single broker. The argument selects a deliberate
+//! bug, or a way to report a side effect instead of producing output records.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -33,12 +33,12 @@ impl Client {
             let response = self.call(request.with_topics(None), 2)?;
             if response.error_code == 0 {
                 let topic = response.topics.first();
-                return Ok(Offset(topic.map_or(0, |it| it.partitions[0].committed_offset)));
+                return Ok(Offset(topic.map_or(0, |topic| topic.partitions[0].committed_offset)));
             }
         }
     }
 
-    /// Also moves the position past them.
+    /// Fetches records from `position` and advances `position` past them.
     fn fetch(&mut self, position: &mut Offset) -> io::Result<Vec<Record>> {
         let topic = m::TopicName("orders".into());
         let partition = FetchPartition {
@@ -64,7 +64,7 @@ impl Client {
         Ok(records.into_iter().map(|(_, record)| record).collect())
     }
 
-    /// Returns whether they were acknowledged.
+    /// Produces `records` and returns whether the broker acknowledged them.
     fn produce(&mut self, records: &[Record]) -> io::Result<bool> {
         let topic = m::TopicName("invoices".into());
         let data = PartitionProduceData {
@@ -73,7 +73,7 @@ impl Client {
             ..Default::default()
         };
         let request = ProduceRequest {
-            acks: if std::env::args().any(|it| it == "acks-1") { 1 } else { -1 },
+            acks: if std::env::args().any(|argument| argument == "acks-1") { 1 } else { -1 },
             timeout_ms: 30_000,
             partitions: [data].into(),
             ..Default::default()
@@ -106,37 +106,37 @@ fn report(records: &[Record], by_http: bool) -> io::Result<()> {
 
 fn is_new(record: &Record) -> bool {
     let id = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default());
-    let folder = std::env::var("REHEARSAL_STATE").unwrap_or_default();
-    std::fs::File::create_new(format!("{folder}/{id}")).is_ok()
+    let directory = std::env::var("REHEARSAL_STATE").unwrap_or_default();
+    std::fs::File::create_new(format!("{directory}/{id}")).is_ok()
 }
 
 fn main() -> io::Result<()> {
-    let mistake = std::env::args().nth(1).unwrap_or_default();
+    let mode = std::env::args().nth(1).unwrap_or_default();
     let address = std::env::var("KAFKA_BOOTSTRAP_SERVERS").map_err(io::Error::other)?;
     let mut client = Client(TcpStream::connect(address)?);
     let mut position = client.committed_offset()?;
     loop {
         let mut records = client.fetch(&mut position)?;
-        match mistake.as_str() {
+        match mode.as_str() {
             _ if records.is_empty() => continue,
             "commits-first" => client.commit(position)?,
             "reverses" => records.reverse(),
             "skips-seen" => records.retain(is_new),
-            "prints" | "posts" => report(&std::mem::take(&mut records), mistake == "posts")?,
+            "prints" | "posts" => report(&std::mem::take(&mut records), mode == "posts")?,
             "prints-in-thread" | "posts-in-thread" => {
                 let records = std::mem::take(&mut records);
-                let by_http = mistake == "posts-in-thread";
+                let by_http = mode == "posts-in-thread";
                 std::thread::spawn(move || report(&records, by_http));
-                // A quick effect is over before the commit.
+                // This round trip lets a fast side effect finish before the commit.
                 client.committed_offset()?;
             }
             _ => {}
         }
         if !records.is_empty() && !client.produce(&records)? {
-            match mistake.as_str() {
+            match mode.as_str() {
                 "ignores-errors" => {}
                 "gives-up" => return Ok(()),
-                _ => return Err(io::Error::other("a broker has refused an invoice")),
+                _ => return Err(io::Error::other("the broker rejected an invoice")),
             }
         }
         client.commit(position)?;

@@ -1,6 +1,6 @@
-//! Times that were recorded with consumer groups, each once. Where the moment between two
-//! heartbeats matters, the recorded value is compared with the median of 50 seeds, or with a slow
-//! one.
+//! Compares consumer group timings with values measured once each on real Kafka. Where a timing
+//! depends on the phase of the heartbeat interval, the measurement is compared with the median or a
+//! high percentile of 50 seeds.
 
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::error;
@@ -8,8 +8,8 @@ use report::time::Micros;
 
 use super::measured_run::{MeasuredRun, is_near, scenario};
 
-/// The second member starts as soon as the first one has its partitions, so that the next heartbeat
-/// is a whole interval away.
+/// The second member starts as soon as the first is assigned its partitions, so the next heartbeat
+/// is a full interval away.
 const GROUP: &str = r#"
 [[clients]]
 id      = "p"
@@ -17,7 +17,7 @@ produce = { topic = "t", rate = "5/s" }
 [[clients]]
 id      = "c"
 start   = "5s"
-consume = { topic = "t", group = "g", members = 1 }
+consume = { topic = "t", group-id = "g", members = 1 }
 [timeline]
 steps = [
   { id = "second", when = "assigned(c-1) = 2", do = "add-members", group = "g" },
@@ -27,18 +27,18 @@ steps = [
 "#;
 
 #[test]
-fn groups_need_the_recorded_times() {
+fn group_timings_match_the_measurements() {
     let cluster = "kafka-config = { \"offsets.topic.num.partitions\" = 1 }\n\
                    topics = [{ name = \"t\", partitions = 2, replication-factor = 3 }]";
     let mut times: [Vec<u64>; 4] = Default::default();
     for seed in 1..=50 {
         let run = MeasuredRun::of(&scenario(3, 45, cluster, GROUP), seed);
         let assigned = |member, after| {
-            let is_it = |event: &_| matches!(event, KafkaClientEvent::PartitionsAssigned { .. });
-            run.clients.first(member, after, is_it).map(|at| at - after)
+            let is_match = |event: &_| matches!(event, KafkaClientEvent::PartitionsAssigned { .. });
+            run.clients.first(member, after, is_match).map(|at| at - after)
         };
         let down = run.step("down");
-        assert_eq!(assigned("c-1", down), None, "a rebalance\n{}", run.describe());
+        assert_eq!(assigned("c-1", down), None, "unexpected rebalance\n{}", run.describe());
         let stall =
             run.run.impact.outages.iter().rfind(|outage| outage.operation == "consume(c-1)");
         let measured = [
@@ -53,8 +53,8 @@ fn groups_need_the_recorded_times() {
     }
     times.iter_mut().for_each(|times| times.sort_unstable());
     println!(
-        "least, median and most, in µs: {:?}",
-        times.each_ref().map(|it| [it[0], it[25], it[49]])
+        "min, median and max, in µs: {:?}",
+        times.each_ref().map(|sorted| [sorted[0], sorted[25], sorted[49]])
     );
     let [first, second, member_dies, coordinator_dies] = times;
     assert!(first.iter().all(|time| is_near(*time, 3_100)), "{first:?}");
@@ -63,16 +63,18 @@ fn groups_need_the_recorded_times() {
     assert!(is_near(coordinator_dies[40], 8_000), "{coordinator_dies:?}");
 }
 
-/// Kafka logs the reason with each refusal. Our brokers log it once.
+/// Real Kafka logs the reason for every rejection. The simulated brokers log it once.
 #[test]
-fn with_too_few_brokers_a_member_is_refused_every_100_ms() {
-    let client = "[[clients]]\nid = \"c\"\nconsume = { topic = \"t\", group = \"g\" }\n\
-                  [expect]\noutage = [{ operation = \"consume(c)\", may-begin = \"0s..5s\", ends = \"never\" }]";
+fn with_too_few_brokers_a_member_is_rejected_every_100_ms() {
+    let client = "[[clients]]\nid = \"c\"\nconsume = { topic = \"t\", group-id = \"g\" \
+         }\n[expect]\noutage = [{ operation = \"consume(c)\", may-begin = \"0s..5s\", ends = \
+         \"never\" }]";
     for seed in 1..=50 {
         let run = MeasuredRun::of(&scenario(1, 8, "topics = [{ name = \"t\" }]", client), seed);
-        let is_refusal = |event: &_| matches!(event, KafkaClientEvent::GroupRequestRejected { .. });
+        let is_rejection =
+            |event: &_| matches!(event, KafkaClientEvent::GroupRequestRejected { .. });
         let events =
-            run.clients.since(0).filter(|(_, node, event)| *node == "c" && is_refusal(*event));
+            run.clients.since(0).filter(|(_, node, event)| *node == "c" && is_rejection(*event));
         let events: Vec<_> = events.collect();
         assert!(events.len() > 20, "{events:?}");
         for pair in events.windows(2) {

@@ -1,9 +1,9 @@
-//! The leader of a partition is killed: with acks=all, with acks=1, and while it is also the
-//! controller.
+//! Kills a partition leader in three setups: with acks=all, with acks=1, and when the leader is
+//! also the controller.
 //!
-//! Measured in ms after the kill: the broker's znode was deleted after 6065, 6197 and 6187 (session
-//! timeout 6 s), the new leader was elected another 64, 51 and 710 later, and requests were
-//! acknowledged again after 7139, 6497 and 8246.
+//! Measured from the kill: the broker's znode was deleted after 6065, 6197 and 6187 ms (session
+//! timeout 6 s), the new leader was elected 64, 51 and 710 ms later, and requests were acknowledged
+//! again 7139, 6497 and 8246 ms after the kill.
 
 use broker::event::{BrokerEvent, StateChangeReason};
 use kafka_client::event::KafkaClientEvent;
@@ -11,19 +11,21 @@ use kafka_wire::id::{BrokerId, LeaderEpoch, TopicPartition};
 
 use super::measured_run::{MeasuredRun, is_near, scenario};
 
-/// When the znode of the killed broker was deleted, in ms: the mean of the three measurements.
+/// The time from the kill until the broker's znode was deleted, in ms (mean of the three
+/// measurements).
 const EXPIRED_MS: u64 = 6_150;
 /// The minimum and maximum time without an acknowledgement, in ms.
 const GAPS_MS: (u64, u64) = (6_356, 8_222);
-/// The maximum time from the registration of the restarted broker until it is in the ISR, in ms.
+/// The maximum time from the restarted broker's registration until it rejoins the ISR, in ms.
 const IN_SYNC_MS: u64 = 5_520;
 
 /// Broker 3 starts first and is therefore the controller. The producer uses `t-0`. The killed
 /// broker is a follower of `u-0`.
 fn scenario_killing(victim: u32, replicas: &str, acks: &str) -> String {
     let topics = format!(
-        "topics = [{{ name = \"t\", partitions = 1, replication-factor = 3, replicas = [{replicas}] }}, \
-         {{ name = \"u\", partitions = 1, replication-factor = 3, replicas = [[2, 1, 3]] }}]"
+        "topics = [{{ name = \"t\", partitions = 1, replication-factor = 3, replicas = \
+         [{replicas}] }}, {{ name = \"u\", partitions = 1, replication-factor = 3, replicas = \
+         [[2, 1, 3]] }}]"
     );
     let rest = format!(
         r#"
@@ -34,9 +36,9 @@ produce = {{ topic = "t", every = "10ms", acks = {acks} }}
 [timeline]
 steps = [
   {{ id = "hold", at = "10ms", do = "kill", nodes = "kafka-1, kafka-2" }},
-  {{ id = "go", at = "1s..3s", do = "restart", nodes = "kafka-1, kafka-2" }},
+  {{ id = "go", at = "1s..3s", do = "start", nodes = "kafka-1, kafka-2" }},
   {{ id = "down", at = "12s..16s", do = "kill", nodes = "kafka-{victim}" }},
-  {{ id = "back", at = "down + 16s", do = "restart", nodes = "kafka-{victim}" }},
+  {{ id = "back", at = "down + 16s", do = "start", nodes = "kafka-{victim}" }},
 ]
 
 [expect]
@@ -48,8 +50,8 @@ outage = [
     scenario(3, 45, &topics, &rest)
 }
 
-/// Repeats the test with eight seeds: sessions expire in different phases of the tick, but on
-/// average as measured.
+/// Runs the test with eight seeds. The session expiry time depends on the phase of the ZooKeeper
+/// tick, but its mean must match the measurement.
 fn check_runs(victim: u32, replicas: &str, acks: &str, check: impl Fn(&MeasuredRun)) {
     let runs = (1..=8).map(|seed| {
         let run = MeasuredRun::of(&scenario_killing(victim, replicas, acks), seed);
@@ -62,11 +64,11 @@ fn check_runs(victim: u32, replicas: &str, acks: &str, check: impl Fn(&MeasuredR
     assert!(is_near(mean, EXPIRED_MS), "sessions expired after {expired:?} µs");
 }
 
-/// When the killed broker's registration was deleted.
+/// The time at which the killed broker's registration was deleted.
 fn expired_at(run: &MeasuredRun, victim: u32) -> u64 {
     let values = run.values(&format!("/brokers/ids/{victim}"));
     let deleted = values.iter().find(|(at, value)| value.is_none() && *at > run.step("down"));
-    deleted.expect("its session expired").0
+    deleted.expect("the broker's session expired").0
 }
 
 fn check_times(run: &MeasuredRun, victim: u32) {
@@ -74,8 +76,8 @@ fn check_times(run: &MeasuredRun, victim: u32) {
     let back = run.step("back");
     let description = run.describe();
     let (from, to) = run.longest_gap(down - 1_000_000);
-    assert!(from < down + 150_000, "acknowledgements stop with the leader\n{description}");
-    assert!(to > expired_at(run, victim), "and come again after its session\n{description}");
+    assert!(from < down + 150_000, "acks must stop when the leader dies\n{description}");
+    assert!(to > expired_at(run, victim), "acks must resume after session expiry\n{description}");
     // In the measured setup, sessions of 6 s expired 4 to 8 s after the last heartbeat of the
     // broker.
     let min = GAPS_MS.0 * 800 - 1_000_000;
@@ -83,16 +85,16 @@ fn check_times(run: &MeasuredRun, victim: u32) {
     assert!((min..=max).contains(&(to - from)), "a gap of {} µs\n{description}", to - from);
     let mut registrations = run.values(&format!("/brokers/ids/{victim}")).into_iter();
     let registered = registrations.find(|(at, value)| *at > back && value.is_some());
-    let registered = registered.expect("it registered again").0;
+    let registered = registered.expect("the broker re-registered").0;
     let states = run.values("/brokers/topics/t/partitions/0/state");
-    let in_sync = states.last().expect("there is a state").0;
+    let in_sync = states.last().expect("the partition state znode exists").0;
     let allowed = registered + 1..=registered + IN_SYNC_MS * 1_200;
     assert!(allowed.contains(&in_sync), "in sync at {in_sync}, not {allowed:?}\n{description}");
     let is_failure = |event| matches!(event, &KafkaClientEvent::DeliveryFailed { .. });
     assert!(!run.clients.since(0).any(|(.., event)| is_failure(event)), "a producer saw an error");
 }
 
-/// All states of a partition in order: controller epoch, leader, leader epoch and ISR.
+/// Asserts the full sequence of partition states: controller epoch, leader, leader epoch and ISR.
 #[track_caller]
 fn check_states(run: &MeasuredRun, topic: &str, expected: &[(i32, i32, i32, &str)]) {
     let values = run.values(&format!("/brokers/topics/{topic}/partitions/0/state"));
@@ -106,8 +108,8 @@ fn check_states(run: &MeasuredRun, topic: &str, expected: &[(i32, i32, i32, &str
     assert_eq!(states, json.collect::<Vec<_>>(), "{}", run.describe());
 }
 
-/// Every broker knows two leader epochs of `t-0`. The second starts at the log end offset of the
-/// new leader.
+/// Asserts that every broker's leader epoch cache has two entries for `t-0`, and that the second
+/// starts at the new leader's log end offset.
 fn check_epoch_cache(run: &MeasuredRun, leader: &str, epoch: i32) {
     let t = TopicPartition::new("t", 0);
     let start = run.brokers.since(0).find_map(|(_, broker, event)| match event {
@@ -118,7 +120,7 @@ fn check_epoch_cache(run: &MeasuredRun, leader: &str, epoch: i32) {
         }
         _ => None,
     });
-    let text = format!("0\n2\n0 0\n{epoch} {}\n", start.expect("the new leader led"));
+    let text = format!("0\n2\n0 0\n{epoch} {}\n", start.expect("the new leader took over"));
     for broker in ["kafka-1", "kafka-2", "kafka-3"] {
         assert_eq!(run.text_file(broker, "t-0/leader-epoch-checkpoint"), text, "{broker}");
     }
@@ -129,8 +131,8 @@ fn check_epoch_cache(run: &MeasuredRun, leader: &str, epoch: i32) {
 fn check_order(run: &MeasuredRun) {
     let down = run.step("down");
     let t = TopicPartition::new("t", 0);
-    let first = |broker: &str, is_it: &dyn Fn(&BrokerEvent) -> bool| {
-        let at = run.brokers.first(broker, down, is_it);
+    let first = |broker: &str, is_match: &dyn Fn(&BrokerEvent) -> bool| {
+        let at = run.brokers.first(broker, down, is_match);
         at.unwrap_or_else(|| panic!("an event is missing\n{}", run.describe()))
     };
     let noticed = first("kafka-3", &|event| {
@@ -193,7 +195,7 @@ fn a_leader_fails_with_acks_one() {
 }
 
 #[test]
-fn a_leader_fails_that_is_the_controller() {
+fn a_leader_that_is_also_the_controller_fails() {
     check_runs(3, "[3, 1, 2]", r#""all""#, |run| {
         let states = [(1, 3, 0, "3,1,2"), (2, -1, 1, "1,2"), (2, 1, 2, "1,2"), (2, 1, 2, "1,2,3")];
         check_states(run, "t", &states);
@@ -206,15 +208,15 @@ fn a_leader_fails_that_is_the_controller() {
         let controller = controller.as_deref().expect("there is a controller");
         assert!(controller.starts_with(r#"{"version":1,"brokerid":"#), "{controller}");
         assert!(!controller.contains(r#""brokerid":3"#), "{controller}");
-        assert_eq!(*elected, epochs[2].0, "both in one transaction");
+        assert_eq!(*elected, epochs[2].0, "both znodes are written in one transaction");
         let states = run.values("/brokers/topics/t/partitions/0/state");
         let order = [run.step("down"), expired_at(run, 3), *elected, states[1].0, states[2].0];
         assert!(order.is_sorted(), "{order:?}\n{}", run.describe());
     });
 }
 
-/// The duplicated records and the inversions of their order. As in the measurement, a record is
-/// sent every 2 ms and a batch needs 13 ms; the load lasts only as long as necessary.
+/// Returns the number of duplicate records and of reordered batches. As in the measurement, a
+/// record is sent every 2 ms and a batch takes 13 ms. The load runs only as long as necessary.
 fn duplicates_and_inversions(idempotent: bool, seed: u64) -> (u64, u64) {
     let rest = format!(
         r#"
@@ -237,18 +239,18 @@ steps = [
         .history
         .kafka
         .client_on(run.deployment.nodes["p1"])
-        .expect("it is a Kafka client");
+        .expect("p1 is a Kafka client");
     assert_eq!(producer.counts.acknowledged, 300, "{}", run.describe());
     (producer.counts.duplicated, producer.reordered_batches)
 }
 
 /// Measured: 3 to 8 duplicates and 4 inversions without idempotence, none with it.
 #[test]
-fn only_an_idempotent_producer_has_no_duplicates_and_keeps_its_order() {
+fn only_an_idempotent_producer_avoids_duplicates_and_reordering() {
     let runs: Vec<_> = (1..=50).map(|seed| duplicates_and_inversions(false, seed)).collect();
     let (duplicates, inversions) =
         runs.iter().fold((0, 0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
-    // The means, within 20 %.
+    // The means over 50 seeds must be within 20 % of the measurements.
     assert!((3 * 40..=8 * 60).contains(&duplicates), "{runs:?}");
     assert!((4 * 40..=4 * 60).contains(&inversions), "{runs:?}");
     for seed in 1..=50 {

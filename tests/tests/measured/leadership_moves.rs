@@ -1,5 +1,5 @@
-//! The leader of a partition is stopped with SIGTERM and started again. It is the preferred leader,
-//! so leadership moves twice, without a failure.
+//! Stops a partition leader with SIGTERM and restarts it. The broker is the preferred leader, so
+//! leadership moves twice without any failure.
 //!
 //! Measured with acks=all: no acknowledgement for 0.5 s after the SIGTERM, because the follower's
 //! fetch from the new leader was waiting for records of other partitions
@@ -13,7 +13,7 @@ use super::measured_run::{MeasuredRun, is_near, scenario, seeds};
 const SIGTERM_GAP_MS: u64 = 500;
 const RETURN_GAP_MS: u64 = 1_200;
 
-/// The producer uses `t-0`. Only broker 2 leads the other partitions, which are idle.
+/// The producer uses `t-0`. The other partitions are idle, and broker 2 leads all of them.
 fn scenario_stopping_the_leader() -> String {
     let topics = "kafka-config = { \"leader.imbalance.check.interval.seconds\" = 10 }\n\
          topics = [{ name = \"t\", replicas = [[1, 2, 3]] }, \
@@ -26,7 +26,7 @@ produce = { topic = "t", every = "10ms", acks = "all" }
 [timeline]
 steps = [
   { id = "leave", at = "12s..14s", do = "stop", nodes = "kafka-1" },
-  { id = "back", at = "leave + 6s", do = "restart", nodes = "kafka-1" },
+  { id = "back", at = "leave + 6s", do = "start", nodes = "kafka-1" },
 ]
 
 [expect]
@@ -36,16 +36,20 @@ eventually = [{ condition = "leader(t-0) is kafka-1", within = "20s after back" 
     scenario(3, 45, topics, rest)
 }
 
-/// The longest time without an acknowledgement in this period.
+/// The longest gap between acknowledgements from `from` to `to`.
 fn longest_gap(run: &MeasuredRun, from: u64, to: u64) -> u64 {
     let acked = run.clients.since(from).take_while(|(at, ..)| *at <= to);
-    let acked = acked.filter(|(.., one)| matches!(one, KafkaClientEvent::Acknowledged { .. }));
+    let acked = acked.filter(|(.., event)| matches!(event, KafkaClientEvent::Acknowledged { .. }));
     let times: Vec<u64> = acked.map(|(at, ..)| at).collect();
-    times.windows(2).map(|pair| pair[1] - pair[0]).max().expect("something was acknowledged")
+    times
+        .windows(2)
+        .map(|pair| pair[1] - pair[0])
+        .max()
+        .expect("at least two batches were acknowledged")
 }
 
 #[test]
-fn a_planned_move_of_leadership_is_noticed() {
+fn a_planned_leadership_change_briefly_stalls_the_producer() {
     let mut after_sigterm = Vec::new();
     for seed in seeds() {
         let run = MeasuredRun::of(&scenario_stopping_the_leader(), seed);
@@ -55,10 +59,10 @@ fn a_planned_move_of_leadership_is_noticed() {
         let returned = longest_gap(&run, back, u64::MAX);
         assert!(is_near(returned, RETURN_GAP_MS), "{returned} µs\n{}", run.describe());
     }
-    // The fetch had been waiting for a random part of the maximum time. If it ends while the
-    // new leader is still at work, this follower asks too early as well.
+    // The pending fetch has already waited for a random fraction of its maximum time. If it returns
+    // before the new leader is ready, this follower also sends its request too early.
     let early = after_sigterm.extract_if(.., |gap| is_near(*gap, RETURN_GAP_MS)).count();
-    assert!(early <= seeds().count() / 4, "{early} of them waited for the back-off");
+    assert!(early <= seeds().count() / 4, "{early} runs waited for the fetch backoff");
     let longest = after_sigterm.iter().max().copied().unwrap_or_default();
     assert!(is_near(longest, SIGTERM_GAP_MS), "{after_sigterm:?}");
 }

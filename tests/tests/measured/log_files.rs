@@ -1,4 +1,5 @@
-//! The files of a broker while it is running and after a clean shutdown: names, sizes and contents.
+//! Compares the names, sizes and contents of a broker's files with real Kafka, while the broker is
+//! running and after a clean shutdown.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +9,8 @@ use runner::deploy::Node;
 
 use super::measured_run::{MeasuredRun, scenario};
 
-/// A small topic with one segment, and 4000 records of 1000 bytes in segments of 1 MiB.
+/// Produces to two topics: a small one with a single segment, and one with 4000 records of 1000
+/// bytes in 1 MiB segments.
 fn producing(timeline: &str) -> String {
     let topics = r#"topics = [
       { name = "t10", partitions = 1, replication-factor = 3, replicas = [[1, 2, 3]] },
@@ -38,7 +40,8 @@ steps = [{ id = "stop", at = "18s", do = "stop", nodes = "kafka-1" }]
 fn open_files(run: &MeasuredRun, broker: &str, topic: &str) -> BTreeMap<String, u64> {
     match run.deployment.world.machine(run.deployment.nodes[broker]) {
         Some(Node::Broker(broker)) => {
-            let log = broker.log(&TopicPartition::new(topic, 0)).expect("it is a replica");
+            let log =
+                broker.log(&TopicPartition::new(topic, 0)).expect("the broker hosts a replica");
             log.file_sizes().into_iter().collect()
         }
         _ => panic!("{broker} is not a running broker"),
@@ -49,11 +52,11 @@ fn sizes(files: &[(&str, u64)]) -> BTreeMap<String, u64> {
     files.iter().map(|(name, size)| ((*name).to_owned(), *size)).collect()
 }
 
-/// The length of a batch of three records of five bytes without keys.
+/// The size of a batch of three keyless five-byte records.
 const BATCH: u64 = 61 + 3 * 12;
 
 #[test]
-fn the_files_of_a_running_broker() {
+fn files_of_a_running_broker_match_real_kafka() {
     let run = MeasuredRun::of(&producing(""), 1);
     for broker in ["kafka-1", "kafka-2", "kafka-3"] {
         let expected = sizes(&[
@@ -65,7 +68,7 @@ fn the_files_of_a_running_broker() {
         assert_eq!(open_files(&run, broker, "t10"), expected, "{broker}");
         assert_eq!(run.text_file(broker, "t10-0/leader-epoch-checkpoint"), "0\n1\n0 0\n");
         let log = "t10-0/00000000000000000000.log";
-        assert_eq!(run.file(broker, log), run.file("kafka-1", log), "byte by byte");
+        assert_eq!(run.file(broker, log), run.file("kafka-1", log), "replicas are byte-identical");
         check_segments(&run, broker);
         let active = sizes(&[
             ("00000000000000003072.index", 10_485_760),
@@ -101,14 +104,14 @@ fn check_segments(run: &MeasuredRun, broker: &str) {
 /// in.
 fn check_batch(run: &MeasuredRun) {
     let log = run.file("kafka-2", "t10-0/00000000000000000000.log");
-    let batch = &log[..usize::try_from(BATCH).expect("it is small")];
+    let batch = &log[..usize::try_from(BATCH).expect("the batch size fits in usize")];
     assert_eq!(batch[..17], [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 85, 0, 0, 0, 0, 2]);
     assert_eq!(batch[21..27], [0, 0, 0, 0, 0, 2], "CreateTime, not compressed, offsets to +2");
     assert!(batch[43..57].iter().all(|byte| *byte == 0xff), "no producer id");
     assert_eq!(batch[57..61], [0, 0, 0, 3]);
     for (number, record) in (0u8..).zip(batch[61..].chunks(12)) {
-        assert_eq!(record[..3], [0x16, 0, 0], "11 bytes, no attributes, the first one's time");
-        assert_eq!(record[3..6], [2 * number, 1, 10], "its offset, no key, five bytes");
+        assert_eq!(record[..3], [0x16, 0, 0], "11 bytes, no attributes, timestamp delta 0");
+        assert_eq!(record[3..6], [2 * number, 1, 10], "offset delta, no key, five-byte value");
         assert_eq!(record[11], 0, "no headers");
     }
     let stored = u32::from_be_bytes([batch[17], batch[18], batch[19], batch[20]]);
@@ -119,7 +122,7 @@ fn check_batch(run: &MeasuredRun) {
 }
 
 #[test]
-fn the_files_after_a_clean_shutdown() {
+fn files_after_a_clean_shutdown_match_real_kafka() {
     let run = MeasuredRun::of(&producing(STOP), 1);
     let broker = "kafka-1";
     let own = sizes(&[
@@ -157,7 +160,8 @@ fn the_files_after_a_clean_shutdown() {
     assert_eq!(offsets, [2048, 3072, 4000]);
 }
 
-/// Both offsets of both partitions, in any order; no entries if nothing was deleted.
+/// The high watermark and recovery point checkpoints list both partitions, in any order. The log
+/// start offset and cleaner checkpoints are empty because nothing was deleted.
 fn check_checkpoints(run: &MeasuredRun) {
     let broker = "kafka-1";
     for name in ["replication-offset-checkpoint", "recovery-point-offset-checkpoint"] {
@@ -197,8 +201,9 @@ steps = [
             .collect();
         directories.dedup();
         assert_eq!(directories.len(), 1, "{directories:?}");
-        let name = directories[0].strip_prefix("bs-test-0.").expect("it begins with its name");
-        let id = name.strip_suffix("-delete").expect("it is marked as deleted");
+        let name =
+            directories[0].strip_prefix("bs-test-0.").expect("the partition name is the prefix");
+        let id = name.strip_suffix("-delete").expect("the directory is marked for deletion");
         assert!(id.len() == 32 && id.bytes().all(|digit| digit.is_ascii_hexdigit()), "{id}");
         ids.insert(id.to_owned());
     }

@@ -1,5 +1,5 @@
-//! A run with the data that these tests compare: transactions with their times, events, and the
-//! remaining files.
+//! A run together with the data that these tests compare: timestamped ZooKeeper transactions,
+//! events, and the files left on disk.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -19,18 +19,18 @@ use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::Zxid;
 use zookeeper::txn::Txn;
 
-/// Times are in µs since the start of the run.
+/// A completed run. All times are in µs since the start of the run.
 pub struct MeasuredRun {
     pub run: Run,
     pub deployment: Deployment,
-    /// All events except those about single batches.
+    /// All broker events except per-batch events.
     pub brokers: Events<BrokerEvent>,
     pub clients: Events<KafkaClientEvent>,
     pub servers: Events<QuorumPeerEvent>,
     committed_at: BTreeMap<Zxid, u64>,
 }
 
-/// Events with their times and nodes.
+/// Events, each with its timestamp and node name.
 pub struct Events<E>(Vec<(u64, String, E)>);
 
 impl<E> Events<E> {
@@ -40,13 +40,14 @@ impl<E> Events<E> {
     }
 
     /// The time of the first matching event of a node after `after`.
-    pub fn first(&self, node: &str, after: u64, is_it: impl Fn(&E) -> bool) -> Option<u64> {
-        let mut events = self.since(after).filter(|(_, one, _)| *one == node);
-        events.find(|(.., event)| is_it(event)).map(|(at, ..)| at)
+    pub fn first(&self, node: &str, after: u64, is_match: impl Fn(&E) -> bool) -> Option<u64> {
+        let mut events = self.since(after).filter(|(_, source, _)| *source == node);
+        events.find(|(.., event)| is_match(event)).map(|(at, ..)| at)
     }
 }
 
-/// A scenario with three servers and this number of brokers, in the measured versions.
+/// Builds a scenario with three ZooKeeper servers and the given number of brokers, using the
+/// measured versions.
 pub fn scenario(brokers: u32, seconds: u32, cluster: &str, rest: &str) -> String {
     format!(
         "name = \"measured\"\nduration = \"{seconds}s\"\n[cluster]\nzookeeper = 3\n\
@@ -56,12 +57,12 @@ pub fn scenario(brokers: u32, seconds: u32, cluster: &str, rest: &str) -> String
 }
 
 impl MeasuredRun {
-    /// Runs a scenario and asserts that no check fails.
+    /// Runs a scenario and asserts that no invariant is violated.
     pub fn of(source: &str, seed: u64) -> Self {
         let scenario = scenario::parse(source, "measured").unwrap_or_else(|problems| {
             panic!("does not parse:\n{}", scenario::render(&problems, false));
         });
-        let cluster = scenario.build_cluster(None).expect("it defines its own cluster");
+        let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
         let plan = plan::make_plan(&scenario, &cluster, seed);
         let mut brokers = Vec::new();
         let mut clients = Vec::new();
@@ -102,13 +103,13 @@ impl MeasuredRun {
     pub fn describe(&self) -> String {
         let mut text = self.run.timeline();
         for violation in &self.run.violations {
-            writeln!(text, "{}: {}", violation.check, violation.message)
+            writeln!(text, "{}: {}", violation.invariant, violation.message)
                 .expect("writing to memory cannot fail");
         }
         text
     }
 
-    /// When a step was executed.
+    /// The time at which a step was executed.
     pub fn step(&self, id: &str) -> u64 {
         self.run.steps.iter().find(|step| step.id == id).expect("the step was executed").at.micros()
     }
@@ -120,12 +121,12 @@ impl MeasuredRun {
     /// The data tree of a server.
     pub fn tree(&self, server: &str) -> &DataTree {
         match self.deployment.world.machine(self.deployment.nodes[server]) {
-            Some(Node::ZooKeeper(server)) => server.tree().expect("it runs"),
+            Some(Node::ZooKeeper(server)) => server.tree().expect("the server is running"),
             _ => panic!("{server} is not a running server"),
         }
     }
 
-    /// All committed transactions in order: time, zxid and what they did.
+    /// All committed transactions in order, as time, zxid and description.
     pub fn transactions(&self) -> Vec<(u64, Zxid, String)> {
         let committed = self.committed();
         let records = committed.txns.iter().filter_map(|(zxid, _)| committed.record(*zxid));
@@ -133,7 +134,7 @@ impl MeasuredRun {
         transactions.map(|(zxid, what)| (self.committed_at(zxid), zxid, what)).collect()
     }
 
-    /// 0 for transactions that a new leader found in its log.
+    /// The commit time of a transaction, or 0 if a new leader found it in its log.
     fn committed_at(&self, zxid: Zxid) -> u64 {
         self.committed_at.get(&zxid).copied().unwrap_or_default()
     }
@@ -143,7 +144,8 @@ impl MeasuredRun {
         let versions = self.committed().znode_versions.get(path).into_iter().flatten();
         let text = |data: &[u8]| String::from_utf8_lossy(data).into_owned();
         let values = versions.map(|(zxid, znode)| {
-            let data = znode.as_ref().map(|one| one.data.as_deref().map(text).unwrap_or_default());
+            let data =
+                znode.as_ref().map(|znode| znode.data.as_deref().map(text).unwrap_or_default());
             (self.committed_at(*zxid), data)
         });
         values.collect()
@@ -152,10 +154,11 @@ impl MeasuredRun {
     /// The longest period without an acknowledgement after `after`.
     pub fn longest_gap(&self, after: u64) -> (u64, u64) {
         let acked = self.clients.since(after);
-        let acked = acked.filter(|(.., one)| matches!(one, KafkaClientEvent::Acknowledged { .. }));
+        let acked =
+            acked.filter(|(.., event)| matches!(event, KafkaClientEvent::Acknowledged { .. }));
         let times: Vec<u64> = acked.map(|(at, ..)| at).collect();
         let gaps = times.windows(2).map(|pair| (pair[0], pair[1]));
-        gaps.max_by_key(|(from, to)| to - from).expect("something was acknowledged")
+        gaps.max_by_key(|(from, to)| to - from).expect("at least two batches were acknowledged")
     }
 
     /// A file in a broker's log directory.
@@ -166,13 +169,13 @@ impl MeasuredRun {
     }
 
     pub fn text_file(&self, broker: &str, name: &str) -> String {
-        String::from_utf8(self.file(broker, name)).expect("it is a text")
+        String::from_utf8(self.file(broker, name)).expect("the file is UTF-8")
     }
 
-    /// The files in a subfolder of a broker's log directory (`""` for the directory itself), with
-    /// their sizes.
-    pub fn files(&self, broker: &str, folder: &str) -> BTreeMap<String, u64> {
-        let prefix = format!("/kafka/{folder}");
+    /// The files in a subdirectory of a broker's log directory (`""` for the directory itself),
+    /// with their sizes.
+    pub fn files(&self, broker: &str, directory: &str) -> BTreeMap<String, u64> {
+        let prefix = format!("/kafka/{directory}");
         let files = self.deployment.world.files(self.deployment.nodes[broker]);
         let files = files.filter_map(|(path, length)| Some((path.strip_prefix(&prefix)?, length)));
         let files = files.filter(|(name, _)| !name.contains('/'));
@@ -207,7 +210,7 @@ pub fn is_near(micros: u64, measured_ms: u64) -> bool {
     (measured_ms * 800..=measured_ms * 1_200).contains(&micros)
 }
 
-/// The seeds with which a recorded value is compared: 1 to 16, or those in `REHEARSAL_SEEDS`.
+/// The seeds used for comparisons with measurements: `REHEARSAL_SEEDS`, or 1 to 16 by default.
 pub fn seeds() -> RangeInclusive<u64> {
     tests::seeds_or(1..=16)
 }

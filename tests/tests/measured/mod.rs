@@ -3,8 +3,8 @@
 //! be identical, except for ids and timestamps. Times that follow from the configuration are also
 //! compared, but not those that depend on the speed of the machine.
 //!
-//! `recorded_values` compares single values of other recordings and versions. Further ones are
-//! stated by scenarios of the library, for any number of seeds:
+//! `recorded_values` compares individual measurements from other recordings and versions. The
+//! following observations are asserted by library scenarios, for any number of seeds:
 //!
 //! | recorded | scenario |
 //! |---|---|

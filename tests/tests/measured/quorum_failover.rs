@@ -1,11 +1,12 @@
-//! Elections among three controllers of Kafka 3.9.0 with default settings.
+//! Compares elections among three controllers with measurements of Kafka 3.9.0 with default
+//! settings.
 
 use broker::event::BrokerEvent;
 use kraft::raft::{RaftEvent, RaftRole};
 
 use super::measured_run::{MeasuredRun, is_near, seeds};
 
-/// The changes of state after the fault: µs since then, the new state and its epoch.
+/// The Raft state transitions after the fault, as µs since the fault, new role and epoch.
 fn transitions(verb: &str, nodes: &str, seconds: u32, seed: u64) -> Vec<(u64, RaftRole, i32)> {
     let scenario = format!(
         r#"name = "recorded"
@@ -24,7 +25,7 @@ timeline.steps = [{{ id = "down", at = "8s..9s", do = "{verb}", nodes = "{nodes}
     transitions.collect()
 }
 
-/// When the first leader was elected, and in which epoch.
+/// The time and epoch of the first successful election.
 fn election(transitions: &[(u64, RaftRole, i32)]) -> (u64, i32) {
     let elected = transitions.iter().find(|(_, role, _)| *role == RaftRole::Leader);
     elected.map(|(at, _, epoch)| (*at, *epoch)).expect("a leader is elected")
@@ -47,18 +48,18 @@ fn the_first_vote_after_a_crash_is_split() {
     };
     let mut times: Vec<_> = seeds().map(failover).collect();
     times.sort_unstable();
-    let [least, lower, median, upper, most] =
+    let [min, lower, median, upper, max] =
         [0, 1, 2, 3, 4].map(|n| times[(times.len() - 1) * n / 4]);
-    assert!(is_near(least, 2_805) && most <= 4_688 * 1_200, "{times:?}");
+    assert!(is_near(min, 2_805) && max <= 4_688 * 1_200, "{times:?}");
     assert!(median.abs_diff(3_230_000) < 300_000, "{times:?}");
-    // The middle half of the recorded times spans 0.33 s.
+    // The interquartile range of the measured times is 0.33 s.
     assert!((165_000..660_000).contains(&(upper - lower)), "{times:?}");
 }
 
-/// Two handovers took 0.218 and 0.547 s, with one candidate each. Ours can be faster: the time is
-/// that of the general model of work.
+/// Two measured handovers took 0.218 and 0.547 s, with one candidate each. The simulation can be
+/// faster, because the time comes from its generic model of processing time.
 #[test]
-fn a_leader_that_is_stopped_names_its_successor() {
+fn a_resigning_leader_nominates_its_successor() {
     for seed in seeds() {
         let all = transitions("stop", "controller.leader", 11, seed);
         let candidates = all.iter().filter(|(_, role, _)| *role == RaftRole::Candidate).count();
@@ -67,9 +68,10 @@ fn a_leader_that_is_stopped_names_its_successor() {
     }
 }
 
-/// From epoch 1, it reached 25, 50, 74, 98 and 122 after one to five minutes.
+/// Starting from epoch 1, the real controller reached epochs 25, 50, 74, 98 and 122 after one to
+/// five minutes.
 #[test]
-fn a_lone_controller_raises_its_epoch_for_ever() {
+fn a_lone_controller_increments_its_epoch_indefinitely() {
     for seed in seeds() {
         let all =
             transitions("kill", "controller.leader, any 1 of controller.followers", 310, seed);

@@ -1,5 +1,5 @@
-//! Single values that were recorded on real clusters. Those that a scenario can state are in
-//! `scenarios/library`.
+//! Compares the simulation with individual values measured on real clusters. Values that can be
+//! written as scenario expectations are in `scenarios/library`.
 
 use broker::event::BrokerEvent;
 use kafka_client::event::KafkaClientEvent;
@@ -15,19 +15,19 @@ fn scenario(version: &str, seconds: u32, cluster: &str, rest: &str) -> String {
     )
 }
 
-/// Runs all seeds. Returns a value of each run, the smallest first.
+/// Runs all seeds and returns one value per run, in ascending order.
 fn measure(scenario: &str, mut value: impl FnMut(&MeasuredRun) -> u64) -> Vec<u64> {
     let mut values: Vec<_> = seeds().map(|seed| value(&MeasuredRun::of(scenario, seed))).collect();
     values.sort_unstable();
     values
 }
 
-/// A leader was paused for 20 s. On waking it lost 16 of the 40,000 records that a producer with
-/// acks=1 had sent, and in another recording, in which ISR updates held no lock, all 4,018 that had
-/// been waiting.
+/// A real leader was paused for 20 s. On resuming, it lost 16 of the 40,000 records sent by an
+/// acks=1 producer. In another recording, where ISR updates held no lock, it lost all 4,018 queued
+/// records.
 #[test]
 #[ignore = "full suite"]
-fn a_paused_leader_loses_what_it_accepts_on_waking() {
+fn a_paused_leader_loses_the_records_it_accepts_on_resuming() {
     let rest = r#"
 [[clients]]
 id      = "p1"
@@ -44,12 +44,12 @@ allowed-losses = [{ records = "acked(t)", rule = "acks=1" }]
             run.run.losses.iter().map(|loss| loss.records).sum()
         })
     };
-    // It is a race. One recording shows that this outcome is common, but not that it is the median:
-    // here about half of all seeds have it.
+    // The outcome depends on a race. A single recording suggests that a small loss is common, but
+    // not that it is the median. About half of the simulated runs have a small loss.
     let is_like_recording = |lost: &[u64]| lost[0] >= 1 && lost[lost.len() / 3] <= 19;
     let few = lost("2.3", "");
-    assert!(is_like_recording(&few), "often what was in flight: {few:?}");
-    assert!(few[few.len() - 1] >= 3_214, "sometimes everything: {few:?}");
+    assert!(is_like_recording(&few), "often only in-flight records are lost: {few:?}");
+    assert!(few[few.len() - 1] >= 3_214, "sometimes all queued records are lost: {few:?}");
     // The bound still rejects a model in which an ISR update does not block the partition.
     let unblocked = lost("2.3", "kafka-mechanisms = { isr-write = 'non-blocking' }");
     assert!(!is_like_recording(&unblocked), "{unblocked:?}");
@@ -58,9 +58,9 @@ allowed-losses = [{ records = "acked(t)", rule = "acks=1" }]
     assert!(all[0] >= 3_214 && all[all.len() - 1] <= 4_822, "{all:?}");
 }
 
-/// The tools wait for a controller that has vanished: 120 s in Kafka 2.3, 60 s in 2.5.
+/// The admin tools wait for an unreachable controller for 120 s in Kafka 2.3 and 60 s in 2.5.
 #[test]
-fn admin_tools_give_up_after_the_time_of_each_version() {
+fn admin_tools_time_out_after_the_version_specific_timeout() {
     let rest = r#"
 [timeline]
 steps = [
@@ -74,7 +74,7 @@ steps = [
             let ended = |event: &KafkaClientEvent| {
                 matches!(event, KafkaClientEvent::AdminCommandFinished { .. })
             };
-            let (at, ..) = events.find(|(.., event)| ended(event)).expect("it has ended");
+            let (at, ..) = events.find(|(.., event)| ended(event)).expect("the admin tool exited");
             at - run.step("create")
         });
         assert!(
@@ -84,7 +84,8 @@ steps = [
     }
 }
 
-/// 60 MB take half a second on a link of 1 Gbit/s, and the broker 2 to 5 s to start before that.
+/// The broker takes 2 to 5 s to start, and then half a second to replicate 60 MB over a 1 Gbit/s
+/// link.
 #[test]
 #[ignore = "full suite"]
 fn a_restarted_broker_starts_and_catches_up() {
@@ -96,7 +97,7 @@ produce = { topic = "t", rate = "40/s", records = 10, bytes = 10000, acks = 1 }
 [timeline]
 steps = [
   { id = "stop", at = "6s", do = "stop", nodes = "kafka-2" },
-  { id = "back", at = "stop + 15s", do = "restart", nodes = "kafka-2" },
+  { id = "back", at = "stop + 15s", do = "start", nodes = "kafka-2" },
 ]
 "#;
     let scenario = scenario("2.5", 32, cluster, rest);
@@ -104,12 +105,16 @@ steps = [
     let start_times = measure(&scenario, |run| {
         let back = run.step("back");
         let is_registered = |event: &BrokerEvent| matches!(event, BrokerEvent::Registered { .. });
-        let registered = run.brokers.first("kafka-2", back, is_registered).expect("it starts");
+        let registered =
+            run.brokers.first("kafka-2", back, is_registered).expect("the broker registers");
         let is_in_sync = |event: &BrokerEvent| match event {
             BrokerEvent::IsrUpdated { isr, .. } => isr.contains(&BrokerId(2)),
             _ => false,
         };
-        let in_sync = run.brokers.first("kafka-1", registered, is_in_sync).expect("it catches up");
+        let in_sync = run
+            .brokers
+            .first("kafka-1", registered, is_in_sync)
+            .expect("the broker rejoins the ISR");
         catch_up_times.push(in_sync - registered);
         registered - back
     });
@@ -122,10 +127,10 @@ steps = [
     assert!(catch_up_times.iter().all(is_expected), "{catch_up_times:?}");
 }
 
-/// With five servers, an election fails now and then, and the next one begins when `initLimit` has
-/// passed: 20 s (ZOOKEEPER-3109).
+/// With five servers, an election occasionally fails, and the next one starts after `initLimit`
+/// expires (20 s). See ZOOKEEPER-3109.
 #[test]
-fn an_election_of_five_servers_may_fail() {
+fn an_election_among_five_servers_may_fail() {
     let scenario = "name = \"five\"\nduration = \"40s\"\n[cluster]\nzookeeper = 5\n[timeline]\n\
                     steps = [{ id = \"down\", at = \"8s..9s\", do = \"kill\", nodes = \
                     \"zk.leader\" }]\n";
@@ -146,8 +151,8 @@ fn an_election_of_five_servers_may_fail() {
 /// Kafka 2.3 lets a follower rejoin the ISR while its broker is not registered (KAFKA-9338).
 #[test]
 fn a_follower_without_a_session_rejoins_the_isr() {
-    let path =
-        tests::root().join("scenarios/failing/isr-joined-too-early--joins-in-an-old-epoch.toml");
+    let path = tests::root()
+        .join("scenarios/failing/isr-joined-too-early--follower-joins-with-stale-epoch.toml");
     for seed in seeds() {
         let run = tests::run_scenario(&path, seed);
         let held = run.expectations.iter().all(|expectation| expectation.has_held());

@@ -1,4 +1,4 @@
-//! Kafka's znodes: their contents, their versions and the order in which they are written.
+//! Compares Kafka's znodes with a real cluster: contents, versions and write order.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use zookeeper::id::SessionId;
 
 use super::measured_run::{MeasuredRun, scenario};
 
-/// Repeats all operations on the measured cluster before its data tree was read.
+/// Replays the operations that were run on the measured cluster before its data tree was dumped.
 const TIMELINE: &str = r#"
 [timeline]
 steps = [
@@ -79,12 +79,12 @@ fn tree(run: &MeasuredRun, server: &str) -> String {
         let data = match znode.data() {
             None => "null".to_owned(),
             Some(data) if data.is_empty() => "''".to_owned(),
-            Some(data) => anonymous(path, &String::from_utf8_lossy(data)),
+            Some(data) => redact(path, &String::from_utf8_lossy(data)),
         };
         let stat = znode.stat();
         lines.push(format!("{path} {data} {} {}", stat.version, stat.cversion));
         assert_eq!(stat.aversion, 0);
-        let acl = znode.acl().iter().map(|one| (one.perms, &*one.scheme, &*one.id));
+        let acl = znode.acl().iter().map(|entry| (entry.perms, &*entry.scheme, &*entry.id));
         assert_eq!(acl.collect::<Vec<_>>(), [(31, "world", "anyone")], "{path}");
     }
     lines.push(String::new());
@@ -92,7 +92,7 @@ fn tree(run: &MeasuredRun, server: &str) -> String {
 }
 
 /// Replaces timestamps, the cluster id, and the id of the broker that started first.
-fn anonymous(path: &str, data: &str) -> String {
+fn redact(path: &str, data: &str) -> String {
     let data = blank(data, "\"timestamp\":\"", "\"", "…");
     let data = if path == "/cluster/id" { blank(&data, "\"id\":\"", "\"", "…") } else { data };
     let data = blank(&data, "\"brokerid\":", ",", "N");
@@ -102,13 +102,13 @@ fn anonymous(path: &str, data: &str) -> String {
 /// Replaces the text between `before` and `after`.
 fn blank(text: &str, before: &str, after: &str, instead: &str) -> String {
     let Some(start) = text.find(before).map(|at| at + before.len()) else { return text.to_owned() };
-    let end = start + text[start..].find(after).expect("what begins ends");
-    assert!(end > start, "nothing in {text}");
+    let end = start + text[start..].find(after).expect("the closing delimiter exists");
+    assert!(end > start, "empty value in {text}");
     format!("{}{instead}{}", &text[..start], &text[end..])
 }
 
 #[test]
-fn znodes_are_as_measured() {
+fn znodes_match_the_measured_cluster() {
     let run = MeasuredRun::of(&scenario(3, 30, "", TIMELINE), 1);
     assert_eq!(run.run.inconclusive_reasons, []);
     for server in ["zk-1", "zk-2", "zk-3"] {
@@ -118,29 +118,30 @@ fn znodes_are_as_measured() {
     check_orders(&run);
 }
 
-/// The owners of ephemeral znodes, and znodes that were written in the same transaction.
+/// Checks the owners of ephemeral znodes, and which znodes were written in the same transaction.
 fn check_stats(run: &MeasuredRun) {
     let tree = run.tree("zk-1");
-    let stat = |path: &str| tree.stat(path).unwrap_or_else(|| panic!("{path} is there"));
+    let stat = |path: &str| tree.stat(path).unwrap_or_else(|| panic!("{path} does not exist"));
     let mut owners = BTreeMap::new();
     for (path, znode) in tree.iter() {
         let stat = znode.stat();
         if stat.ephemeral_owner != SessionId::NONE {
             owners.insert(path.to_string(), stat.ephemeral_owner);
         }
-        let told = (stat.num_children == 0).then_some(stat.pzxid);
+        let leaf_pzxid = (stat.num_children == 0).then_some(stat.pzxid);
         let removed = path.as_ref() == "/admin/delete_topics";
-        assert!(removed || told.is_none_or(|pzxid| pzxid == stat.czxid), "{path}");
+        assert!(removed || leaf_pzxid.is_none_or(|pzxid| pzxid == stat.czxid), "{path}");
     }
     let ephemerals = ["/brokers/ids/1", "/brokers/ids/2", "/brokers/ids/3", "/controller"];
     assert_eq!(owners.keys().collect::<Vec<_>>(), ephemerals);
-    let controller =
-        String::from_utf8_lossy(tree.get("/controller").and_then(|one| one.data()).expect("data"));
+    let controller = String::from_utf8_lossy(
+        tree.get("/controller").and_then(|znode| znode.data()).expect("data"),
+    );
     let id = controller.split("\"brokerid\":").nth(1).and_then(|rest| rest.chars().next());
     let registration = format!("/brokers/ids/{}", id.expect("there is a controller"));
     assert_eq!(owners["/controller"], owners[&registration]);
     for broker in &ephemerals[..3] {
-        assert_eq!(stat(broker).czxid, stat(broker).mzxid, "created and set in one");
+        assert_eq!(stat(broker).czxid, stat(broker).mzxid, "created and set in one multi");
     }
     assert!(stat("/controller_epoch").czxid < stat("/controller").czxid);
     assert_eq!(stat("/controller_epoch").mzxid, stat("/controller").czxid);
@@ -155,7 +156,8 @@ fn after(run: &MeasuredRun, step: &str) -> Vec<String> {
     within.map(|(_, _, what)| what).collect()
 }
 
-/// The znodes of a topic's partitions are created in this order: all partitions, then all states.
+/// The znodes of a topic's partitions are created in this order: all partition znodes, then all
+/// `state` znodes.
 fn partitions(topic: &str, order: &[u32]) -> Vec<String> {
     let path = |number| format!("create /brokers/topics/{topic}/partitions/{number}");
     let nodes = order.iter().map(path);
@@ -198,8 +200,8 @@ fn check_orders(run: &MeasuredRun) {
     assert_eq!(after(run, "six"), altered);
 }
 
-/// All transactions of a broker that starts with a missing chroot. A create that fails because its
-/// parent is missing also uses a zxid.
+/// All transactions written by a broker that starts before its chroot exists. A create that fails
+/// because the parent is missing also consumes a zxid.
 const START: [&str; 30] = [
     "create /kafka01",
     "end of session",
@@ -239,11 +241,11 @@ fn a_starting_broker_writes_in_the_measured_order() {
         r#"kafka-config = { "zookeeper.connect" = "zk-1:2181,zk-2:2181,zk-3:2181/kafka01" }"#;
     let run = MeasuredRun::of(&scenario(1, 15, cluster, ""), 1);
     let all: Vec<_> = run.transactions().into_iter().map(|(_, _, what)| what).collect();
-    let first = all.iter().position(|what| what == START[0]).expect("the chroot is made");
-    let made: Vec<_> = all[first..].iter().map(String::as_str).chain([""]).collect();
-    assert_eq!(made, START, "{}", run.describe());
+    let first = all.iter().position(|what| what == START[0]).expect("the chroot is created");
+    let actual: Vec<_> = all[first..].iter().map(String::as_str).chain([""]).collect();
+    assert_eq!(actual, START, "{}", run.describe());
     let zxids: Vec<_> = run.transactions()[first..].iter().map(|(_, zxid, _)| zxid.0).collect();
-    assert!(zxids.windows(2).all(|pair| pair[0] + 1 == pair[1]), "no zxid is left out");
+    assert!(zxids.windows(2).all(|pair| pair[0] + 1 == pair[1]), "zxids are consecutive");
     let block = run.values("/kafka01/latest_producer_id_block");
     let text = r#"{"version":1,"broker":1,"block_start":"0","block_end":"999"}"#;
     assert_eq!(block.last().and_then(|(_, value)| value.as_deref()), Some(text));
@@ -255,10 +257,10 @@ fn a_broker_that_shuts_down_deletes_its_znodes() {
         "[timeline]\nsteps = [{ id = \"stop\", at = \"10s\", do = \"stop\", nodes = \"kafka-1\" }]";
     let run = MeasuredRun::of(&scenario(1, 15, "", rest), 1);
     let tree = run.tree("zk-1");
-    let ids = tree.stat("/brokers/ids").expect("it stays");
+    let ids = tree.stat("/brokers/ids").expect("the znode is persistent");
     assert_eq!((ids.cversion, ids.num_children), (2, 0));
     assert_eq!(tree.get("/controller"), None);
-    let epoch = tree.get("/controller_epoch").expect("it stays");
+    let epoch = tree.get("/controller_epoch").expect("the znode is persistent");
     assert_eq!((epoch.data().map(|data| &data[..]), epoch.stat().version), (Some(&b"1"[..]), 1));
-    assert_eq!(tree.sessions().len(), 0, "its session is closed, too");
+    assert_eq!(tree.sessions().len(), 0, "the broker's session is also closed");
 }

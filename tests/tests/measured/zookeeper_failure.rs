@@ -8,19 +8,18 @@ use zookeeper::id::{Epoch, ServerId};
 
 use super::measured_run::{MeasuredRun, scenario};
 
-/// The maximum time without an acknowledgement, in ms, with a follower and with the leader killed.
-/// Neither occurred at the time of the kill.
+/// The longest measured gap between acknowledgements, in ms, in the follower test and in the leader
+/// test. Neither gap coincided with the kill.
 const GAPS_MS: [u64; 2] = [128, 348];
-/// The shortest and the longest time from the kill of the leader until a new one serves, in ms.
+/// The minimum and maximum time from killing the leader until a new leader is serving, in ms.
 const ELECTED_MS: [u64; 2] = [500, 1_250];
-/// The time from the kill of the leader until the last broker has reconnected, in ms.
+/// The time from killing the leader until the last broker reconnects, in ms.
 const RECONNECTED_MS: u64 = 3_082;
-/// The time from the start of a server until it serves as a follower, in ms, without the start of
-/// its process.
+/// The time a restarted server takes to serve as a follower, in ms, excluding process startup.
 const SERVES_MS: u64 = 250;
 
-/// Kills a server and restarts it after this time. Sessions, registrations and leaders do not
-/// change, and producers are not affected.
+/// Kills a server and restarts it after `back`. Asserts that sessions, registrations and leaders do
+/// not change, and that producers are not affected.
 fn kill(victim: &str, back: &str, seed: u64, gap_ms: u64) -> MeasuredRun {
     let topics = r#"topics = [{ name = "t", partitions = 1, replication-factor = 3 }]"#;
     let rest = format!(
@@ -32,7 +31,7 @@ produce = {{ topic = "t", every = "5ms", acks = "all" }}
 [timeline]
 steps = [
   {{ id = "down", at = "10s..14s", do = "kill", nodes = "{victim}" }},
-  {{ id = "back", at = "down + {back}", do = "restart", nodes = "{victim}" }},
+  {{ id = "back", at = "down + {back}", do = "start", nodes = "{victim}" }},
 ]
 "#
     );
@@ -44,7 +43,7 @@ steps = [
     let changed = run.transactions().into_iter().any(|(at, _, what)| {
         at >= down && (what.contains("session") || what.contains("/brokers/ids"))
     });
-    assert!(!changed, "a session began or ended\n{description}");
+    assert!(!changed, "a session was opened or closed\n{description}");
     let is_failure = |event: &KafkaClientEvent| {
         matches!(event, KafkaClientEvent::DeliveryFailed { .. } | KafkaClientEvent::Retrying { .. })
     };
@@ -65,42 +64,43 @@ steps = [
 }
 
 /// The restarted server is synchronised with a DIFF and serves as a follower.
-fn check_return(run: &MeasuredRun, victim: &str, leader: &str) {
+fn check_rejoin(run: &MeasuredRun, victim: &str, leader: &str) {
     let back = run.step("back");
     let is_looking =
         |event: &QuorumPeerEvent| matches!(event, QuorumPeerEvent::LookingForLeader { .. });
-    let looking = run.servers.first(victim, back, is_looking).expect("it looks for the leader");
+    let looking = run.servers.first(victim, back, is_looking).expect("the server enters LOOKING");
     let sid = ServerId(victim.trim_start_matches("zk-").parse().expect("servers are numbered"));
     let is_diff = |event: &QuorumPeerEvent| {
         matches!(event, QuorumPeerEvent::FollowerSyncStarted { follower, mode: "DIFF", .. }
             if *follower == sid)
     };
-    let diff = run.servers.first(leader, back, is_diff).expect("it gets a DIFF");
+    let diff = run.servers.first(leader, back, is_diff).expect("the leader sends a DIFF");
     let is_serving =
         |event: &QuorumPeerEvent| matches!(event, QuorumPeerEvent::FollowerServing { .. });
-    let serving = run.servers.first(victim, back, is_serving).expect("it follows");
+    let serving =
+        run.servers.first(victim, back, is_serving).expect("the server becomes a follower");
     assert!([looking, diff, serving].is_sorted(), "{}", run.describe());
     assert!(serving - looking <= SERVES_MS * 1_200, "{}", run.describe());
 }
 
 #[test]
-fn nobody_notices_the_loss_of_a_follower() {
+fn losing_a_follower_has_no_impact() {
     for seed in [1, 2, 3] {
         let run = kill("zk-1", "23s", seed, GAPS_MS[0]);
         let is_looking =
             |event: &QuorumPeerEvent| matches!(event, QuorumPeerEvent::LookingForLeader { .. });
         for other in ["zk-2", "zk-3"] {
             let looking = run.servers.first(other, run.step("down"), is_looking);
-            assert_eq!(looking, None, "{other} looks for a leader\n{}", run.describe());
+            assert_eq!(looking, None, "{other} started an election\n{}", run.describe());
         }
-        check_return(&run, "zk-1", "zk-3");
+        check_rejoin(&run, "zk-1", "zk-3");
     }
 }
 
-/// The times of 50 seeds differ as those of real servers do: a vote may come too early to be
-/// counted, and a follower may connect before its leader listens.
+/// Election times vary across 50 seeds as they do on real servers: a vote may arrive too early to
+/// be counted, and a follower may connect before its leader is listening.
 #[test]
-fn a_new_leader_serves_after_half_a_second_to_one_and_a_quarter() {
+fn a_new_leader_serves_after_500_to_1250_ms() {
     let since_3_9_3 = "synchronisation = \"diff-sync\"";
     for (version, mechanisms) in [("3.4.14", ""), ("3.6.3", ""), ("3.6.3", since_3_9_3)] {
         let scenario = format!(
@@ -123,19 +123,23 @@ fn a_new_leader_serves_after_half_a_second_to_one_and_a_quarter() {
         times.sort_unstable();
         let [low, high] = [ELECTED_MS[0] * 8 / 10, ELECTED_MS[1] * 12 / 10];
         assert!(times[0] >= low && times[42] <= high, "{version}: {times:?}");
-        // Up to 3.4, a refused connection costs a second; if two votes were lost before, more.
+        // Up to ZooKeeper 3.4, a refused connection adds a second, or more if two votes were
+        // already lost.
         assert!(times[49] <= high + 250, "{version}: {times:?}");
-        assert!(times[49] > times[0] + 150, "{version}: some votes come too early: {times:?}");
+        assert!(
+            times[49] > times[0] + 150,
+            "{version}: some votes should arrive too early: {times:?}"
+        );
     }
 }
 
 #[test]
-fn a_new_zookeeper_leader_is_elected_without_harm_to_kafka() {
+fn a_new_zookeeper_leader_is_elected_without_impact_to_kafka() {
     for seed in [1, 2, 3] {
         let run = kill("zk-3", "17s", seed, GAPS_MS[1]);
         let down = run.step("down");
-        let first = |server: &str, is_it: &dyn Fn(&QuorumPeerEvent) -> bool| {
-            let at = run.servers.first(server, down, is_it);
+        let first = |server: &str, is_match: &dyn Fn(&QuorumPeerEvent) -> bool| {
+            let at = run.servers.first(server, down, is_match);
             at.unwrap_or_else(|| panic!("an event is missing\n{}", run.describe()))
         };
         for survivor in ["zk-1", "zk-2"] {
@@ -160,7 +164,7 @@ fn a_new_zookeeper_leader_is_elected_without_harm_to_kafka() {
         let sessions = sessions.filter(|(.., event)| matches!(event, BrokerEvent::Session(_)));
         let reconnected = sessions.map(|(at, ..)| at).max().unwrap_or(down);
         assert!(reconnected - down <= RECONNECTED_MS * 1_200, "{}", run.describe());
-        check_return(&run, "zk-3", "zk-2");
+        check_rejoin(&run, "zk-3", "zk-2");
         let epochs = &run.committed().established_leaders;
         assert_eq!(epochs.last_key_value().map(|(epoch, _)| *epoch), Some(Epoch(2)));
     }

@@ -31,7 +31,7 @@ pub fn run(command: &mut Command) -> Result<()> {
     run_accepting(command, &[0])
 }
 
-/// Runs a command that must end with one of these exit codes.
+/// Runs a command that must exit with one of `exit_codes`.
 pub fn run_accepting(command: &mut Command, exit_codes: &[i32]) -> Result<()> {
     let status = status(command)?;
     let is_accepted = status.code().is_some_and(|code| exit_codes.contains(&code));
@@ -48,7 +48,8 @@ pub fn read(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-/// The command that builds `release/rehearsal` in `target_dir`, with the features of a release.
+/// Returns the command that builds `release/rehearsal` in `target_dir`, with all features enabled
+/// as in a published release.
 pub fn cargo_build(workspace: &Path, target_dir: &Path) -> Command {
     let mut cargo = new("cargo");
     cargo.current_dir(workspace);
@@ -84,10 +85,10 @@ impl ScriptArgs {
         self.pass_to(new("node").arg(root().join("reports/page/scripts").join(script)))
     }
 
-    fn pass_to(&self, script: &mut Command) -> Result<ExitCode> {
+    fn pass_to(&self, command: &mut Command) -> Result<ExitCode> {
         // `clients differential` calls back into this binary for `real-kafka`.
-        script.env("XTASK", env::current_exe()?).args(&self.arguments);
-        let code = status(script)?.code().and_then(|code| u8::try_from(code).ok());
+        command.env("XTASK", env::current_exe()?).args(&self.arguments);
+        let code = status(command)?.code().and_then(|code| u8::try_from(code).ok());
         Ok(code.map_or(ExitCode::FAILURE, ExitCode::from))
     }
 }

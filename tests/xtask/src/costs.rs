@@ -1,5 +1,4 @@
-//! Measures what the project costs to build and to run, and compares that with
-//! `tests/budgets.toml`.
+//! Measures the project's build and runtime costs, and compares them with `tests/budgets.toml`.
 //!
 //! Counts and sizes are enforced. CPU times depend on the machine, so they are only printed.
 
@@ -31,7 +30,7 @@ struct Budgets {
     times: BTreeMap<String, f64>,
 }
 
-/// Measured values by their keys in the budget file.
+/// Measured values, each with its key in the budget file.
 type Costs = Vec<(&'static str, f64)>;
 
 pub fn main(args: &CostsArgs) -> Result<ExitCode> {
@@ -85,10 +84,11 @@ fn crates(arguments: &str) -> Result<BTreeSet<String>> {
 fn binary_costs(scratch: &Path) -> Result<Costs> {
     let rehearsal = command::build_rehearsal(&root())?;
     let sweep = instructions(&rehearsal, scratch, "sweep --seeds 1..10 --jobs 1")?;
-    // The difference between two durations leaves out the start of the program and the cluster.
+    // Subtracting two runs of different durations cancels out process and cluster startup.
     let load = fs::read_to_string(root().join("scenarios/library/reference-load.toml"))?;
-    // Its expectations count the records of the full duration.
-    let (load, _) = load.split_once("[expect]").context("the reference load expects nothing")?;
+    // Drop the expectations, whose record counts assume the full duration.
+    let (load, _) =
+        load.split_once("[expect]").context("the reference load has no [expect] table")?;
     let line = load.lines().find(|line| line.starts_with("duration"));
     let line = line.context("the reference load has no duration")?;
     let run_load = |seconds: u32| {

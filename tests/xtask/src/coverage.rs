@@ -1,4 +1,4 @@
-//! Measures which lines of the protocol crates the default sweeps reach on one core.
+//! Measures the line coverage of the protocol crates under the default sweeps, on one core.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,16 +9,15 @@ use tests::root;
 
 use crate::command;
 
-const PLATFORMS: [&str; 4] =
-    ["kafka-2.5-zookeeper", "kafka-3.9-zookeeper", "kafka-3.9-kraft", "kafka-4.4-kraft"];
+const VARIANTS: [&str; 4] = ["2.5-zookeeper", "3.9-zookeeper", "3.9-kraft", "4.4-kraft"];
 
 #[derive(Args)]
 pub struct CoverageArgs {
     /// The duration of each of the four sweeps
     #[arg(long, value_name = "TIME", default_value = "150s")]
     time_limit: String,
-    /// The directory with llvm-profdata and llvm-cov, of the LLVM version that `rustc -vV` names
-    /// [default: where `rustup component add llvm-tools` installs them]
+    /// The directory containing llvm-profdata and llvm-cov, which must match the LLVM version in
+    /// `rustc -vV` [default: where `rustup component add llvm-tools` installs them]
     #[arg(long, value_name = "DIRECTORY")]
     llvm_bin: Option<PathBuf>,
 }
@@ -34,15 +33,15 @@ pub fn main(args: &CoverageArgs) -> Result<()> {
     let merged = out.join("sweeps.profdata");
     let mut merge = command::new(llvm.join("llvm-profdata"));
     merge.args(["merge", "-sparse", "-o"]).arg(&merged);
-    for platform in PLATFORMS {
-        let profile = out.join(format!("{platform}.profraw"));
+    for kafka_variant in VARIANTS {
+        let profile = out.join(format!("{kafka_variant}.profraw"));
         if profile.exists() {
             fs::remove_file(&profile)?;
         }
         let mut sweep = command::new(&rehearsal);
-        sweep.env("LLVM_PROFILE_FILE", &profile).args(["sweep", "--platform", platform]);
+        sweep.env("LLVM_PROFILE_FILE", &profile).args(["sweep", "--kafka-version", kafka_variant]);
         sweep.args(["--jobs", "1", "--time-limit", &args.time_limit]);
-        // A sweep that finds a violation has still reached its lines.
+        // A sweep that finds a violation still produces valid coverage data.
         command::run_accepting(&mut sweep, &[0, 1])?;
         merge.arg(profile);
     }

@@ -1,16 +1,18 @@
-//! Which check catches which defect: injects every defect and every historical behaviour into runs
-//! with random faults, and writes `docs/reference/defects.md`.
+//! Determines which invariants detect which bugs. Injects every bug and every historical behaviour
+//! (one that a released version had) into runs with random faults, and writes
+//! `docs/reference/injected-bugs.md`.
 //!
 //! ```text
 //! cargo run --release -p xtask -- defects
 //! ```
-//! Each defect is tried alone: with the seed that caught it last time, which is kept in
-//! `tests/defects.json`, and with the first few seeds. The injected ones that are left are rare, so
-//! they share runs: when such a run fails, they are halved until one fails alone. Seeds that also
-//! fail without a defect do not count. One of the checks that its scenarios are named after must
-//! fail. A violation that is recognised as a known behaviour catches only a historical defect.
+//! Each bug is first tested on its own, with the seed that detected it last time (stored in
+//! `tests/defects.json`) and with the first few seeds. The remaining injected bugs trigger rarely,
+//! so they share runs. When a shared run fails, the set of bugs is bisected until a single bug
+//! causes the failure. Seeds that also fail without any bug do not count. The violated invariants
+//! must include one that the bug's scenarios are named after. A violation that is attributed to a
+//! known issue counts as a detection only for a historical bug.
 //!
-//! It fails if nobody catches a defect, or if a check catches nothing.
+//! The task fails if a bug goes undetected, or if an invariant detects no bug.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -24,23 +26,21 @@ use clap::Args;
 use cluster::Cluster;
 use explore::chaos::ChaosSource;
 use explore::parallel::{self, cores};
-use runner::{RunObserver, check_list};
+use runner::{RunObserver, invariant_list};
+use scenario::kafka_variant::KafkaVariant;
 use scenario::mechanisms::{MechanismOverrides, deviations};
 use scenario::parse_seeds;
-use scenario::platform::Platform;
 use scenario::{Scenario, plan};
 use serde::{Deserialize, Serialize};
 
-use tests::defects::{
-    BASELINE_RELEASE, FailingScenario, INJECTED, declared_defects, kafka_baseline,
-};
-use tests::{check_named, root, scenarios, stem};
+use tests::defects::{BASELINE_RELEASE, FailingScenario, INJECTED, declared_bugs, kafka_baseline};
+use tests::{invariant_named, root, scenarios, stem};
 
-/// The number of seeds with which each defect is tried alone.
+/// The number of seeds used to test each bug on its own.
 const SINGLE_SEEDS: u64 = 5;
-/// The number of seeds for defects that cannot share runs.
+/// The number of seeds for bugs that cannot share runs.
 const UNSHARED_SEEDS: u64 = 200;
-/// Differences between versions that break no promise.
+/// Differences between versions that violate no guarantee.
 const HARMLESS: [&str; 7] = [
     "kafka: producer-retention = until-deletion",
     "kafka: high-watermark-propagation = immediate",
@@ -51,37 +51,38 @@ const HARMLESS: [&str; 7] = [
     "zookeeper: leader-connection = five-attempts",
 ];
 
-/// What differs from the baseline, as in the `[cluster]` table of a scenario.
+/// An injected bug or a historical behaviour, expressed as an override of the baseline in a
+/// scenario's `[cluster]` table.
 #[derive(Clone, Debug)]
-struct Defect {
+struct Bug {
     /// `kafka-mechanisms`, `kraft-mechanisms` or `zookeeper-mechanisms`
     table: &'static str,
     key: String,
     word: String,
-    /// Empty for a mechanism.
+    /// The injected bug's description. Empty for a mechanism override.
     description: &'static str,
-    /// Whether a released version had it.
+    /// True if the bug existed in a released version.
     is_historical: bool,
-    /// The scenarios in `scenarios/failing` that switch it on.
+    /// The scenarios in `scenarios/failing` that enable the bug.
     scenarios: Vec<FailingScenario>,
 }
 
-/// A seed that catches a defect, and the checks that fail.
+/// A seed that detects a bug, and the invariants that are violated.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Detection {
     seed: u64,
-    checks: BTreeSet<String>,
+    invariants: BTreeSet<String>,
     /// The scenario whose cluster and clients were used, if not the default ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     scenario: Option<String>,
 }
 
-/// By the name of the defect.
+/// Detections, keyed by bug name.
 type Detections = BTreeMap<String, Detection>;
 
-impl Defect {
+impl Bug {
     fn all() -> Vec<Self> {
-        let declared = declared_defects();
+        let declared = declared_bugs();
         let failing = FailingScenario::all();
         let mut all = Vec::new();
         for (table, deviations) in [
@@ -91,33 +92,38 @@ impl Defect {
         ] {
             for (key, words) in deviations {
                 for word in words {
-                    let injected = declared.iter().find(|it| it.table == table && it.word == word);
-                    let scenarios = failing.iter().filter(|it| it.switches_on(table, &key, &word));
+                    let injected =
+                        declared.iter().find(|bug| bug.table == table && bug.word == word);
+                    let scenarios =
+                        failing.iter().filter(|scenario| scenario.enables(table, &key, &word));
                     all.push(Self {
                         table,
                         key: key.clone(),
-                        description: injected.map_or("", |it| it.description),
-                        is_historical: injected.is_none_or(|it| it.ticket.is_some()),
+                        description: injected.map_or("", |bug| bug.description),
+                        is_historical: injected.is_none_or(|bug| bug.ticket.is_some()),
                         scenarios: scenarios.cloned().collect(),
                         word,
                     });
                 }
             }
         }
-        all.retain(|defect| {
-            !HARMLESS.contains(&&*defect.name())
-                && (!defect.is_of_later_version() || !defect.scenarios.is_empty())
+        all.retain(|bug| {
+            !HARMLESS.contains(&&*bug.name())
+                && (!bug.is_later_version_behaviour() || !bug.scenarios.is_empty())
         });
         all
     }
 
-    /// Whether it is tried on KRaft clusters: it is in their code, or its scenario has one.
+    /// Returns true if the bug is tested on KRaft clusters, because it is in the KRaft code or its
+    /// first scenario uses KRaft.
     fn is_on_kraft(&self) -> bool {
-        self.table == "kraft-mechanisms" || self.scenarios.first().is_some_and(|it| it.is_kraft)
+        self.table == "kraft-mechanisms"
+            || self.scenarios.first().is_some_and(|scenario| scenario.is_kraft)
     }
 
-    /// Whether it is how Kafka 3.9 or later works. Sweeps on those platforms test that.
-    fn is_of_later_version(&self) -> bool {
+    /// Returns true if this is the normal behaviour of Kafka 3.9 or later, which the sweeps on
+    /// those versions already test.
+    fn is_later_version_behaviour(&self) -> bool {
         let is_in = |all: serde_json::Result<serde_json::Value>| {
             all.is_ok_and(|all| {
                 [self.key.clone(), self.key.replace('-', "_")]
@@ -125,18 +131,20 @@ impl Defect {
                     .any(|key| all[key] == *self.word)
             })
         };
-        Platform::all().filter(|it| it.is_kraft).any(|Platform { version, .. }| match self.table {
-            "kafka-mechanisms" => {
-                is_in(serde_json::to_value(broker::mechanism::Mechanisms::of(version)))
-            }
-            "kraft-mechanisms" => {
-                is_in(serde_json::to_value(kraft::mechanism::Mechanisms::of(version)))
-            }
-            _ => false,
-        })
+        KafkaVariant::all().filter(|variant| variant.is_kraft).any(
+            |KafkaVariant { version, .. }| match self.table {
+                "kafka-mechanisms" => {
+                    is_in(serde_json::to_value(broker::mechanism::Mechanisms::of(version)))
+                }
+                "kraft-mechanisms" => {
+                    is_in(serde_json::to_value(kraft::mechanism::Mechanisms::of(version)))
+                }
+                _ => false,
+            },
+        )
     }
 
-    /// `kafka-mechanisms.truncation = by-high-watermark`
+    /// The display name, for example `kafka: truncation = by-high-watermark`.
     fn name(&self) -> String {
         let Self { table, key, word, .. } = self;
         let table = table.trim_end_matches("-mechanisms");
@@ -147,49 +155,55 @@ impl Defect {
         }
     }
 
-    /// Whether random faults must find it. For a historical behaviour a scenario is enough.
+    /// Returns true if a run with random faults must detect the bug. For a historical behaviour, a
+    /// scripted scenario is enough.
     fn needs_seed(&self) -> bool {
         !self.is_historical || self.scenarios.is_empty()
     }
 
-    /// For a defect that never existed, it is not enough that another check sees a consequence.
-    fn is_caught_by(&self, failed: &BTreeSet<String>) -> bool {
+    /// A bug that never existed in a release must be detected by an invariant that one of its
+    /// scenarios is named after. A side effect seen by another invariant is not enough.
+    fn is_detected_by(&self, failed: &BTreeSet<String>) -> bool {
         if self.is_historical {
             return !failed.is_empty();
         }
-        self.scenarios.iter().any(|scenario| failed.contains(check_named(&scenario.name)))
+        self.scenarios.iter().any(|scenario| failed.contains(invariant_named(&scenario.name)))
     }
 }
 
-/// The random scenario of a seed, with one defect or with several injected ones.
-fn draw(seed: u64, defects: &[&Defect]) -> (Scenario, Cluster) {
-    draw_with(seed, defects[0].is_on_kraft(), defects)
+/// Generates the random scenario for a seed, with either one bug or several injected bugs enabled.
+fn generate(seed: u64, bugs: &[&Bug]) -> (Scenario, Cluster) {
+    generate_with(seed, bugs[0].is_on_kraft(), bugs)
 }
 
-/// The same scenario without the defects, which all belong to one kind of cluster.
-fn draw_without(seed: u64, defects: &[&Defect]) -> (Scenario, Cluster) {
-    draw_with(seed, defects[0].is_on_kraft(), &[])
+/// Generates the same scenario with the bugs disabled. The bugs must all apply to the same mode
+/// (ZooKeeper or KRaft).
+fn generate_baseline(seed: u64, bugs: &[&Bug]) -> (Scenario, Cluster) {
+    generate_with(seed, bugs[0].is_on_kraft(), &[])
 }
 
-fn draw_with(seed: u64, is_on_kraft: bool, defects: &[&Defect]) -> (Scenario, Cluster) {
-    let source =
-        if is_on_kraft { ChaosSource::Platform(Platform::KRAFT) } else { ChaosSource::Default };
-    let (mut scenario, _) = source.draw(seed).expect("the default needs no files");
+fn generate_with(seed: u64, is_on_kraft: bool, bugs: &[&Bug]) -> (Scenario, Cluster) {
+    let source = if is_on_kraft {
+        ChaosSource::KafkaVariant(KafkaVariant::KRAFT)
+    } else {
+        ChaosSource::Default
+    };
+    let (mut scenario, _) = source.generate(seed).expect("the default source needs no files");
     let section = &mut scenario.cluster_section;
     if !is_on_kraft {
         section.kafka_version = Some(BASELINE_RELEASE);
         section.kafka_mechanisms = MechanismOverrides::all_of(&kafka_baseline());
         section.zookeeper_mechanisms = MechanismOverrides::all_of(&Default::default());
     }
-    for Defect { table, key, word, .. } in defects {
+    for Bug { table, key, word, .. } in bugs {
         let result = match *table {
             "kafka-mechanisms" => section.kafka_mechanisms.set(key, word),
             "zookeeper-mechanisms" => section.zookeeper_mechanisms.set(key, word),
             _ => section.kraft_mechanisms.set(key, word),
         };
-        result.expect("defects are listed from the mechanisms");
+        result.expect("the bug list is derived from the mechanisms");
     }
-    let cluster = scenario.build_cluster(None).expect("it defines its own cluster");
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its cluster");
     (scenario, cluster)
 }
 
@@ -197,198 +211,210 @@ fn parse(source: &str) -> (Scenario, Cluster) {
     let scenario = scenario::parse(source, "defects").unwrap_or_else(|problems| {
         panic!("{source}\n{}", scenario::render(&problems, false));
     });
-    let cluster = scenario.build_cluster(None).expect("it defines its own cluster");
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its cluster");
     (scenario, cluster)
 }
 
-fn failed_checks(seed: u64, defects: &[&Defect]) -> BTreeSet<String> {
-    let (scenario, cluster) = draw(seed, defects);
-    run(&scenario, &cluster, seed, defects)
+fn violated_invariants(seed: u64, bugs: &[&Bug]) -> BTreeSet<String> {
+    let (scenario, cluster) = generate(seed, bugs);
+    run(&scenario, &cluster, seed, bugs)
 }
 
-/// Returns the checks that fail. Known behaviours count if these are historical defects.
-fn run(scenario: &Scenario, cluster: &Cluster, seed: u64, defects: &[&Defect]) -> BTreeSet<String> {
+/// Returns the violated invariants. Violations attributed to known issues count only if all of
+/// `bugs` are historical.
+fn run(scenario: &Scenario, cluster: &Cluster, seed: u64, bugs: &[&Bug]) -> BTreeSet<String> {
     let plan = plan::make_plan(scenario, cluster, seed);
     let run = runner::run(&plan, cluster, &mut RunObserver::default());
-    let counts_known = defects.iter().all(|defect| defect.is_historical);
+    let counts_known = bugs.iter().all(|bug| bug.is_historical);
     let all = run.violations.into_iter().chain(run.accepted);
-    all.filter(|one| counts_known || one.kind.known().is_none()).map(|one| one.check).collect()
+    all.filter(|violation| counts_known || violation.kind.known().is_none())
+        .map(|violation| violation.invariant)
+        .collect()
 }
 
-/// Those of the defects that this seed catches.
-fn detect(seed: u64, defects: &[&Defect]) -> Detections {
-    let checks = failed_checks(seed, defects);
-    if !defects.iter().any(|one| one.is_caught_by(&checks)) {
+/// Returns a detection for each of `bugs` that this seed detects.
+fn detect(seed: u64, bugs: &[&Bug]) -> Detections {
+    let invariants = violated_invariants(seed, bugs);
+    if !bugs.iter().any(|bug| bug.is_detected_by(&invariants)) {
         return Detections::new();
     }
-    let (scenario, cluster) = draw_without(seed, defects);
-    if !run(&scenario, &cluster, seed, defects).is_empty() {
+    let (scenario, cluster) = generate_baseline(seed, bugs);
+    if !run(&scenario, &cluster, seed, bugs).is_empty() {
         return Detections::new();
     }
-    isolate(seed, defects, checks)
+    isolate(seed, bugs, invariants)
 }
 
-fn isolate(seed: u64, defects: &[&Defect], checks: BTreeSet<String>) -> Detections {
-    match defects {
-        _ if !defects.iter().any(|one| one.is_caught_by(&checks)) => Detections::new(),
-        [only] => [(only.name(), Detection { seed, checks, scenario: None })].into(),
+fn isolate(seed: u64, bugs: &[&Bug], invariants: BTreeSet<String>) -> Detections {
+    match bugs {
+        _ if !bugs.iter().any(|bug| bug.is_detected_by(&invariants)) => Detections::new(),
+        [only] => [(only.name(), Detection { seed, invariants, scenario: None })].into(),
         _ => {
-            let halves = defects.chunks(defects.len().div_ceil(2));
-            halves.flat_map(|half| isolate(seed, half, failed_checks(seed, half))).collect()
+            let halves = bugs.chunks(bugs.len().div_ceil(2));
+            halves.flat_map(|half| isolate(seed, half, violated_invariants(seed, half))).collect()
         }
     }
 }
 
-/// Random faults on the cluster and the clients of the defect's own scenario, for those that need
-/// special settings.
-fn detect_with_own_clients(defect: &Defect, seeds: RangeInclusive<u64>) -> Option<Detection> {
-    let FailingScenario { name, source: with, .. } = defect.scenarios.first()?;
-    let without = with.replace(&format!("[\"{}\"]", defect.word), "[]");
+/// Runs random faults against the cluster and clients from the bug's own scenario. This detects
+/// bugs that need special settings.
+fn detect_with_own_clients(bug: &Bug, seeds: RangeInclusive<u64>) -> Option<Detection> {
+    let FailingScenario { name, source: with, .. } = bug.scenarios.first()?;
+    let without = with.replace(&format!("[\"{}\"]", bug.word), "[]");
     let failed = |source: &str, seed| {
         let (scenario, cluster) = parse(source);
-        let drawn = ChaosSource::Scenario(scenario.into(), cluster.into()).draw(seed);
-        drawn
-            .map(|(scenario, cluster)| run(&scenario, &cluster, seed, &[defect]))
+        let generated = ChaosSource::Scenario(scenario.into(), cluster.into()).generate(seed);
+        generated
+            .map(|(scenario, cluster)| run(&scenario, &cluster, seed, &[bug]))
             .unwrap_or_default()
     };
     let mut runs = seeds.map(|seed| (seed, failed(with, seed)));
-    let (seed, checks) = runs
-        .find(|(seed, checks)| defect.is_caught_by(checks) && failed(&without, *seed).is_empty())?;
-    Some(Detection { seed, checks, scenario: Some(name.clone()) })
+    let (seed, invariants) = runs.find(|(seed, invariants)| {
+        bug.is_detected_by(invariants) && failed(&without, *seed).is_empty()
+    })?;
+    Some(Detection { seed, invariants, scenario: Some(name.clone()) })
 }
 
-/// Searches the seeds for all defects.
-fn search(defects: &[&Defect], known: &Detections, seeds: RangeInclusive<u64>) -> Detections {
+/// Searches for a detecting seed for each bug.
+fn search(bugs: &[&Bug], known: &Detections, seeds: RangeInclusive<u64>) -> Detections {
     let found = Mutex::new(Detections::new());
-    let lock = || found.lock().expect("no worker panics with it");
+    let lock = || found.lock().expect("no worker panics while holding the lock");
     let add = |new: Detections| {
         for (name, detection) in new {
-            eprintln!("{name}: seed {}, {:?}", detection.seed, detection.checks);
+            eprintln!("{name}: seed {}, {:?}", detection.seed, detection.invariants);
             lock().entry(name).or_insert(detection);
         }
     };
     let disruptive = Mutex::new(Vec::new());
-    parallel::for_each(cores(), defects.iter(), |defect| {
-        let last = known.get(&defect.name());
+    parallel::for_each(cores(), bugs.iter(), |bug| {
+        let last = known.get(&bug.name());
         if let Some(Detection { seed, scenario: Some(_), .. }) = last
-            && let Some(again) = detect_with_own_clients(defect, *seed..=*seed)
+            && let Some(again) = detect_with_own_clients(bug, *seed..=*seed)
         {
-            return add([(defect.name(), again)].into());
+            return add([(bug.name(), again)].into());
         }
-        let mut seeds = last.map(|it| it.seed).into_iter().chain(1..=SINGLE_SEEDS);
-        let alone = |seed| Some(detect(seed, &[defect])).filter(|it| !it.is_empty());
+        let mut seeds = last.map(|detection| detection.seed).into_iter().chain(1..=SINGLE_SEEDS);
+        let alone = |seed| Some(detect(seed, &[bug])).filter(|detections| !detections.is_empty());
         if let Some(detections) = seeds.find_map(alone) {
             add(detections);
-        } else if !defect.is_historical
-            && (1..=SINGLE_SEEDS).any(|seed| !failed_checks(seed, &[defect]).is_empty())
+        } else if !bug.is_historical
+            && (1..=SINGLE_SEEDS).any(|seed| !violated_invariants(seed, &[bug]).is_empty())
         {
-            // It fails other checks so often that it would hide the defects that share its runs.
-            disruptive.lock().expect("no worker panics with it").push(defect.name());
+            // This bug violates other invariants so often that it would mask the other bugs in a
+            // shared run.
+            disruptive.lock().expect("no worker panics while holding the lock").push(bug.name());
             add((SINGLE_SEEDS..=UNSHARED_SEEDS).find_map(alone).unwrap_or_default());
         }
     });
     let disruptive = disruptive.into_inner().expect("all workers are done");
-    let mut rare = defects.to_vec();
-    rare.retain(|one| one.needs_seed());
+    let mut rare = bugs.to_vec();
+    rare.retain(|bug| bug.needs_seed());
     parallel::for_each(cores(), seeds.clone(), |seed| {
-        let left = rare.iter().copied().filter(|defect| {
-            !disruptive.contains(&defect.name()) && !lock().contains_key(&defect.name())
-        });
-        let (injected, mechanisms): (Vec<_>, Vec<_>) = left.partition(|one| one.key == INJECTED);
+        let remaining = rare
+            .iter()
+            .copied()
+            .filter(|bug| !disruptive.contains(&bug.name()) && !lock().contains_key(&bug.name()));
+        let (injected, mechanisms): (Vec<_>, Vec<_>) =
+            remaining.partition(|bug| bug.key == INJECTED);
         let (kraft, others): (Vec<_>, Vec<_>) =
-            injected.into_iter().partition(|it| it.is_on_kraft());
-        for group in mechanisms.chunks(1).chain([&others[..], &kraft]).filter(|it| !it.is_empty()) {
+            injected.into_iter().partition(|bug| bug.is_on_kraft());
+        for group in
+            mechanisms.chunks(1).chain([&others[..], &kraft]).filter(|group| !group.is_empty())
+        {
             add(detect(seed, group));
         }
     });
-    rare.retain(|defect| !lock().contains_key(&defect.name()));
-    parallel::for_each(cores(), rare.iter(), |defect| {
-        add(detect_with_own_clients(defect, seeds.clone())
-            .map(|it| (defect.name(), it))
+    rare.retain(|bug| !lock().contains_key(&bug.name()));
+    parallel::for_each(cores(), rare.iter(), |bug| {
+        add(detect_with_own_clients(bug, seeds.clone())
+            .map(|detection| (bug.name(), detection))
             .into_iter()
             .collect());
     });
     found.into_inner().expect("all workers are done")
 }
 
-/// Prints the scenario that the failing run of a defect shrinks to.
-fn print_shrunk(defect: &Defect, seed: u64) {
-    let (scenario, cluster) = draw(seed, &[defect]);
-    let began = Instant::now();
+/// Shrinks the run that detected a bug, and prints the resulting scenario.
+fn print_shrunk(bug: &Bug, seed: u64) {
+    let (scenario, cluster) = generate(seed, &[bug]);
+    let started = Instant::now();
     match explore::shrink::shrink(&scenario, &cluster, seed, &mut |_| {}) {
         Ok(shrunk) => {
             let (before, after) = shrunk.steps;
-            let name = defect.name();
-            let time = began.elapsed();
+            let name = bug.name();
+            let time = started.elapsed();
             println!(
                 "# {name}: from {before} steps to {after} in {time:.1?}\n{}",
                 shrunk.scenario.to_toml()
             );
         }
-        Err(error) => eprintln!("{}: {error}", defect.name()),
+        Err(error) => eprintln!("{}: {error}", bug.name()),
     }
 }
 
-fn markdown(defects: &[Defect], table: &Detections) -> String {
+fn markdown(bugs: &[Bug], table: &Detections) -> String {
     let mut text = String::from(
-        "# Known defects, and which check catches them\n\n\
-         This table shows that each check can fail, and how soon random runs find these *known*\n\
-         defects. It does not measure how many unknown bugs are found: the checks and the random\n\
-         faults were written, or improved, with these defects in view.\n\n\
-         Each defect is injected into a cluster with random faults: Kafka 2.5 with ZooKeeper,\n\
-         with the known bugs of both switched off where a mechanism allows it.\n\
-         Those of KRaft get one with `--platform kafka-4.4-kraft`.\n\
-         Seeds are tried from 1 on, so the seed says how many runs it took, at most. Historical\n\
-         behaviours are those of released versions ([the list](historical-bugs.md)); those that have a\n\
-         scenario are tried with five seeds only. An injected defect is kept because a lesson\n\
-         uses it, or because it is the only proof that a check can report one of its\n\
-         violations.\n\n\
-         Written by `cargo run --release -p xtask -- defects`.\n",
+        "# Injected bugs and the invariants that detect them\n\nThese tables show that each \
+         invariant can fail, and how quickly random runs detect these *known*\nbugs. They do not \
+         measure how many unknown bugs would be found, because the invariants and the\nrandom \
+         faults were written or improved with these bugs in mind.\n\nEach bug is injected into a \
+         cluster that is subjected to random faults. The cluster runs Kafka 2.5\nin ZooKeeper \
+         mode, with the known Kafka and ZooKeeper bugs disabled wherever the simulator has \
+         a\nsetting for them. KRaft bugs are injected into a `--kafka-version 4.4-kraft` cluster \
+         instead. Seeds\nare tried in order from 1, so the seed in the table is an upper bound on \
+         the number of runs needed\nto detect the bug. `none` means that no random run detected \
+         the bug. Some bugs were detected with\nthe cluster and clients of their own scenario \
+         instead of the default ones.\n\nA historical behaviour is a bug that existed in a \
+         released version (see\n[the list](historical-bugs.md)). If a historical behaviour has a \
+         scenario, only five seeds are\ntried. An injected bug is kept either because an \
+         interactive lesson uses it, or because it is the\nonly way to test that an invariant can \
+         report a particular violation.\n\nGenerated by `cargo run --release -p xtask -- \
+         defects`.\n",
     );
-    for (title, is_historical) in [("historical behaviours", true), ("injected defects", false)] {
-        let defects: Vec<_> =
-            defects.iter().filter(|defect| defect.is_historical == is_historical).collect();
-        let count = defects.len();
-        let _ = write!(text, "\n## {count} {title}\n\n| defect | seed | checks | scenarios |\n");
+    for (title, is_historical) in [("historical behaviours", true), ("injected bugs", false)] {
+        let bugs: Vec<_> = bugs.iter().filter(|bug| bug.is_historical == is_historical).collect();
+        let count = bugs.len();
+        let _ = write!(text, "\n## {count} {title}\n\n| bug | seed | invariants | scenarios |\n");
         text.push_str("|---|---|---|---|\n");
-        for defect in defects {
-            let name = defect.name();
-            let why = if defect.description.is_empty() {
+        for bug in bugs {
+            let name = bug.name();
+            let why = if bug.description.is_empty() {
                 String::new()
             } else {
-                format!(": {}", defect.description)
+                format!(": {}", bug.description)
             };
-            let caught = table.get(&name).cloned().map_or("none |".to_owned(), |detection| {
-                let clients =
-                    detection.scenario.map_or("", |_| ", with the clients of its scenario");
+            let detected = table.get(&name).cloned().map_or("none |".to_owned(), |detection| {
+                let clients = detection.scenario.map_or("", |_| ", with its scenario's clients");
                 format!(
                     "{}{clients} | {}",
                     detection.seed,
-                    Vec::from_iter(detection.checks).join(", ")
+                    Vec::from_iter(detection.invariants).join(", ")
                 )
             });
-            let links = defect
+            let links = bug
                 .scenarios
                 .iter()
-                .map(|it| format!("[{0}](../../scenarios/failing/{0}.toml)", it.name));
+                .map(|scenario| format!("[{0}](../../scenarios/failing/{0}.toml)", scenario.name));
             let links = links.collect::<Vec<_>>().join(", ");
-            let _ = writeln!(text, "| **{name}**{why} | {caught} | {links} |");
+            let _ = writeln!(text, "| **{name}**{why} | {detected} | {links} |");
         }
     }
     text
 }
 
-/// What is wrong with the table: defects that nobody catches, and checks that catch nothing.
-fn gaps(defects: &[Defect], table: &Detections) -> Vec<String> {
-    let is_missed = |one: &&Defect| !table.contains_key(&one.name()) && one.needs_seed();
-    let missed = defects.iter().filter(is_missed);
-    let mut gaps: Vec<_> = missed.map(|one| format!("nobody catches {}", one.name())).collect();
-    let catching: BTreeSet<_> = table.values().flat_map(|detection| &detection.checks).collect();
+/// Lists the gaps in the table: undetected bugs, and invariants that detect no bug.
+fn gaps(bugs: &[Bug], table: &Detections) -> Vec<String> {
+    let is_missed = |bug: &&Bug| !table.contains_key(&bug.name()) && bug.needs_seed();
+    let missed = bugs.iter().filter(is_missed);
+    let mut gaps: Vec<_> =
+        missed.map(|bug| format!("no invariant detects {}", bug.name())).collect();
+    let detecting: BTreeSet<_> =
+        table.values().flat_map(|detection| &detection.invariants).collect();
     let scripted: Vec<String> =
-        scenarios("failing").iter().map(|path| check_named(stem(path)).to_owned()).collect();
-    let idle = check_list::invariants().map(|check| check.name.to_owned());
-    let idle = idle.filter(|id| !catching.contains(id) && !scripted.contains(id));
-    gaps.extend(idle.map(|id| format!("{id} catches nothing")));
+        scenarios("failing").iter().map(|path| invariant_named(stem(path)).to_owned()).collect();
+    let idle = invariant_list::invariants().map(|invariant| invariant.name.to_owned());
+    let idle = idle.filter(|id| !detecting.contains(id) && !scripted.contains(id));
+    gaps.extend(idle.map(|id| format!("{id} detects no bug")));
     gaps
 }
 
@@ -397,10 +423,10 @@ pub struct DefectsArgs {
     /// The seeds to search
     #[arg(long, value_name = "A..B", default_value = "1..2000", value_parser = parse_seeds)]
     seeds: RangeInclusive<u64>,
-    /// Only bugs whose names contain one of these comma-separated words
+    /// Test only the bugs whose names contain one of these comma-separated words
     #[arg(long, value_name = "WORDS")]
     only: Option<String>,
-    /// Write no files, for CI
+    /// Do not write any files (for CI)
     #[arg(long)]
     check: bool,
     /// Shrink the run that detected each bug, and print it
@@ -411,25 +437,25 @@ pub struct DefectsArgs {
 pub fn main(args: DefectsArgs) -> ExitCode {
     let only = args.only.unwrap_or_default();
     let data = root().join("tests/defects.json");
-    let report = root().join("docs/reference/defects.md");
+    let report = root().join("docs/reference/injected-bugs.md");
     let known = fs::read_to_string(&data).unwrap_or_else(|_| "{}".to_owned());
-    let mut table: Detections = serde_json::from_str(&known).expect("written by this program");
-    let all = Defect::all();
+    let mut table: Detections = serde_json::from_str(&known).expect("tests/defects.json is valid");
+    let all = Bug::all();
     let is_chosen = |name: &str| only.split(',').any(|word| name.contains(word));
-    let chosen: Vec<_> = all.iter().filter(|one| is_chosen(&one.name())).collect();
+    let chosen: Vec<_> = all.iter().filter(|bug| is_chosen(&bug.name())).collect();
 
     if args.shrink {
-        let caught = chosen.iter().filter_map(|one| Some((one, table.get(&one.name())?.seed)));
-        parallel::for_each(cores(), caught, |(defect, seed)| print_shrunk(defect, seed));
+        let detected = chosen.iter().filter_map(|bug| Some((bug, table.get(&bug.name())?.seed)));
+        parallel::for_each(cores(), detected, |(bug, seed)| print_shrunk(bug, seed));
         return ExitCode::SUCCESS;
     }
     let found = search(&chosen, &table, args.seeds);
-    table.retain(|name, _| !is_chosen(name) && all.iter().any(|one| one.name() == *name));
+    table.retain(|name, _| !is_chosen(name) && all.iter().any(|bug| bug.name() == *name));
     table.extend(found);
     if !args.check {
-        let json = serde_json::to_string_pretty(&table).expect("a table is plain data");
-        fs::write(&data, json + "\n").expect("the repository can be written");
-        fs::write(report, markdown(&all, &table)).expect("the repository can be written");
+        let json = serde_json::to_string_pretty(&table).expect("the table is serialisable");
+        fs::write(&data, json + "\n").expect("the repository is writable");
+        fs::write(report, markdown(&all, &table)).expect("the repository is writable");
     }
     let gaps = gaps(&all, &table);
     gaps.iter().for_each(|gap| eprintln!("{gap}"));

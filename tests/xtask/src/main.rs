@@ -26,9 +26,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 enum Task {
     /// Compare dependencies, binary size, instructions and build times with their budgets
     Costs(costs::CostsArgs),
-    /// Verify that every injected bug is detected, and write docs/reference/defects.md
+    /// Verify that every injected bug is detected, and write docs/reference/injected-bugs.md
     Defects(defects::DefectsArgs),
-    /// Measure which lines of the protocol crates the default sweeps reach
+    /// Measure the line coverage of the protocol crates under the default sweeps
     Coverage(coverage::CoverageArgs),
     /// Run scenarios on real Kafka and replace their recordings
     Record {
@@ -55,8 +55,8 @@ enum Task {
     },
     /// Test `rehearsal up` with real client libraries
     Clients(ScriptArgs),
-    /// Test `rehearsal test` with the example applications in scenarios/gallery
-    Gallery(ScriptArgs),
+    /// Test `rehearsal test` with the example applications in scenarios/applications
+    Applications(ScriptArgs),
     /// Generate broker/kafka-wire/src/messages.rs from two kafka-clients jars
     GenerateMessages(ScriptArgs),
     /// Build the static site
@@ -84,7 +84,7 @@ fn main() -> Result<ExitCode> {
         }
         Task::RealKafka { cluster } => real_kafka::main(&cluster),
         Task::Clients(args) => return args.run("tests/clients/run"),
-        Task::Gallery(args) => return args.run("scenarios/gallery/run"),
+        Task::Applications(args) => return args.run("scenarios/applications/run"),
         Task::GenerateMessages(args) => return args.run("broker/kafka-wire/generate-messages"),
         Task::Site(args) => return args.run_node("site.mjs"),
         Task::Pictures(args) => return args.run_node("pictures.mjs"),

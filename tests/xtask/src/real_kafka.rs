@@ -1,35 +1,35 @@
-//! Real Apache Kafka for the differential test of `tests/clients`.
+//! Starts real Apache Kafka for the differential test in `tests/clients`.
 //!
-//! The argument is the `[cluster]` section of a scenario. When the cluster has started, the program
-//! prints its addresses as one line of JSON. It kills each node that a line of the input names, and
-//! ends with the input.
+//! The argument is the `[cluster]` section of a scenario. Once the cluster is up, the task prints
+//! its addresses as one line of JSON. It then reads node names from stdin, one per line, kills each
+//! named node, and exits at EOF.
 
 use std::time::Duration;
 
 use cluster::Broker;
 use launcher::{Distribution, EventKind, KafkaVersion, LaunchOptions, RealCluster, Sandbox};
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 
 pub fn main(text: &str) {
-    let section = scenario::read_cluster(text, "").expect("the description is valid");
-    let cluster = section.build_cluster(None).expect("it needs no files");
-    let platform = Platform::of(&cluster).expect("it has brokers");
-    let version = KafkaVersion(platform.version.real_version);
-    let sandbox = Sandbox::new().expect("there is a temporary folder");
-    let jars = Distribution::get(version, &sandbox, &|| {}).expect("Maven has Kafka");
+    let section = scenario::read_cluster(text, "").expect("the cluster definition is valid");
+    let cluster = section.build_cluster(None).expect("no cluster files are needed");
+    let kafka_variant = KafkaVariant::of(&cluster).expect("the cluster has brokers");
+    let version = KafkaVersion(kafka_variant.version.real_version);
+    let sandbox = Sandbox::new().expect("a temporary directory can be created");
+    let jars = Distribution::get(version, &sandbox, &|| {}).expect("Kafka is available from Maven");
     let options = LaunchOptions::default();
     let mut kafka = RealCluster::start(&cluster, jars, sandbox, &options).expect("Kafka starts");
 
     let names = |has_role: fn(&Broker) -> bool| {
         cluster.kafka_nodes().filter(move |node| has_role(node)).map(|node| node.name.as_str())
     };
-    if !platform.is_kraft {
-        // So that the first broker is the controller.
+    if !kafka_variant.is_kraft {
+        // Restart the other brokers so that the first broker becomes the controller.
         names(Broker::is_broker).skip(1).for_each(|name| restart(&mut kafka, name));
     }
-    let brokers: Vec<_> = names(Broker::is_broker).map(|it| kafka.client_address(it)).collect();
+    let brokers: Vec<_> = names(Broker::is_broker).map(|name| kafka.client_address(name)).collect();
     let controllers: Vec<_> =
-        names(Broker::is_controller).map(|it| kafka.controller_address(it)).collect();
+        names(Broker::is_controller).map(|name| kafka.controller_address(name)).collect();
     let ready = serde_json::json!({
         "bootstrap": brokers.join(","),
         "controllers": controllers.join(","),
@@ -49,6 +49,6 @@ fn restart(kafka: &mut RealCluster, name: &str) {
             break;
         }
     }
-    kafka.start_server(name).expect("it has started before");
-    kafka.await_event(name, |kind| *kind == EventKind::Started).expect("it has started before");
+    kafka.start_server(name).expect("the broker restarts");
+    kafka.await_event(name, |kind| *kind == EventKind::Started).expect("the broker restarts");
 }

@@ -11,7 +11,8 @@ use tests::root;
 
 use crate::command;
 
-/// Exit codes 1 and 2 are results too: the real run failed, or differs from the simulation.
+/// Exit codes 1 and 2 are also valid results: the real run failed, or it differs from the
+/// simulation.
 const RESULT_EXIT_CODES: [i32; 3] = [0, 1, 2];
 
 /// One line of a recording file.
@@ -49,7 +50,8 @@ fn recording_files(names: &[String]) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Reruns every command in `file`. The file is replaced only after all of them have a result.
+/// Reruns every command in `file`. The file is replaced only after every command has produced a
+/// result.
 fn record(rehearsal: &Path, file: &Path) -> Result<()> {
     let new_file = file.with_extension("jsonl.new");
     if new_file.exists() {

@@ -22,7 +22,7 @@ pub fn main() -> Result<()> {
     command::run(&mut in_copy(Path::new("patch"), apply_fixes))?;
     let rehearsal = command::build_rehearsal(&copy)?;
     command::run(in_copy(&rehearsal, "run --quiet --seeds 1..20").args(finding_scenarios()?))?;
-    let sweep = "sweep --seeds 1..500 --platform kafka-3.9-zookeeper,kafka-4.4-kraft";
+    let sweep = "sweep --seeds 1..500 --kafka-version 3.9-zookeeper,4.4-kraft";
     command::run(&mut in_copy(&rehearsal, sweep))
 }
 
@@ -44,7 +44,7 @@ fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
     if from.is_symlink() { symlink(fs::read_link(from)?, to) } else { fs::copy(from, to).map(drop) }
 }
 
-/// The scenario of each page in `docs/found-in-kafka`, relative to the workspace root.
+/// The scenario path for each page in `docs/found-in-kafka`, relative to the workspace root.
 fn finding_scenarios() -> Result<Vec<String>> {
     let mut scenarios = Vec::new();
     for entry in fs::read_dir(root().join("docs/found-in-kafka"))? {

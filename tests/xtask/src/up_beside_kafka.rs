@@ -1,6 +1,6 @@
-//! Measures `rehearsal up` and real Apache Kafka, one after the other: one controller and three
-//! brokers each, under Kafka's own `ProducerPerformance`. It needs a JDK and Maven, 5 GB of memory
-//! and a few minutes.
+//! Benchmarks `rehearsal up` and real Apache Kafka in turn with Kafka's `ProducerPerformance` tool,
+//! each with one controller and three brokers. Requires a JDK, Maven and 5 GB of memory, and takes
+//! a few minutes.
 //!
 //! ```text
 //! cargo xtask up-beside-kafka [RECORDS]
@@ -12,17 +12,17 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use launcher::{Distribution, KafkaVersion, LaunchOptions, RealCluster, Sandbox};
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 
 const CLUSTER: &str = "[cluster]\ncontrollers = 1\nbrokers = 3";
-/// The JVMs of real Kafka get faster from round to round.
+/// Real Kafka gets faster with each round as its JVMs warm up.
 const ROUNDS: usize = 3;
 
-/// A cluster that is ready.
+/// A running cluster to benchmark.
 struct Subject {
     start_time: Duration,
     bootstrap: String,
-    /// For clients that need it to resolve the names of the brokers.
+    /// The hosts file that clients need to resolve broker names, if any.
     hosts_file: Option<PathBuf>,
     process_ids: Vec<u32>,
 }
@@ -33,13 +33,13 @@ struct Tools {
     sandbox: Sandbox,
 }
 
-/// Rows of the table: what was measured, and the result.
+/// The rows of the result table, as metric name and value.
 type Figures = Vec<(&'static str, String)>;
 
 pub fn main(rehearsal: &Path, records: &str) {
-    let version = KafkaVersion(Platform::KRAFT.version.real_version);
-    let sandbox = Sandbox::new().expect("there is a temporary folder");
-    let jars = Distribution::get(version, &sandbox, &|| {}).expect("Maven has Kafka");
+    let version = KafkaVersion(KafkaVariant::KRAFT.version.real_version);
+    let sandbox = Sandbox::new().expect("a temporary directory can be created");
+    let jars = Distribution::get(version, &sandbox, &|| {}).expect("Kafka is available from Maven");
     let tools = Tools { jars: jars.with_production_jvm(), sandbox };
     let real = measure_real_kafka(&tools, records);
     let ours = measure_up(rehearsal, &tools, records);
@@ -50,19 +50,23 @@ pub fn main(rehearsal: &Path, records: &str) {
 }
 
 fn measure_real_kafka(tools: &Tools, records: &str) -> Figures {
-    let section = scenario::read_cluster(CLUSTER, "").expect("the description is valid");
-    let cluster = section.build_cluster(None).expect("it needs no files");
-    let sandbox = Sandbox::new().expect("there is a temporary folder");
-    let began = Instant::now();
+    let section = scenario::read_cluster(CLUSTER, "").expect("the cluster definition is valid");
+    let cluster = section.build_cluster(None).expect("no cluster files are needed");
+    let sandbox = Sandbox::new().expect("a temporary directory can be created");
+    let started = Instant::now();
     let kafka =
         RealCluster::start(&cluster, tools.jars.clone(), sandbox, &LaunchOptions::default());
     let kafka = kafka.expect("Kafka starts");
-    let brokers: Vec<_> = cluster.brokers.iter().map(|it| kafka.client_address(&it.name)).collect();
+    let brokers: Vec<_> =
+        cluster.brokers.iter().map(|broker| kafka.client_address(&broker.name)).collect();
     let subject = Subject {
-        start_time: began.elapsed(),
+        start_time: started.elapsed(),
         bootstrap: brokers.join(","),
         hosts_file: Some(kafka.scratch_dir().join("hosts")),
-        process_ids: cluster.kafka_nodes().filter_map(|it| kafka.process_id(&it.name)).collect(),
+        process_ids: cluster
+            .kafka_nodes()
+            .filter_map(|node| kafka.process_id(&node.name))
+            .collect(),
     };
     measure(&subject, tools, records)
 }
@@ -72,22 +76,25 @@ fn measure_up(rehearsal: &Path, tools: &Tools, records: &str) -> Figures {
     command
         .args(["up", "--controllers", "1", "--json", "--data"])
         .arg(tools.sandbox.dir().join("up"));
-    let began = Instant::now();
-    let mut up =
-        command.env("RUST_LOG", "warn").stdout(Stdio::piped()).spawn().expect("it is built");
+    let started = Instant::now();
+    let mut up = command
+        .env("RUST_LOG", "warn")
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("the binary was built");
     let mut line = String::new();
-    BufReader::new(up.stdout.take().expect("it is piped"))
+    BufReader::new(up.stdout.take().expect("stdout is piped"))
         .read_line(&mut line)
-        .expect("it is text");
-    let ready: serde_json::Value = serde_json::from_str(&line).expect("it has become ready");
+        .expect("the output is UTF-8");
+    let ready: serde_json::Value = serde_json::from_str(&line).expect("the readiness line is JSON");
     let subject = Subject {
-        start_time: began.elapsed(),
-        bootstrap: ready["bootstrap"].as_str().expect("it has brokers").to_owned(),
+        start_time: started.elapsed(),
+        bootstrap: ready["bootstrap"].as_str().expect("a bootstrap address").to_owned(),
         hosts_file: None,
         process_ids: vec![up.id()],
     };
     let figures = measure(&subject, tools, records);
-    up.kill().and_then(|()| up.wait()).expect("it ends");
+    up.kill().and_then(|()| up.wait()).expect("the process exits");
     figures
 }
 
@@ -100,10 +107,10 @@ fn measure(subject: &Subject, tools: &Tools, records: &str) -> Figures {
     let latencies =
         ["ms 50th", "ms 95th", "ms 99th"].map(|name| figure(&summary, name).to_string());
     vec![
-        ("ready after, with empty disks", format!("{:.2} s", subject.start_time.as_secs_f64())),
-        ("records of 100 bytes a second, by round", rates.join(" / ")),
-        ("latency at 300 a second: median, 95 %, 99 %", latencies.join(" / ") + " ms"),
-        ("memory: idle, after the load", format!("{idle} / {} MB", subject.resident_megabytes())),
+        ("startup time with empty disks", format!("{:.2} s", subject.start_time.as_secs_f64())),
+        ("100-byte records/s, per round", rates.join(" / ")),
+        ("latency at 300 records/s: p50 / p95 / p99", latencies.join(" / ") + " ms"),
+        ("memory: idle / after load", format!("{idle} / {} MB", subject.resident_megabytes())),
     ]
 }
 
@@ -127,7 +134,7 @@ impl Tools {
         output_of(java.args(arguments.split(' ')))
     }
 
-    /// Sends records with acks=all, so many a second. Returns the summary.
+    /// Sends records with acks=all at `rate` records per second. Returns the tool's summary line.
     fn produce(&self, subject: &Subject, records: &str, rate: &str) -> String {
         let arguments = format!("--num-records {records} --record-size 100 --throughput {rate}");
         let output = self.run(subject, "ProducerPerformance", &arguments);
@@ -143,7 +150,7 @@ fn output_of(command: &mut Command) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// The number before a unit in the summary of `ProducerPerformance`.
+/// Parses the number that precedes `unit` in the `ProducerPerformance` summary.
 fn figure(summary: &str, unit: &str) -> f64 {
     let before = summary.split_once(unit).and_then(|(before, _)| before.split_whitespace().last());
     before.and_then(|number| number.parse().ok()).unwrap_or_else(|| panic!("no {unit}: {summary}"))

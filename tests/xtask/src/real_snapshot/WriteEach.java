@@ -7,7 +7,10 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.PartitionInfo;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Writes to each partition of some topics with acks=all, and prints those that refuse. */
+/**
+ * Writes to every partition of the given topics with acks=all, and prints the partitions that
+ * reject the write.
+ */
 public class WriteEach {
     /** The arguments are a bootstrap server and the topics. */
     public static void main(String[] args) throws InterruptedException {

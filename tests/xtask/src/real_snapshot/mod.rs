@@ -1,5 +1,5 @@
-//! `rehearsal snapshot` and `what-if` against real Apache Kafka with racks, SASL_SSL and client
-//! certificates. It needs a JDK and Maven, and takes about two minutes.
+//! Tests `rehearsal snapshot` and `what-if` against real Apache Kafka with racks, SASL_SSL and
+//! client certificates. Requires a JDK and Maven, and takes about two minutes.
 //!
 //! ```text
 //! cargo xtask real-snapshot [KAFKA-VERSION]
@@ -31,7 +31,7 @@ kafka-config = { "offsets.topic.num.partitions" = 4, "min.insync.replicas" = 2 }
 struct Test {
     rehearsal: PathBuf,
     kafka: RealCluster,
-    folder: PathBuf,
+    directory: PathBuf,
     tools_run: usize,
 }
 
@@ -39,30 +39,36 @@ pub fn main(rehearsal: PathBuf, version: &str) {
     let mut test = Test::start(rehearsal, version);
     test.create_topics();
 
-    println!("a snapshot with a broker down equals what Kafka's tools print, with every login");
+    println!(
+        "checking that a snapshot with a broker down matches Kafka's tools, for every SASL \
+         mechanism"
+    );
     test.kill("kafka-4", 4);
-    let logins = [("PLAIN", "jks"), ("SCRAM-SHA-256", "p12"), ("SCRAM-SHA-512", "pem")];
-    for (mechanism, format) in logins {
+    let credentials = [("PLAIN", "jks"), ("SCRAM-SHA-256", "p12"), ("SCRAM-SHA-512", "pem")];
+    for (mechanism, format) in credentials {
         let taken = test.snapshot(mechanism, format, PASSWORD);
         assert!(taken.status.success(), "{mechanism}: {}", text(&taken.stderr));
         test.compare_with_tools();
     }
-    let refused = test.snapshot("SCRAM-SHA-512", "jks", "wrong-horse");
-    let error = text(&refused.stderr);
-    assert!(error.contains("cannot log in") && !error.contains("horse"), "{error}");
+    let rejected = test.snapshot("SCRAM-SHA-512", "jks", "wrong-horse");
+    let error = text(&rejected.stderr);
+    assert!(error.contains("cannot authenticate") && !error.contains("horse"), "{error}");
 
-    println!("exactly the partitions that what-if names refuse writes");
-    let named = test.named_partitions("kafka-1");
+    println!("checking that exactly the partitions predicted by what-if reject writes");
+    let predicted = test.predicted_partitions("kafka-1");
     test.kill("kafka-1", 1);
     let address = test.kafka.client_address("kafka-2");
     let output = test.tool(&["WriteEach"], &format!("{address} orders metrics logs"));
-    let refusing = output.lines().filter_map(|line| line.strip_prefix("refuses "));
-    assert_eq!(refusing.map(str::to_owned).collect::<BTreeSet<_>>(), named);
-    assert!((1..16).contains(&named.len()), "some do and some do not: {named:?}");
+    let rejecting = output.lines().filter_map(|line| line.strip_prefix("refuses "));
+    assert_eq!(rejecting.map(str::to_owned).collect::<BTreeSet<_>>(), predicted);
+    assert!(
+        (1..16).contains(&predicted.len()),
+        "only some partitions should reject writes: {predicted:?}"
+    );
 
-    println!("Kafka's tool accepts the proposed reassignment, and then the gate passes");
-    test.mend();
-    println!("all agree");
+    println!("checking that Kafka accepts the proposed reassignment and that the gate then passes");
+    test.fix();
+    println!("all checks passed");
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -74,11 +80,12 @@ fn import(name: &str, text: String) -> Cluster {
     import_sources(&[source]).unwrap_or_else(|errors| panic!("{}:\n{text}", errors[0]))
 }
 
-/// Keys for the brokers and for a client, in JKS and PKCS12, and certificates in all three formats.
-fn make_keys(folder: &Path) {
+/// Generates broker and client keys in JKS and PKCS12 format, and certificates in JKS, PKCS12 and
+/// PEM format.
+fn make_keys(directory: &Path) {
     let keytool = |arguments: &str| {
         let mut command = Command::new("keytool");
-        command.current_dir(folder).args(arguments.split(' ')).args(["-storepass", PASSWORD]);
+        command.current_dir(directory).args(arguments.split(' ')).args(["-storepass", PASSWORD]);
         let output = command.output().expect("the JDK has keytool");
         assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
     };
@@ -97,21 +104,23 @@ fn make_keys(folder: &Path) {
         let store = format!("-alias {name} -keystore {store} -storetype {format}");
         keytool(&format!("-importcert -noprompt -file {name}.pem {store}"));
     }
-    fs::copy(folder.join("broker.pem"), folder.join("trust.pem")).expect("it was exported");
-    fs::copy(folder.join("key.p12"), folder.join("key.pem")).expect("it was generated");
+    fs::copy(directory.join("broker.pem"), directory.join("trust.pem"))
+        .expect("the certificate was exported");
+    fs::copy(directory.join("key.p12"), directory.join("key.pem")).expect("the key was generated");
 }
 
 impl Test {
     fn start(rehearsal: PathBuf, version: &str) -> Self {
-        let sandbox = Sandbox::new().expect("there is a temporary folder");
-        let folder = sandbox.dir().join("client");
-        fs::create_dir(&folder).expect("the sandbox can be written");
-        make_keys(&folder);
+        let sandbox = Sandbox::new().expect("a temporary directory can be created");
+        let directory = sandbox.dir().join("client");
+        fs::create_dir(&directory).expect("the sandbox is writable");
+        make_keys(&directory);
         let version = version.parse().expect("a version is written as 4.4.0");
-        let mut kafka = Distribution::get(version, &sandbox, &|| {}).expect("Maven has Kafka");
+        let mut kafka =
+            Distribution::get(version, &sandbox, &|| {}).expect("Kafka is available from Maven");
         kafka
             .add_class("WriteEach", include_str!("WriteEach.java"), &sandbox)
-            .expect("it compiles");
+            .expect("WriteEach.java compiles");
         let module = |name: &str, options: &str| {
             format!("org.apache.kafka.common.security.{name} required {options};")
         };
@@ -125,21 +134,21 @@ impl Test {
             ("scram-sha-256.sasl.jaas.config", scram.clone()),
             ("scram-sha-512.sasl.jaas.config", scram),
             ("ssl.client.auth", "required".to_owned()),
-            ("ssl.keystore.location", folder.join("key.broker").display().to_string()),
+            ("ssl.keystore.location", directory.join("key.broker").display().to_string()),
             ("ssl.keystore.password", PASSWORD.to_owned()),
-            ("ssl.truststore.location", folder.join("trust.broker").display().to_string()),
+            ("ssl.truststore.location", directory.join("trust.broker").display().to_string()),
             ("ssl.truststore.password", PASSWORD.to_owned()),
         ];
         let settings = settings.map(|(key, value)| (key.to_owned(), value)).into();
         let secure_listener = Some(SecureListener { protocol: "SASL_SSL".to_owned(), settings });
         let options = LaunchOptions { secure_listener, ..LaunchOptions::default() };
-        let section = scenario::read_cluster(CLUSTER, "").expect("it is valid");
-        let cluster = section.build_cluster(None).expect("it needs no files");
+        let section = scenario::read_cluster(CLUSTER, "").expect("the cluster definition is valid");
+        let cluster = section.build_cluster(None).expect("no cluster files are needed");
         let kafka = RealCluster::start(&cluster, kafka, sandbox, &options).expect("Kafka starts");
-        Self { rehearsal, kafka, folder, tools_run: 0 }
+        Self { rehearsal, kafka, directory, tools_run: 0 }
     }
 
-    /// Runs a main class, which has to succeed.
+    /// Runs a Java main class and returns its output. Panics if the tool fails.
     fn tool(&mut self, classes: &[&str], arguments: &str) -> String {
         let words: Vec<String> = arguments.split(' ').map(str::to_owned).collect();
         self.tools_run += 1;
@@ -172,7 +181,7 @@ impl Test {
         );
     }
 
-    /// Asks `kafka-topics` until the partitions that it prints are like that.
+    /// Polls `kafka-topics --describe` until its output satisfies `is_settled`.
     fn await_partitions(&mut self, is_settled: impl Fn(&Cluster) -> bool) {
         let deadline = Instant::now() + Duration::from_secs(120);
         while !is_settled(&import("topics.txt", self.admin(TOPICS, "--describe"))) {
@@ -181,7 +190,7 @@ impl Test {
         }
     }
 
-    /// Returns when the broker is in no ISR of a partition with a leader.
+    /// Kills a broker and waits until it has left the ISR of every partition that has a leader.
     fn kill(&mut self, name: &str, id: i32) {
         self.kafka.kill(name);
         self.await_partitions(|cluster| {
@@ -199,10 +208,10 @@ impl Test {
 
     fn rehearsal(&self, arguments: &[&str]) -> Output {
         Command::new(&self.rehearsal)
-            .current_dir(&self.folder)
+            .current_dir(&self.directory)
             .args(arguments)
             .output()
-            .expect("it was built")
+            .expect("the binary was built")
     }
 
     fn snapshot(&self, mechanism: &str, format: &str, password: &str) -> Output {
@@ -212,14 +221,16 @@ impl Test {
              ssl.truststore.location=trust.{format}\nssl.truststore.password={PASSWORD}\n\
              ssl.keystore.location=key.{format}\nssl.keystore.password={PASSWORD}\n"
         );
-        fs::write(self.folder.join("client.properties"), settings).expect("it can be written");
+        fs::write(self.directory.join("client.properties"), settings)
+            .expect("the file is writable");
         let address = self.kafka.secure_address("kafka-2");
         let options = ["--command-config", "client.properties", "--save", "cluster.yaml"];
         self.rehearsal(&[&["snapshot", "--bootstrap-server", &address][..], &options].concat())
     }
 
     fn compare_with_tools(&mut self) {
-        let file = fs::read_to_string(self.folder.join("cluster.yaml")).expect("it was saved");
+        let file = fs::read_to_string(self.directory.join("cluster.yaml"))
+            .expect("the snapshot was saved");
         assert!(!file.contains(PASSWORD), "{file}");
         let ours = import("cluster.yaml", file);
         let brokers = self.admin(CONFIGS, "--describe --all --entity-type brokers");
@@ -230,12 +241,12 @@ impl Test {
         let topics = |cluster: &Cluster| -> BTreeSet<String> {
             let topics = cluster.topics.iter();
             topics
-                .map(|one| {
+                .map(|topic| {
                     format!(
                         "{} {:?} {}",
-                        one.name,
-                        one.assignment,
-                        cluster.min_insync_replicas(one)
+                        topic.name,
+                        topic.assignment,
+                        cluster.min_insync_replicas(topic)
                     )
                 })
                 .collect()
@@ -249,32 +260,35 @@ impl Test {
         assert_eq!(ours.state.groups, ["billing"]);
     }
 
-    /// The partitions that refuse writes without this broker, as `what-if` tells from the snapshot.
-    fn named_partitions(&self, broker: &str) -> BTreeSet<String> {
+    /// The partitions that will reject writes if `broker` fails, as `what-if` predicts from the
+    /// snapshot.
+    fn predicted_partitions(&self, broker: &str) -> BTreeSet<String> {
         let topics = "--only-topics=orders,metrics,logs";
         let output =
             self.rehearsal(&["what-if", "cluster.yaml", "--lose", broker, topics, "--json"]);
-        let answer: serde_json::Value = serde_json::from_slice(&output.stdout).expect("it is JSON");
-        let mut named = BTreeSet::new();
-        for damage in answer["columns"][1]["losses"][0]["damage"].as_array().expect("a list") {
+        let analysis: serde_json::Value =
+            serde_json::from_slice(&output.stdout).expect("the output is JSON");
+        let mut predicted = BTreeSet::new();
+        for damage in analysis["columns"][1]["losses"][0]["damage"].as_array().expect("a list") {
             let topic = damage["subject"].as_str().expect("a name");
-            let partitions = damage["refuse_writes"].as_array().expect("a list");
-            named.extend(partitions.iter().map(|number| format!("{topic}-{number}")));
+            let partitions = damage["reject_writes"].as_array().expect("a list");
+            predicted.extend(partitions.iter().map(|number| format!("{topic}-{number}")));
         }
-        named
+        predicted
     }
 
-    fn mend(&mut self) {
+    fn fix(&mut self) {
         for broker in ["kafka-1", "kafka-4"] {
-            self.kafka.start_server(broker).expect("it starts again");
+            self.kafka.start_server(broker).expect("the node restarts");
         }
-        let is_healthy = |cluster: &Cluster| cluster.findings.iter().all(|one| one.rule != "K35");
+        let is_healthy =
+            |cluster: &Cluster| cluster.findings.iter().all(|finding| finding.rule != "K35");
         self.await_partitions(is_healthy);
         let gate = ["what-if", "cluster.yaml", "--must-survive=any broker"];
         assert!(self.snapshot("PLAIN", "jks", PASSWORD).status.success());
         assert_eq!(self.rehearsal(&gate).status.code(), Some(1));
         assert!(self.rehearsal(&["what-if", "cluster.yaml", "--fix", "."]).status.success());
-        let file = self.folder.join("reassignment.json");
+        let file = self.directory.join("reassignment.json");
         self.admin(REASSIGN, &format!("--execute --reassignment-json-file {}", file.display()));
         self.await_partitions(|cluster| {
             is_healthy(cluster) && cluster.topics.iter().all(|topic| topic.replication_factor > 1)
