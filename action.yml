@@ -1,29 +1,29 @@
 name: Kafka rehearsal
-description: Plays failures on a simulation of your Kafka cluster, and writes the job summary.
+description: Injects faults into a simulation of your Kafka cluster and writes a job summary.
 branding: { icon: activity, color: orange }
 
 inputs:
   mode:
     description: >-
-      `gate` runs scenarios as they are written, `sweep` with random faults. `survive` requires
-      that the cluster survives a loss.
+      `gate` runs scenarios as written. `sweep` adds random faults. `survive` checks that the
+      cluster tolerates the failure given in `loss`.
     default: sweep
   scenarios:
-    description: Scenario files or names from the library, separated by spaces. A gate needs some.
+    description: Space-separated scenario files or library scenario names. Required for `gate`.
   cluster:
-    description: The files of your cluster, such as docker-compose.yml, separated by spaces.
-  platform:
-    description: For a sweep, move the cluster to this platform, such as kafka-4.1-kraft.
+    description: Space-separated cluster configuration files, such as docker-compose.yml.
+  kafka-version:
+    description: The Kafka version to run a sweep on, such as 4.1 or 3.9-zookeeper.
   seeds:
-    description: "As in 1..50. Default: 1..20 for a gate, and as many as fit for a sweep."
+    description: "A seed range such as 1..50. Default: 1..20 for `gate`; `sweep` runs until its time limit."
   time-limit:
-    description: When a sweep stops.
+    description: The maximum duration of a sweep.
     default: 10m
   loss:
-    description: What the cluster must survive, such as `any zone`.
+    description: The failure that the cluster must tolerate in `survive` mode, such as `any zone`.
     default: any broker
   baseline:
-    description: A file with the weaknesses that are known.
+    description: A baseline file that lists known weaknesses, for `survive` mode.
   junit:
     description: Write a JUnit report to this file.
 
@@ -31,7 +31,7 @@ runs:
   using: composite
   steps:
     - id: source
-      name: Identify the source of rehearsal
+      name: Hash the rehearsal sources
       shell: bash
       working-directory: ${{ github.action_path }}
       run: |
@@ -52,7 +52,7 @@ runs:
         rustup toolchain install --profile minimal "$rust"
         cargo "+$rust" install --locked --path scenarios/crates/cli \
           --root "$RUNNER_TEMP/rehearsal" --target-dir "$RUNNER_TEMP/rehearsal-build"
-    - name: Rehearse
+    - name: Run rehearsal
       shell: bash
       run: '"$GITHUB_ACTION_PATH/.ci/action"'
       env:
@@ -60,7 +60,7 @@ runs:
         MODE: ${{ inputs.mode }}
         SCENARIOS: ${{ inputs.scenarios }}
         CLUSTER: ${{ inputs.cluster }}
-        PLATFORM: ${{ inputs.platform }}
+        KAFKA_VERSION: ${{ inputs.kafka-version }}
         SEEDS: ${{ inputs.seeds }}
         TIME_LIMIT: ${{ inputs.time-limit }}
         LOSS: ${{ inputs.loss }}
