@@ -95,6 +95,16 @@ fn a_bootstrap_list_of_dead_brokers_is_a_cause() {
 }
 
 #[test]
+fn an_incomplete_zookeeper_connect_string_is_not_reported_as_an_election() {
+    let zookeeper = "zookeeper = 3\nkafka-config = { 'zookeeper.connect' = 'zk-1:2181' }";
+    let cluster = KRAFT.replace("controllers = 1", zookeeper);
+    let steps = "{ at = '10s', do = 'kill', nodes = 'zk-1' }, \
+                 { at = '40s', do = 'kill', nodes = 'kafka-1' }";
+    let expected = ["zookeeper.connect=zk-1:2181", "only 1 of the 3 ZooKeeper servers"];
+    assert_mentions(&report(60, &cluster, &[PRODUCER], steps), &expected, &["tickTime"]);
+}
+
+#[test]
 fn a_consumer_of_a_replaced_leader_has_one_outage() {
     let consumer = ("c", "consume = { topic = 't' }");
     let steps = "{ at = '12s', do = 'partition', from = 'kafka-1', to = 'controllers, kafka-2, \

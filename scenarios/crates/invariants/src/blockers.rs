@@ -27,6 +27,8 @@ pub enum Blocker {
     Election {
         is_silent: bool,
     },
+    /// ZooKeeper has a leader, but no broker is the controller.
+    NoController,
     NoBroker,
     /// The partition does not exist.
     NoPartition,
@@ -575,7 +577,10 @@ impl BlockerSearch<'_> {
         let kafka = &self.history.kafka;
         self.without_quorum().or_else(|| {
             let Some(node) = kafka.controller_node() else {
-                return Some(Blocker::Election { is_silent: false });
+                return Some(match kafka.metadata_owner() {
+                    MetadataOwner::ZooKeeper => Blocker::NoController,
+                    MetadataOwner::KRaft => Blocker::Election { is_silent: false },
+                });
             };
             let key = kafka.broker_by_id(kafka.controller()?)?;
             let is_unavailable =

@@ -1,5 +1,5 @@
-//! Maps each client blocker to the setting or condition behind it, with the setting's value and
-//! origin in this cluster.
+//! Maps each blocker (a cluster state that keeps a client waiting) to the setting or condition
+//! behind it, with the setting's value and origin in this cluster.
 
 use broker::config::broker_key_default;
 use cluster::{Broker, Cluster, Origin, Property, ZooKeeper};
@@ -174,6 +174,7 @@ impl Rules<'_> {
                 quorum(self.owner(), voters, &format!("{left}, so metadata cannot change"), cluster)
             }
             Blocker::Election { is_silent } => self.election(is_silent),
+            Blocker::NoController => self.no_controller(),
             Blocker::NoBroker => {
                 fact("no broker is available", "no configuration change would help")
             }
@@ -207,10 +208,18 @@ impl Rules<'_> {
                 "all brokers in the client's metadata are down, and the client does not fall \
                  back to its bootstrap servers (KIP-899)",
             ),
-            Blocker::NoInSyncReplica => self.topic_setting(UNCLEAN_ELECTION, topic_name).decides(
-                "no in-sync replica is available, and electing an out-of-sync replica would \
-                     lose records",
-            ),
+            Blocker::NoInSyncReplica => {
+                let setting = self.topic_setting(UNCLEAN_ELECTION, topic_name);
+                // This is the value at the end of the run, which a step may have changed.
+                let effect = if setting.value == "true" {
+                    "no in-sync replica is available, and this setting has not yet led to the \
+                     election of an out-of-sync replica"
+                } else {
+                    "no in-sync replica is available, and electing an out-of-sync replica would \
+                     lose records"
+                };
+                setting.decides(effect)
+            }
             Blocker::NotEnoughReplicas { in_sync, configured, refuses } => {
                 let setting = self.topic_setting(MIN_IN_SYNC, topic_name);
                 let effect = if refuses {
@@ -364,6 +373,23 @@ impl Rules<'_> {
 
     fn owner(&self) -> MetadataOwner {
         self.deployment.history.kafka.metadata_owner()
+    }
+
+    /// Names `zookeeper.connect` if it omits some of the ZooKeeper servers.
+    fn no_controller(&self) -> DecidingSetting {
+        const KEY: &str = "zookeeper.connect";
+        let effect = "ZooKeeper has a quorum, but no broker has become the controller";
+        let servers = self.cluster.zookeepers.len();
+        for broker in &self.cluster.brokers {
+            let Some(line) = broker.property(KEY) else { continue };
+            let listed = line.value.split(',').count();
+            if listed < servers {
+                return broker_setting(KEY, broker).decides(format!(
+                    "{effect}; this list has only {listed} of the {servers} ZooKeeper servers"
+                ));
+            }
+        }
+        fact("no active controller", effect)
     }
 
     fn election(&self, is_silent: bool) -> DecidingSetting {
