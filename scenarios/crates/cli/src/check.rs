@@ -131,11 +131,16 @@ fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
             1 => format!("1 {what}"),
             many => format!("{many} {what}s"),
         };
-        let files = count(scenarios.len(), "file");
+        let scenarios = count(scenarios.len(), "scenario");
         let warnings = found.len() - errors;
         let errors = count(errors, "error");
         let warnings = count(warnings, "warning");
-        terminal::print_to_stderr(&format!("{files}: {errors}, {warnings}\n"));
+        terminal::print_to_stderr(&format!("{scenarios}: {errors}, {warnings}\n"));
+        if imported.is_some() {
+            terminal::print_to_stderr(
+                "the cluster configuration was not checked; to check it, omit the scenarios\n",
+            );
+        }
         let codes: SortedSet<_> = found.iter().map(|diagnostic| diagnostic.code).collect();
         if !codes.is_empty() {
             let codes = codes.into_iter().collect::<Vec<_>>().join(" ");

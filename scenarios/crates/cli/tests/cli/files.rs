@@ -13,7 +13,7 @@ fn with_warning() -> String {
 fn check_reports_errors_and_warnings() {
     let output = rehearsal(&["check", "steady-state", "scenarios/library/lose-the-leader.toml"]);
     assert_eq!((output.code, output.out.as_str()), (Some(0), ""));
-    assert_eq!(output.err, "2 files: no errors, no warnings\n");
+    assert_eq!(output.err, "2 scenarios: no errors, no warnings\n");
 
     let (_directory, file) = scenario(&with_warning());
     let output = rehearsal(&["check", &file]);
@@ -21,14 +21,14 @@ fn check_reports_errors_and_warnings() {
     assert_has(&output.out, &["W0601", "scenario.toml:9:31", "is never true", "between 0 and 3"]);
     assert_eq!(
         output.err,
-        "1 file: no errors, 1 warning\nfor details, run: rehearsal explain W0601\n"
+        "1 scenario: no errors, 1 warning\nfor details, run: rehearsal explain W0601\n"
     );
 
     let (_directory, file) = scenario(&STEADY.replace("zk.quorum", "zk-4 is up"));
     let output = rehearsal(&["check", &file, "no-such-file.toml"]);
     assert_eq!(output.code, Some(3));
     assert_has(&output.out, &["E0301", "did you mean", "no-such-file.toml"]);
-    assert_has(&output.err, &["2 files: 2 errors, no warnings", "explain E0301"]);
+    assert_has(&output.err, &["2 scenarios: 2 errors, no warnings", "explain E0301"]);
 }
 
 #[test]
@@ -112,4 +112,12 @@ fn explanations_are_json_on_request() {
     assert_eq!(kinds, ["code", "invariant", "known-issue"]);
     let output = rehearsal(&["explain", "lose-the-leader-broker-2-5", "--seed", "42", "--json"]);
     assert_eq!(json_lines(&output.out)[0]["explanation"]["events"][0]["message"], "kill kafka-1");
+}
+
+#[test]
+fn checking_a_scenario_does_not_vouch_for_its_cluster_files() {
+    let cluster = "scenarios/clusters/confluent-localhost-lists/docker-compose.yml";
+    assert_eq!(rehearsal(&["check", cluster]).code, Some(1));
+    let output = rehearsal(&["check", "lose-two-of-three-zookeepers", cluster]);
+    assert_has(&output.err, &["1 scenario: ", "the cluster configuration was not checked"]);
 }
