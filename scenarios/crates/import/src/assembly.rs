@@ -25,8 +25,8 @@ pub(super) struct ImportedNodes {
     pub not_deployed: Vec<String>,
 }
 
-/// `client_connect` is used if no broker has a connect string. `help` is shown for host names that
-/// do not resolve.
+/// Validates the nodes and builds the cluster. `client_connect` is used if no broker has a connect
+/// string. `help` is shown for host names that do not resolve.
 pub(super) fn build_cluster(
     importer: &mut Importer<'_>,
     mut nodes: ImportedNodes,
@@ -133,7 +133,8 @@ impl ImportedNodes {
         self.brokers.iter().any(|node| node.broker.is_kraft())
     }
 
-    /// Whether ZooKeeper is missing although a broker needs it or there are no KRaft nodes.
+    /// Whether ZooKeeper is required but missing. It is required if a broker uses it, or if there
+    /// are no KRaft nodes.
     pub fn lacks_zookeeper(&self) -> bool {
         self.zookeepers.is_empty()
             && (!self.has_kraft() || self.brokers.iter().any(ImportedBroker::uses_zookeeper))

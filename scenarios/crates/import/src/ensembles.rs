@@ -20,7 +20,7 @@ use super::imported::ImportedZooKeeper;
 use super::importer::Importer;
 use super::name_resolution::{NameResolver, is_loopback};
 
-/// A server whose configuration is valid, so it starts.
+/// A server that has a valid configuration and therefore starts.
 struct StartingServer<'s> {
     server: &'s ImportedZooKeeper,
     config: QuorumPeerConfig,
@@ -99,7 +99,8 @@ fn read_config(
     }
 }
 
-/// A server with only a `secureClientPort` accepts clients there. TLS is not simulated.
+/// A server with only a `secureClientPort` accepts plaintext clients on that port, because TLS is
+/// not simulated.
 fn add_port_without_tls(server: &mut ZooKeeper) {
     let Some(port) = server.secure_client_port() else { return };
     let has_port = |line: &Property| {
@@ -135,8 +136,8 @@ fn report_config_error(
         _ => ("Z11", "fix the setting so that the server can start"),
     };
     let problem = match error.kind {
-        ConfigErrorKind::Refused => "the server exits on startup",
-        ConfigErrorKind::NotModelled => "the server cannot be simulated",
+        ConfigErrorKind::Refused => "startup fails",
+        ConfigErrorKind::NotModelled => "cannot be simulated",
     };
     let setting = key.map(|key| format!(" (in `{key}`)")).unwrap_or_default();
     let message = format!("{problem}: {error}{setting}");
@@ -209,8 +210,8 @@ fn check_server_list(
         let found = server_host(member, server, names);
         if is_loopback(&server.host) {
             if is_container && is_alone && member.config.servers.len() > 1 {
-                let message = "localhost in the server list refers to the container itself, so \
-                     no other server is reachable";
+                let message = "localhost in the server list refers to a server's own container, \
+                     so no other server is reachable";
                 let help = "use the service names, or `network_mode: host`";
                 importer.report(Error, "Z04", location, member.name(), message, help);
             }
@@ -270,7 +271,7 @@ fn check_duplicate_ids(
     }
 }
 
-/// Z14: members of one ensemble with different server lists.
+/// Z14: reports members of one ensemble that have different server lists.
 fn check_equal_lists(importer: &mut Importer<'_>, all: &[StartingServer<'_>], ensembles: &[usize]) {
     let ids = |member: &StartingServer<'_>| {
         let ids: Vec<String> = member.config.servers.keys().map(ToString::to_string).collect();

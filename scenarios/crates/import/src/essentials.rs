@@ -36,8 +36,8 @@ pub fn essentials(sources: &[Source]) -> Option<Vec<Source>> {
     Some(eraser.sources)
 }
 
-/// Returns `options` with every variable masked whose value does not affect the simulation.
-/// `cluster` must be the result of `import(options)`.
+/// Returns a copy of `options` that masks every variable whose value does not affect the
+/// simulation. `cluster` must be the result of `import(options)`.
 pub fn essential_options(
     options: &ImportOptions,
     cluster: &Cluster,
@@ -71,7 +71,7 @@ fn simulated(sources: &[Source], keys: &SortedSet<String>) -> Option<Cluster> {
     Some(simulated_part(import_sources(sources).ok()?, keys))
 }
 
-/// Strips findings and other report-only data from the cluster, and all settings not in `keys`.
+/// Strips the cluster of findings, other report-only data, and all settings not in `keys`.
 fn simulated_part(mut cluster: Cluster, keys: &SortedSet<String>) -> Cluster {
     cluster.findings.clear();
     cluster.not_deployed.clear();

@@ -17,11 +17,11 @@ pub(super) struct Image {
     pub tag: String,
     pub vendor: Vendor,
     pub server: Server,
-    /// Whether it comes from a registry other than Docker Hub.
+    /// Whether the image comes from a registry other than Docker Hub.
     is_mirrored: bool,
 }
 
-/// The vendor of an image. The start scripts of each vendor read different variables.
+/// The vendor of an image. Each vendor's start scripts read different variables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Vendor {
     /// `zookeeper`, `apache/kafka`
@@ -267,11 +267,13 @@ const DEBEZIUM_RELEASES: [([u32; 2], [u32; 3], [u32; 3]); 12] = [
     ([3, 3], [4, 1, 0], [3, 8, 4]),
 ];
 
-/// An unknown release uses the versions of the preceding one.
+/// The Kafka and ZooKeeper versions in a Debezium release. An unknown release is assumed to have
+/// those of the preceding one.
 fn debezium_versions(release: [u32; 2]) -> (Version, Version) {
     let known = DEBEZIUM_RELEASES.iter().rfind(|(known, ..)| *known <= release);
     let (known, kafka, zookeeper) = *known.expect("the table starts with 0.0");
-    // Since 3.2, images of the same Debezium release have shipped with different versions.
+    // Since Debezium 3.2, images of the same release have shipped with different Kafka or ZooKeeper
+    // versions.
     let version = |numbers| {
         if known == release && release < [3, 2] {
             Version { numbers, precision: Precision::Exact }

@@ -59,7 +59,8 @@ pub(super) struct Storage {
 }
 
 impl Storage {
-    /// `locate` returns the location of a mount.
+    /// Determines which data is lost when the container is recreated. `locate` returns the location
+    /// of a mount.
     pub fn of(
         directories: &[&str],
         mounts: &[Mount],

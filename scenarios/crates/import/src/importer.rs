@@ -361,7 +361,8 @@ pub fn join_names<S: AsRef<str>>(names: &[S]) -> String {
     }
 }
 
-/// Converts a name for use in scenarios and reports: at most 60 letters, digits, `.`, `_` and `-`.
+/// Sanitises a name for use in scenarios and reports. The result has at most 60 characters:
+/// letters, digits, `.`, `_` and `-`.
 pub(super) fn sanitize_name(name: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
     let plain = name.chars().take(60).map(|letter| if is_plain(letter) { letter } else { '-' });

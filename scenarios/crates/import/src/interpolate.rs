@@ -11,7 +11,7 @@ use report::inspect::Severity::Warning;
 use super::importer::{Importer, Located, Lookup, join_path};
 use super::yaml::YamlNode;
 
-/// The maximum nesting depth of defaults.
+/// The maximum nesting depth of default values, as in `${A:-${B:-x}}`.
 const DEPTH_MAX: usize = 8;
 
 /// Makes this compose file the current project and loads the `.env` file next to it.
@@ -165,7 +165,7 @@ impl Interpolation<'_> {
     }
 }
 
-/// Finds the brace that closes the one before `inner`.
+/// Finds the matching `}` in `inner`, which is the text after an opening `${`.
 fn closing_brace(inner: &str) -> Option<usize> {
     let mut depth = 1_usize;
     inner.char_indices().find_map(|(at, letter)| {

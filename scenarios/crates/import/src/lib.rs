@@ -101,6 +101,12 @@ pub fn import_files_with(
         let name = file.display().to_string();
         match read_limited(file) {
             Ok(text) => sources.push(Source { name, text }),
+            Err(_) if file.is_dir() => {
+                let error = file_error("F01", &name, format!("`{name}` is a directory"));
+                let help = "pass the configuration files in it, such as `docker-compose.yml`, or \
+                     each node's `server.properties` or `zoo.cfg`";
+                errors.push(Diagnostic { help: Some(help.to_owned()), ..error });
+            }
             Err(error) => {
                 errors.push(file_error("F01", &name, format!("cannot read `{name}`: {error}")));
             }

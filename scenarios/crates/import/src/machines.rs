@@ -183,7 +183,8 @@ fn add_machine(
 /// The network that connects all machines.
 const MACHINES: &str = "host";
 
-/// Creates the host for a service's container. Its service names resolve only on the same machine.
+/// Creates the host for a service's container. The service's names resolve only on the same
+/// machine.
 fn container_on(importer: &mut Importer<'_>, machine: &str, service: &Service) -> Host {
     let mut host = host_of_service(importer, service);
     host.name = format!("{machine}-{}", host.name);

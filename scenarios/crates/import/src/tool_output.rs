@@ -209,7 +209,7 @@ impl ToolOutput {
         }
         let cluster = declared.build(importer);
         if self.broker_settings.is_empty() {
-            // These findings would be based on assumed settings.
+            // Withdraw the findings that would be based only on assumed settings.
             for node in cluster.kafka_nodes() {
                 importer.withdraw_findings(&node.name, &["K14", "K23"]);
             }

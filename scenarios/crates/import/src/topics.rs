@@ -300,8 +300,8 @@ fn read_partition_line(
             "expected: `Topic: orders  Partition: 0  Leader: 1  Replicas: 1,2,3  Isr: 1,2,3`";
         return importer.refuse("F05", &line.span, message, "this line", help);
     };
-    // Missing columns default to a healthy partition. The tool prints `none` or -1 if there is no
-    // leader.
+    // If columns are missing, assume that the partition is healthy. The tool prints `none` or -1 if
+    // there is no leader.
     let isr = match line.get("Isr") {
         Some(list) => parse_broker_ids(list).unwrap_or_default(),
         None => replicas.clone(),
@@ -360,7 +360,7 @@ fn finish_topic(
     Some(topic)
 }
 
-/// F05: replicas on unknown brokers.
+/// F05: reports replicas on unknown brokers.
 fn check_replicas(
     importer: &mut Importer<'_>,
     topic: &Topic,
@@ -380,8 +380,9 @@ fn check_replicas(
         let ids = join_names(&missing);
         format!("topic {name} has replicas on brokers that no file describes: {ids}")
     } else if usize::try_from(factor).is_ok_and(|factor| factor > count) {
+        let (verb, noun) = if count == 1 { ("is", "broker") } else { ("are", "brokers") };
         format!(
-            "topic {name} has replication factor {factor}, but the broker count is only {count}"
+            "topic {name} has replication factor {factor}, but there {verb} only {count} {noun}"
         )
     } else {
         return;

@@ -179,12 +179,20 @@ fn check_state(
     if let Some((names, location)) = describe(importer, &affected) {
         let ids = join_names(&behind.iter().map(ToString::to_string).collect::<Vec<_>>());
         let all: i32 = affected.iter().map(|topic| topic.partitions).sum();
-        let noun = if all == 1 { "partition" } else { "partitions" };
         let verb = if partitions == 1 { "is" } else { "are" };
+        let subject = if all == 1 {
+            "its only partition".to_owned()
+        } else {
+            format!("{partitions} of {all} partitions")
+        };
         let brokers = if behind.len() == 1 { "broker" } else { "brokers" };
+        let limit = match at_limit {
+            0 => String::new(),
+            _ if at_limit == partitions => " and at or below min.insync.replicas".to_owned(),
+            _ => format!(", with {at_limit} at or below min.insync.replicas"),
+        };
         let message = format!(
-            "{names}: {partitions} of {all} {noun} {verb} under-replicated (out of sync on \
-             {brokers} {ids}), with {at_limit} at or below min.insync.replicas"
+            "{names}: {subject} {verb} under-replicated (out of sync on {brokers} {ids}){limit}"
         );
         importer.report(Warning, "K35", &location, "", message, help);
     }

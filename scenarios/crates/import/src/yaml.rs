@@ -199,7 +199,7 @@ pub(super) fn parse(text: &str, base: usize) -> Result<Vec<Rc<YamlNode>>, YamlEr
     Ok(documents)
 }
 
-/// The properties of the next value.
+/// The anchor, style and tag of the next value.
 struct NodeProperties {
     anchor: usize,
     is_flow: bool,

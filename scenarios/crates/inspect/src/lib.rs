@@ -236,9 +236,13 @@ fn describe_routes(routes: &[Route]) -> Option<String> {
             (failed, _) => format!("{failed} of {all} broker-to-broker connections fail"),
         };
         let link = if others.len() == 1 { ":" } else { ". For example," };
-        sentences.push(format!(
-            "{summary}{link} {from} tries to reach {to} at {address} but finds {found}."
-        ));
+        let result = if found.starts_with("no ") {
+            format!("finds {found}")
+        } else {
+            format!("connects to {found} instead")
+        };
+        sentences
+            .push(format!("{summary}{link} {from} tries to reach {to} at {address} but {result}."));
     }
     if !own.is_empty() {
         let names: Vec<&str> = own.iter().map(|route| route.from.as_str()).collect();

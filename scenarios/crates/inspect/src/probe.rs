@@ -287,7 +287,7 @@ impl<'c> ClusterProbe<'c> {
         let names = servers.chain(self.cluster.kafka_nodes().map(|broker| &broker.name));
         let exits = names.filter_map(|name| {
             let (code, reason) = self.deployment.world.exit_of(self.node(name))?;
-            // The exit is the last entry of a node in the timeline.
+            // A node's exit is its last entry in the timeline.
             let last = run_data::timeline(&self.run).iter().rfind(|entry| entry.node == *name);
             let name = name.clone();
             let at = last.map_or(0, |entry| entry.at);

@@ -132,7 +132,8 @@ impl InspectionReport<'_> {
         }
     }
 
-    /// Formats a finding without a hint on one line: severity, rule, line number and message.
+    /// Formats a finding that has no hint as a single line: severity, rule, line number and
+    /// message.
     fn short_finding(&self, finding: &Finding) -> String {
         let Finding { severity, rule, location, message, .. } = finding;
         let place = match self.only_file {
@@ -296,8 +297,14 @@ impl InspectionReport<'_> {
             return self.text.push_str(&self.style.wrap_after("  ", &text));
         }
         let rows = routes.iter().filter(|route| shows_all || !route.is_reachable).map(|route| {
-            let result =
-                if route.is_reachable { "yes".to_owned() } else { format!("NO: {}", route.found) };
+            let found = &route.found;
+            let result = if route.is_reachable {
+                "yes".to_owned()
+            } else if found == "itself" || routes.iter().any(|other| other.to == *found) {
+                format!("NO: reaches {found} instead")
+            } else {
+                format!("NO: {found}")
+            };
             let to = if route.from == route.to { "itself" } else { &route.to };
             [route.from.clone(), to.to_owned(), route.address.clone(), result]
         });
@@ -436,7 +443,7 @@ impl InspectionReport<'_> {
         if parts.is_empty() { "not set".to_owned() } else { parts.join(", ") }
     }
 
-    /// Combines the same setting of several nodes into one row.
+    /// Uses a single row for a setting that several nodes share.
     fn ignored_settings(&mut self, ignored: &[IgnoredSetting]) {
         if ignored.is_empty() {
             return;
@@ -531,7 +538,7 @@ fn break_after(text: &str, mark: char, max: usize) -> String {
     lines
 }
 
-/// The image of all nodes in a group, if they use the same one.
+/// The image that the nodes in a group use, if they all use the same one.
 fn only_image(group: &SettingsGroup) -> Option<String> {
     let values = group.settings.iter().flat_map(|setting| &setting.values);
     let mut images = values.flat_map(|value| &value.origins).filter_map(|origin| match origin {

@@ -34,6 +34,15 @@ fn a_cluster_with_an_error_exits_1() {
 }
 
 #[test]
+fn a_directory_is_rejected_with_a_hint() {
+    for name in ["check", "what-if"] {
+        let output = rehearsal(&[name, "scenarios/clusters/ansible-three/"]);
+        assert_eq!((output.code, output.out.as_str()), (Some(3), ""), "{name}");
+        assert_has(&output.err, &["is a directory", "pass the configuration files in it"]);
+    }
+}
+
+#[test]
 fn json_output_is_one_object() {
     let file = "scenarios/clusters/debezium-one-id/docker-compose.yml";
     let output = rehearsal(&["check", file, "--json"]);

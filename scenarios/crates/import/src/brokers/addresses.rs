@@ -275,7 +275,7 @@ fn report_client_listener(
         let help = "advertise the service name and a port that the broker binds";
         (Warning, message.to_owned(), help)
     } else if !names.is_empty() {
-        let message = format!("clients use listener {listener}, but cannot reach the broker on it");
+        let message = format!("not reachable on listener {listener}, which clients use");
         (Warning, message, "advertise a distinct address for this listener on each broker")
     } else if let Some(local) = advertised.find(|endpoint| is_loopback(&endpoint.host)) {
         let place = if first.broker.is_container {

@@ -20,7 +20,7 @@ pub(super) fn check_formatting(
     config: &KafkaConfig,
 ) -> Option<String> {
     let mut fail = |rule, location: &Location, reason: String, help: &str| {
-        let message = format!("the node exits on startup: {reason}");
+        let message = format!("startup fails: {reason}");
         importer.report(Error, rule, location, node.name(), message, help);
         Some(reason.to_string())
     };

@@ -11,8 +11,8 @@ use crate::connect_string::ZooKeeperEndpoint;
 use crate::imported::{ImportedBroker, ImportedZooKeeper, Storage};
 use crate::importer::{Importer, join_names};
 
-/// Part of the default log directory of wurstmeister/kafka. Its value is only known in the
-/// container.
+/// A placeholder in the default log directory of `wurstmeister/kafka`. Its value is known only
+/// inside the container.
 const HOSTNAME_PLACEHOLDER: &str = "$HOSTNAME";
 
 /// K12: reports shared log directories. Also determines whether the logs outlive the container.

@@ -38,7 +38,7 @@ pub(crate) fn referenced_hosts(broker: &ImportedBroker) -> Vec<(&str, &'static s
     advertised.chain([host_name]).chain(as_voter).chain(servers).collect()
 }
 
-/// The ports that brokers publish or open on the host itself, where clients can use them.
+/// The ports that brokers publish or open on the Docker host, where clients can use them.
 pub(crate) fn ports_on_docker_host(brokers: &[ImportedBroker]) -> Vec<PublishedPort> {
     let ports = |imported: &ImportedBroker| {
         let host = imported.broker.host.clone();
@@ -110,7 +110,7 @@ pub(crate) fn check_brokers(
     CheckedBrokers { connect: used.into_iter().next(), topics, clusters }
 }
 
-/// A broker or controller whose configuration is valid, so it starts.
+/// A broker or controller that has a valid configuration and therefore starts.
 struct StartingBroker<'a> {
     broker: &'a ImportedBroker,
     config: KafkaConfig,
@@ -225,8 +225,7 @@ fn report_config_error(importer: &mut Importer<'_>, broker: &ImportedBroker, err
         _ => ("K09", "fix the setting so that the broker can start"),
     };
     let location = broker.location_of(&[&error.key]);
-    let role = if broker.broker.is_broker() { "broker" } else { "controller" };
-    let message = format!("the {role} exits on startup: {error}");
+    let message = format!("startup fails: {error}");
     importer.report(Error, rule, location, broker.name(), message, help);
 }
 

@@ -1,5 +1,5 @@
-//! Groups brokers into clusters. Brokers with the same ensemble and chroot form a cluster, which
-//! generates ids for brokers that have none. KRaft nodes form a cluster with the controllers that
+//! Groups brokers into clusters. Brokers with the same ensemble and chroot form a cluster, and
+//! those without an id get a generated one. KRaft nodes form a cluster with the controllers that
 //! they list.
 
 use cluster::Property;
@@ -120,7 +120,7 @@ fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Optio
         .collect()
 }
 
-/// K21: a broker that may connect to a different ensemble after a restart.
+/// K21: reports a broker that may connect to a different ensemble after a restart.
 fn check_ensemble_changes(
     importer: &mut Importer<'_>,
     broker: &ImportedBroker,
@@ -131,15 +131,13 @@ fn check_ensemble_changes(
         return;
     }
     let effect = if broker.version.is_at_least(2, 4) {
-        "if it picks a different ensemble than before, the broker exits \
-         (InconsistentClusterIdException)"
+        "if it picks a different ensemble than before, it exits (InconsistentClusterIdException)"
     } else {
-        "if it picks a different ensemble than before, the broker joins a different cluster with \
-         its old logs; in the simulation it stays with the first ensemble"
+        "if it picks a different ensemble than before, it joins a different cluster with its \
+         old logs; in the simulation it stays with the first ensemble"
     };
-    let message = format!(
-        "on each start, the broker connects to one of {count} ensembles at random; {effect}"
-    );
+    let message =
+        format!("a starting broker connects to one of {count} ensembles at random; {effect}");
     let location = broker.location_of(CONNECT);
     let help = "give all ZooKeeper servers the same server list";
     importer.report(Error, "K21", location, broker.name(), message, help);
@@ -206,10 +204,11 @@ fn check_one_cluster(
         };
         return clusters.iter().map(nodes).collect();
     }
+    let chroots_differ = clusters.iter().any(|(other, _)| other.chroot != clusters[0].0.chroot);
     let groups = clusters.iter().map(|(namespace, members)| {
         let names = join_names(&names(members));
         match namespace.chroot.as_str() {
-            _ if namespace.quorum.is_some() => names,
+            _ if namespace.quorum.is_some() || !chroots_differ => names,
             "" => format!("{names} without a chroot"),
             chroot => format!("{names} under {chroot}"),
         }
@@ -218,8 +217,10 @@ fn check_one_cluster(
     let message = format!("the brokers form {} separate clusters: {groups}", clusters.len());
     let help = if second[0].broker.is_kraft() {
         "list all controllers in `controller.quorum.voters` on every node"
-    } else {
+    } else if chroots_differ {
         "give all brokers in a cluster the same `zookeeper.connect`, including the chroot"
+    } else {
+        "these brokers use different ZooKeeper ensembles; connect them all to the same one"
     };
     importer.report(Error, "K16", location, "", message, help);
     Vec::new()

@@ -129,7 +129,7 @@ impl<'s> KRaftCluster<'s> {
         for node in &self.nodes {
             let difference = match &node.broker.format.cluster_id {
                 ClusterIdArgument::Random => {
-                    "no cluster id is set, so the node generates its own".to_owned()
+                    "no cluster id is set, and a node without one generates its own".to_owned()
                 }
                 ClusterIdArgument::Given(id) if id != usual_id => {
                     format!("cluster id `{id}` differs from the id on {}", usual.name())
@@ -312,7 +312,7 @@ impl<'s> KRaftCluster<'s> {
         }
         if count.is_multiple_of(2) {
             let message = format!(
-                "with {count} voters, a quorum needs {majority} of them, so the cluster \
+                "with {count} voters, a quorum needs {majority} votes, so the cluster \
                  tolerates no more failures than it would with {}",
                 count - 1
             );
@@ -331,7 +331,7 @@ impl<'s> KRaftCluster<'s> {
             let is_voter = voters.iter().any(|(id, _)| *id == node.config.id);
             if !is_voter && self.voters_of(node).is_empty() {
                 let message =
-                    "the controller starts as an observer and remains one in the simulation";
+                    "a controller that starts as an observer remains one in the simulation";
                 let help = "make it a voter with `kafka-metadata-quorum add-controller`";
                 importer.report(Warning, "K30", location, node.name(), message, help);
             } else if node.broker.broker.is_broker() && brokers > 1 {
@@ -343,8 +343,8 @@ impl<'s> KRaftCluster<'s> {
         }
     }
 
-    /// K31: reports settings that differ between a broker and the controllers, where the active
-    /// controller uses its own value.
+    /// K31: reports settings that differ between a broker and the controllers, if the active
+    /// controller's value is the one that takes effect.
     fn check_controller_settings(&self, importer: &mut Importer<'_>) {
         let for_new_topics = "`kafka-topics --create` uses";
         for (key, effect) in [

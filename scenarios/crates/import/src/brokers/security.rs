@@ -32,7 +32,8 @@ pub(super) fn check_sasl_mechanism(
     let enabled =
         node.setting(&own_key).or(node.setting("sasl.enabled.mechanisms")).unwrap_or("GSSAPI");
     let mechanism = node.setting(MECHANISM_KEY).unwrap_or("GSSAPI");
-    // Check only explicit settings, because the start scripts of some images fill them in.
+    // Check only if the enabled mechanisms are set explicitly, because some images' start scripts
+    // fill them in.
     let is_written =
         node.broker.properties.iter().any(|line| line.key.ends_with("sasl.enabled.mechanisms"));
     if node.broker.is_broker()

@@ -26,7 +26,8 @@ pub(super) fn check_settings(
             continue;
         }
         check_advertised_addresses(importer, all, node);
-        check_replication_factors(importer, node, all.cluster_of(node).count());
+        let brokers = all.cluster_of(node).count();
+        check_replication_factors(importer, node, brokers, brokers < all.brokers.len());
     }
 }
 
@@ -61,8 +62,7 @@ fn check_keys(importer: &mut Importer<'_>, node: &ImportedBroker) {
             && !node.broker.has_migration_flag()
             && !property.value.is_empty()
         {
-            let message =
-                "`process.roles` is set, so the node does not store its metadata in ZooKeeper";
+            let message = "`process.roles` is set, so metadata is not stored in ZooKeeper";
             importer.remark(Information, "F04", location, node.name(), message);
         }
         // An unknown key is not an error: authorizers and other plug-ins read their own settings
@@ -132,11 +132,12 @@ fn check_advertised_addresses(
 }
 
 /// K14, K15, K23, K24: reports topics that need more brokers than the cluster has or that depend on
-/// a single broker.
+/// a single broker. `is_split` is set if the files have more brokers than this cluster.
 fn check_replication_factors(
     importer: &mut Importer<'_>,
     node: &StartingBroker<'_>,
     brokers: usize,
+    is_split: bool,
 ) {
     let factor_of = |key: &str| {
         let setting = node.broker.setting(key);
@@ -157,10 +158,19 @@ fn check_replication_factors(
         let there =
             if brokers == 1 { "is only 1 broker" } else { &format!("are only {brokers} brokers") };
         let factor = factor_of(key);
-        let message = format!("`{key}` is {factor}{default}, but there {there}, so {effect}");
+        let place = if is_split { " in this cluster" } else { "" };
+        let message =
+            format!("`{key}` is {factor}{default}, but there {there}{place}, so {effect}");
         let both =
             if effect.contains(" and ") { format!(" and `{transactions}`") } else { String::new() };
-        let help = format!("set `{key}`{both} to {brokers}, or add brokers");
+        let help = if is_split {
+            format!(
+                "if all brokers should form one cluster, fix that first; otherwise set \
+                 `{key}`{both} to {brokers}"
+            )
+        } else {
+            format!("set `{key}`{both} to {brokers}, or add brokers")
+        };
         importer.report(
             Warning,
             "K14",
@@ -300,8 +310,9 @@ fn creation_failure(
             format!("kafka-topics.sh in Kafka {} does not support --zookeeper", broker.version);
         Some((reason, "create it with kafka-topics.sh --bootstrap-server"))
     } else if replicas > brokers {
+        let (verb, noun) = if brokers == 1 { ("is", "broker") } else { ("are", "brokers") };
         let reason =
-            format!("the replication factor is {replicas}, but the broker count is only {brokers}");
+            format!("the replication factor is {replicas}, but there {verb} only {brokers} {noun}");
         Some((reason, "lower the replication factor, or add brokers"))
     } else {
         None

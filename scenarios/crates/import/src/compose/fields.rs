@@ -8,7 +8,8 @@ use super::Service;
 use crate::importer::Importer;
 use crate::yaml::YamlNode;
 
-/// The known service fields, each with `read` or the reason why it has no effect.
+/// The known service fields, each with the word `read` if the importer reads it, or else the reason
+/// why it has no effect.
 fn known_fields() -> impl Iterator<Item = (&'static str, &'static str)> {
     let lines = include_str!("fields.txt").lines().filter(|line| !line.starts_with('#'));
     lines.filter_map(|line| line.split_once(' ')).map(|(name, reason)| (name, reason.trim()))
@@ -54,7 +55,7 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
         for name in COMMANDS {
             if let Some((key, _)) = service.node.entry(name).filter(|(_, value)| !value.is_null()) {
                 let message =
-                    format!("`{name}` is assumed to start the server the same way as the image");
+                    format!("`{name}` is assumed to behave like the image's start script");
                 importer.remark(Information, "F06", &key.span, &service.name, message);
             }
         }
@@ -67,7 +68,7 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
     }
 }
 
-/// The value for reports; empty if it is long or not a scalar.
+/// The value as shown in reports; empty if it is long or not a scalar.
 fn single_word(node: &YamlNode) -> &str {
     let is_short = |text: &&str| !text.contains('\n') && text.chars().count() <= 80;
     node.text().filter(is_short).unwrap_or_default()

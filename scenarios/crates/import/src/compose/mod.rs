@@ -80,7 +80,7 @@ pub(super) struct ScriptStart {
     pub span: Range<usize>,
 }
 
-/// A `kafka-storage format` in the command of a container.
+/// A call to `kafka-storage format` in a container's command.
 #[derive(Clone, Debug)]
 pub(super) struct FormatCommand {
     pub arguments: FormatArguments,
@@ -149,12 +149,12 @@ impl Service {
             || self.mounts.iter().any(|mount| mount.target.contains("/docker/"))
     }
 
-    /// Whether the container contains ZooKeeper or Kafka.
+    /// Whether the container includes ZooKeeper or Kafka.
     fn has_server(&self) -> bool {
         self.server != Server::Other
     }
 
-    /// Whether a ZooKeeper server or broker of this service is simulated.
+    /// Whether this service runs a ZooKeeper server or broker in the simulation.
     fn is_deployed(&self) -> bool {
         self.has_server() && self.inactive.is_none() && self.other_program.is_none()
     }

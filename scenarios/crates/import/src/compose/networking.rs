@@ -61,7 +61,8 @@ fn expand_port_range(
     let count = last.saturating_sub(first).min(RANGE_MAX);
     let mapping = |offset: u16| PortMapping {
         host_port: match host {
-            // A range of host ports for a single container port: Docker uses a free one.
+            // Given a range of host ports for a single container port, Docker picks a free host
+            // port.
             Some((from, to)) if from != to && count == 0 => None,
             host => host.map(|(from, _)| from.saturating_add(offset)),
         },
@@ -149,8 +150,8 @@ fn split_mount(text: &str) -> (Option<&str>, &str) {
     }
 }
 
-/// Reads `networks`: a list of names, or a mapping from names to aliases. Without it, the service
-/// joins the `default` network.
+/// Reads `networks`: a list of names, or a mapping from names to aliases. Without this field, the
+/// service joins the `default` network.
 pub(super) fn read_networks(
     importer: &mut Importer<'_>,
     root: &YamlNode,
@@ -176,7 +177,7 @@ pub(super) fn read_networks(
     attached
 }
 
-/// N01: a network or volume that is not declared in the file.
+/// N01: reports a network or volume that is not declared in the file.
 fn check_declared(
     importer: &mut Importer<'_>,
     root: &YamlNode,

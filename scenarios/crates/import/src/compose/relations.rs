@@ -82,7 +82,7 @@ pub(super) fn check_restart_policy(importer: &mut Importer<'_>, service: &Servic
         return;
     }
     if service.container.restart_policy == RestartPolicy::No {
-        let message = "no `restart:` policy, so the container stays down if it exits";
+        let message = "no `restart:` policy, so Docker does not restart containers that exit";
         importer.remark(Warning, "N07", &service.span, &service.name, message);
     }
 }

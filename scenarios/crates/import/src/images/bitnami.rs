@@ -48,7 +48,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
 }
 
 /// Z03, Z07: valid entries are `host:port:port` and `host:port:port::id`. The script exits on any
-/// other.
+/// other entry.
 fn write_server_list(script: &mut StartScript<'_, '_>, list: &Variable) {
     let entries: Vec<&str> =
         list.value.split([';', ',', ' ']).filter(|entry| !entry.is_empty()).collect();
@@ -139,7 +139,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
 }
 
 /// Reads `KAFKA_ENABLE_KRAFT` as the older scripts do. It defaulted to true in the last months
-/// before the rewrite.
+/// before the scripts were rewritten in July 2023.
 fn is_kraft_enabled(script: &mut StartScript<'_, '_>) -> bool {
     let connects = ["KAFKA_CFG_ZOOKEEPER_CONNECT", "KAFKA_ZOOKEEPER_CONNECT"];
     match script.variable("KAFKA_ENABLE_KRAFT") {
@@ -226,7 +226,8 @@ fn check_plaintext_allowed(script: &mut StartScript<'_, '_>) {
     }
 }
 
-/// `KAFKA_CFG_X` sets `x`, unless `KAFKA_X` is set. K04: most settings require `CFG`.
+/// `KAFKA_CFG_X` sets `x`, unless `KAFKA_X` is set. K04: most settings require the `KAFKA_CFG_`
+/// prefix.
 fn read_prefixed_variables(script: &mut StartScript<'_, '_>) {
     for variable in &script.service.environment {
         if let Some(name) = variable.name.strip_prefix("KAFKA_CFG_") {

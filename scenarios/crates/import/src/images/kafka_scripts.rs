@@ -15,6 +15,8 @@ use crate::imported::ImportedBroker;
 use crate::importer::Importer;
 use crate::storage_tool::VotersArgument;
 
+/// Starts the servers that the service's command runs.
+///
 /// # Errors
 /// Returns the reason if the service cannot be simulated.
 pub(super) fn start(

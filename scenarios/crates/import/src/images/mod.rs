@@ -34,6 +34,8 @@ pub(super) struct ContainerServers {
     pub broker: Option<ImportedBroker>,
 }
 
+/// Determines which servers the service's container starts.
+///
 /// # Errors
 /// Returns the reason if the service cannot be simulated.
 pub(super) fn start_container(
@@ -111,7 +113,8 @@ fn start_with_mounted_file(
 pub(super) const UNKNOWN_BROKER_HELP: &str =
     "provide its Dockerfile, its `server.properties`, or its base image";
 
-/// F07: reports a service that looks like a broker from its variables but cannot be simulated.
+/// F07: reports a service whose variables suggest that it is a broker, but that cannot be
+/// simulated.
 fn report_unknown_broker(importer: &mut Importer<'_>, service: &Service, reason: &str) {
     let settings = [
         "KAFKA_ADVERTISED_HOST_NAME",

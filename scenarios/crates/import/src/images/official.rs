@@ -36,7 +36,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     script.check_storage(&[&data, &logs], &["/data", "/datalog"]);
 }
 
-/// Each word of the variable becomes a line.
+/// Writes each word in the variable's value as a separate line.
 fn add_words_as_lines(script: &mut StartScript<'_, '_>, name: &str) {
     let Some(variable) = script.variable(name) else { return };
     for entry in variable.value.split_whitespace().flat_map(properties::parse) {

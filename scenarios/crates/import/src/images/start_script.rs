@@ -131,12 +131,12 @@ impl<'r, 'a> StartScript<'r, 'a> {
         self.set(key, value, self.image_origin(None));
     }
 
-    /// Writes a line with a value from this location.
+    /// Writes a line, and records `span` as the origin of its value.
     pub fn set_at(&mut self, key: &str, value: &str, span: &Range<usize>) {
         self.set(key, value, self.importer.origin(span));
     }
 
-    /// Writes a line with the value of a variable, and marks it as read.
+    /// Writes a line whose value comes from a variable, and marks the variable as read.
     pub fn set_from(&mut self, key: &str, value: &str, variable: &'r Variable) {
         self.read_variables.insert(&variable.name);
         self.set(key, value, self.importer.origin(&variable.span));
@@ -162,7 +162,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         }
     }
 
-    /// Whether a section of `variables.txt` contains this variable, or it configures Java.
+    /// Whether this variable configures Java or is listed in a section of `variables.txt`.
     pub fn knows(&self, section: &str, name: &str) -> bool {
         is_about_java(name) || table(section).any(|row| row.variables.contains(&name))
     }
@@ -210,7 +210,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         self.properties.retain(|line| !prefixes.iter().any(|prefix| line.key.starts_with(prefix)));
     }
 
-    /// Whether a line with this key has a value.
+    /// Whether this key is set to a non-empty value.
     pub fn has(&self, key: &str) -> bool {
         self.line(key).is_some_and(|line| !line.value.trim().is_empty())
     }
@@ -321,7 +321,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         help: impl Into<String>,
     ) {
         if self.exit.is_none() {
-            let finding = format!("the container exits with code 1: {message}");
+            let finding = format!("startup fails with exit code 1: {message}");
             self.importer.report(Error, rule, span, &self.service.name, finding, help);
             self.exit = Some(message.to_owned());
         }
@@ -413,7 +413,8 @@ impl<'r, 'a> StartScript<'r, 'a> {
         });
     }
 
-    /// V01: the files do not specify the version, or a different one is simulated.
+    /// V01: reports that the files do not specify the version, or that a different one is
+    /// simulated.
     fn report_version(&mut self, software: &str, simulated: &str) {
         if let Some(message) = self.version.difference(software, simulated) {
             let Service { image_span, name, .. } = self.service;

@@ -31,7 +31,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     let data = script.line("dataDir").map_or(format!("{home}/data"), |line| line.value.clone());
     script.read_mounted_myid(&format!("{data}/myid"));
     if let Some(first) = service.environment.iter().find(|variable| is_for_ensemble(variable)) {
-        let message = "wurstmeister/zookeeper ignores all environment variables, so the server \
+        let message = "wurstmeister/zookeeper ignores all environment variables, so ZooKeeper \
              runs standalone";
         let help =
             "use the `zookeeper` image with ZOO_MY_ID and ZOO_SERVERS, or mount zoo.cfg and myid";
@@ -115,14 +115,14 @@ fn set_advertised_port(script: &mut StartScript<'_, '_>, port: &str) {
     if let Some(mapping) = mapping.filter(|mapping| mapping.is_chosen_by_docker) {
         let chosen = mapping.host_port.unwrap_or_default();
         let message = format!(
-            "the broker advertises the host port that Docker picks for {port} ({chosen} in this \
+            "the advertised port is the host port that Docker picks for {port} ({chosen} in this \
              simulation)"
         );
         script.importer.remark(Information, "K08", &mapping.span, &service.name, message);
     }
     let published = published_port(script, port).unwrap_or_else(|| {
         let message = format!(
-            "the broker advertises the host port mapped to {port}, but that port is not published"
+            "the advertised port is the host port mapped to {port}, but that port is not published"
         );
         let help = format!("publish it: `\"{port}:{port}\"`, or `\"{port}\"`");
         script.importer.report(Warning, "K08", &socket.span, &service.name, message, help);
@@ -158,7 +158,7 @@ fn substitute_commands(
     ] {
         let Some(command) = script.variable(name) else { continue };
         let message = match output.as_str() {
-            "" => format!("{name} is not executed in the simulation, so the broker has no rack"),
+            "" => format!("{name} is not executed in the simulation, so no rack is set"),
             output => format!(
                 "{name} is not executed in the simulation, and is assumed to print `{output}`"
             ),

@@ -19,7 +19,7 @@ use crate::topics::{TopicDraft, add_topic_draft};
 use crate::yaml::{self, YamlNode};
 use crate::yaml_syntax::parse_file;
 
-/// Chart values that map to broker settings up to version 23. All default to 1.
+/// Chart values that map to broker settings, up to chart version 23. All default to 1.
 const OLD_SETTINGS: [(&str, &str); 5] = [
     ("defaultReplicationFactor", "default.replication.factor"),
     ("numPartitions", "num.partitions"),
@@ -272,7 +272,8 @@ impl Chart<'_> {
                 settings.extend(read_settings(importer, values.at(key)));
             }
         }
-        // Since version 24 the chart mounts a file, and the image then ignores its variables.
+        // Since version 24 the chart mounts a config file, so the image ignores settings in
+        // environment variables.
         for variable in own.items_of("extraEnvVars") {
             let name = variable.text_at("name").and_then(|name| name.strip_prefix("KAFKA_CFG_"));
             if let (Some(name), Some(value), ..24) = (name, variable.text_at("value"), self.version)

@@ -32,7 +32,7 @@ pub(super) struct PodTemplate {
 /// A hard topology spread constraint or pod anti-affinity rule.
 struct SchedulingRule {
     is_about_zones: bool,
-    /// `None` for an anti-affinity.
+    /// `None` for an anti-affinity rule.
     max_skew: Option<u32>,
     /// `None` selects no pod.
     selector: Option<Rc<YamlNode>>,
@@ -116,7 +116,7 @@ impl PodTemplate {
         }
     }
 
-    /// Adds an anti-affinity that keeps pods with this label on different machines.
+    /// Adds an anti-affinity rule that keeps pods with this label on different machines.
     pub fn avoid_machines_with(&mut self, key: &str, value: &str) {
         let selector = yaml::parse(&format!("matchLabels: {{ {key}: {value} }}"), 0);
         let selector = selector.ok().and_then(|mut documents| documents.pop());

@@ -126,8 +126,8 @@ fn cluster_label(resource: &YamlNode) -> Option<&str> {
     resource.at("metadata.labels")?.get_text("strimzi.io/cluster")
 }
 
-/// Whether a resource belongs to this cluster, assuming that it does unless its label or namespace
-/// differs. Topics may be in another namespace.
+/// Whether a resource belongs to this cluster. It is assumed to belong unless its label or
+/// namespace differs. Topics may be in another namespace.
 fn belongs_to(resource: &YamlNode, kafka: &YamlNode) -> bool {
     let [own, theirs] = [resource, kafka].map(|node| node.text_at("metadata.namespace"));
     let is_elsewhere = own.zip(theirs).is_some_and(|(own, theirs)| own != theirs);

@@ -191,7 +191,8 @@ fn place_brokers(
     places
 }
 
-/// The machine of the next broker, if it is known to share one with another server.
+/// The machine for the next broker to be placed, if that broker is known to share a machine with
+/// another server.
 fn find_shared_host(
     hosts: &HostList,
     servers: &[(ZooCfg<'_>, usize)],

@@ -208,10 +208,7 @@ impl<'s> ServerProperties<'s> {
             }
             None => (&self.file.start, String::new()),
         };
-        let message = format!(
-            "the file specifies no Kafka version{protocol}, so the node is simulated as Kafka \
-             {release}"
-        );
+        let message = format!("no Kafka version specified{protocol}; simulated as {release}");
         importer.remark(Information, "V01", span, name, message);
         version
     }

@@ -38,7 +38,7 @@ fn server_lines<'e>(file: &'e PropertiesFile<'_>) -> impl Iterator<Item = Server
     })
 }
 
-/// Whether a host name matches, in full or up to its first dot.
+/// Whether `host` matches `name`, in full or up to its first dot.
 fn is_called(host: &str, name: &str) -> bool {
     let first = host.split('.').next().unwrap_or_default();
     host.eq_ignore_ascii_case(name) || first.eq_ignore_ascii_case(name)
@@ -126,8 +126,8 @@ impl<'s> ZooCfg<'s> {
             if is_dynamic { ("3.5", ZooCfgSyntax::V3_5) } else { ("3.4", ZooCfgSyntax::V3_4) };
         let release = ZooKeeperRelease::for_syntax(syntax);
         let message = format!(
-            "the file specifies no version and uses ZooKeeper {version} syntax, so the server is \
-             simulated as {release}"
+            "no ZooKeeper version specified; simulated as {release} because the configuration \
+             uses {version} syntax"
         );
         importer.remark(Information, "V01", &file.start, name, message);
         if file.get("tickTime").is_none() {

@@ -114,7 +114,7 @@ fn all_directories_fit_a_narrow_terminal() {
         let Ok(inspection) = inspect_directory(&directory, 1) else { continue };
         let style = Style { width: 80, ..Style::default() };
         let text = render(&inspection, SettingsDetail::Relevant, &style);
-        // Do not wrap paths.
+        // Paths are never wrapped, so skip the lines that contain one.
         let mut lines = text.lines().filter(|line| !line.contains('/'));
         assert_eq!(lines.find(|line| line.chars().count() > 80), None, "{directory}");
     }
