@@ -108,7 +108,7 @@ fn measure(subject: &Subject, tools: &Tools, records: &str) -> Figures {
         ["ms 50th", "ms 95th", "ms 99th"].map(|name| figure(&summary, name).to_string());
     vec![
         ("startup time with empty disks", format!("{:.2} s", subject.start_time.as_secs_f64())),
-        ("100-byte records/s, per round", rates.join(" / ")),
+        ("throughput in each round (100-byte records/s)", rates.join(" / ")),
         ("latency at 300 records/s: p50 / p95 / p99", latencies.join(" / ") + " ms"),
         ("memory: idle / after load", format!("{idle} / {} MB", subject.resident_megabytes())),
     ]

@@ -66,7 +66,7 @@ pub struct Answer {
     pub seeds: (u64, u64),
     /// How long the cluster was observed after the last event.
     pub observed_seconds: u64,
-    /// The verdict of the generated scenario with the first seed.
+    /// The verdict from running the generated scenario with the first seed.
     pub verdict: Verdict,
     /// The generated scenario file.
     pub scenario: String,
@@ -93,15 +93,15 @@ impl CoordinatorEffect {
     pub(super) fn of(row: &Row, tolerance: &ToleranceMatrix) -> Self {
         let subject = &tolerance.subjects[row.subjects[0]];
         let losses = tolerance.columns.iter().flat_map(|column| &column.losses);
-        let damage =
-            losses.flat_map(|loss| &loss.damage).filter(|damage| damage.subject == subject.name);
-        let worst = damage
-            .filter(|damage| !damage.reject_writes.is_empty())
+        let impacts =
+            losses.flat_map(|loss| &loss.impacts).filter(|impacts| impacts.subject == subject.name);
+        let worst = impacts
+            .filter(|impacts| !impacts.reject_writes.is_empty())
             .rev()
-            .max_by_key(|damage| damage.reject_writes.len());
+            .max_by_key(|impacts| impacts.reject_writes.len());
         Self {
             subject: tolerance.title(row),
-            stops: worst.map(|damage| tolerance.describe_stop(damage)),
+            stops: worst.map(|impacts| tolerance.describe_stop(impacts)),
             never_works: row.cells[0].stop_writing > 0,
             longest_outage_ms: row
                 .cells
@@ -218,7 +218,7 @@ impl Answer {
             not_simulated: runs[0]
                 .not_simulated
                 .iter()
-                // The answer has its own warnings for these.
+                // Omit the features for which the answer has its own warnings.
                 .filter(|feature| {
                     !matches!(
                         feature,

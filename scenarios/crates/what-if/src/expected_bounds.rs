@@ -86,7 +86,7 @@ fn offline_partitions_between(min: usize, max: usize) -> Vec<Expectation> {
     }
 }
 
-/// The value of `of` if it is the same in all runs.
+/// The value that `of` returns, if it is the same for all runs.
 fn common<T: PartialEq>(runs: &[Measurement], of: impl Fn(&Measurement) -> T) -> Option<T> {
     let mut all = runs.iter().map(of);
     let first = all.next()?;

@@ -38,7 +38,8 @@ const RESTART_TIME: Duration = Duration::from_secs(45);
 const PARTITIONS_MAX: i32 = 12;
 /// The time allowed for stopping the nodes that the input files show as down.
 const STOP_TIME: Duration = Duration::from_secs(20);
-/// The time allowed for clients to start after those nodes have stopped.
+/// The time allowed for clients to start, once the nodes that the input files show as down have
+/// been stopped.
 const CLIENT_START_TIME: Duration = Duration::from_secs(10);
 /// The total produce rate across all topics and the minimum per topic, in records per second.
 const RATES: (usize, usize) = (50, 3);
@@ -353,7 +354,7 @@ pub fn is_state_reproducible(cluster: &Cluster) -> bool {
     })
 }
 
-/// Rejects selectors that name a client, because clients are what measures the impact.
+/// Rejects selectors that name a client, because the clients are needed to measure the impact.
 fn check_no_client_lost(
     lose: &[String],
     topics: &[TestTopic],
@@ -375,7 +376,7 @@ fn numbered(name: &str, number: u64) -> String {
     if number == 1 { name.to_owned() } else { format!("{name}-{number}") }
 }
 
-/// Derives from `name` a name that no node, host or topic uses.
+/// Returns a name based on `name` that no node, host or topic uses.
 pub fn free_name(name: &str, cluster: &Cluster) -> String {
     let is_taken = |name: &str| {
         cluster.zookeepers.iter().any(|server| server.name == name)

@@ -130,7 +130,7 @@ pub fn answer(
     Ok(answer)
 }
 
-/// Removes the settings that a rerun ruled out: changing them did not affect any outage.
+/// Removes the settings that a rerun ruled out as causes: changing them did not affect any outage.
 fn remove_refuted_settings(answer: &mut Answer, diagnoses: &[Diagnosis]) {
     let rules =
         || diagnoses.iter().flat_map(|diagnosis| &diagnosis.reasons).map(|reason| &reason.rule);
@@ -253,7 +253,7 @@ impl QuestionRunner<'_> {
                 let help = "name the nodes, as in --lose brokers or --lose \"kafka-1, kafka-2\"";
                 return Err(ScenarioError::new("--lose", message, help));
             };
-            // Nodes in combined mode are in both lists.
+            // Nodes in combined mode are listed both as servers and as brokers.
             let servers = names.servers.iter().filter(|node| !names.brokers.contains(node));
             let in_order = servers.chain(&names.brokers);
             restarted.extend(in_order.filter(|node| nodes.contains(node)).cloned());

@@ -8,7 +8,7 @@ use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use report::impact;
 use report::not_simulated::NotSimulated;
-use report::run::{Outage, Run, Symptom, Violation};
+use report::run::{InconclusiveKind, Outage, Run, Symptom, Violation};
 use report::time::Micros;
 use runner::SimWorldQuery;
 use runner::deploy::Deployment;
@@ -17,6 +17,9 @@ use scenario::expect::LossCause;
 use world::NodeId;
 
 use super::experiment::Experiment;
+
+const NO_EFFECT: &str =
+    "the failure had no effect, for example because the nodes were already down";
 
 /// The loss cause for records sent with acks=0 that never reached the log.
 pub const NEVER_ARRIVED: &str = "acks=0";
@@ -50,7 +53,7 @@ pub struct Measurement {
     /// that were not created.
     pub inconclusive_reasons: Vec<String>,
     pub not_simulated: Vec<NotSimulated>,
-    /// Why more records may be lost than were counted.
+    /// Why more records may have been lost than were counted.
     pub unknown_loss: Option<String>,
     /// When each step fired, and the nodes to which it was applied.
     pub steps: SortedMap<String, (Instant, Vec<String>)>,
@@ -150,7 +153,11 @@ impl Measurement {
             inconclusive_reasons: run
                 .inconclusive_reasons
                 .iter()
-                .map(ToString::to_string)
+                .map(|reason| match reason.kind {
+                    // The user wrote no steps, so advice on how to change a step does not apply.
+                    InconclusiveKind::StepHadNoEffect => NO_EFFECT.to_owned(),
+                    _ => reason.to_string(),
+                })
                 .collect(),
             not_simulated: run.not_simulated.clone(),
             unknown_loss: run.impact.unknown_loss_text(),

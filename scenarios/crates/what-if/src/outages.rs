@@ -261,7 +261,8 @@ pub fn find_outages(
         }
     };
     let mut found: Vec<OperationOutage> = groups.into_iter().map(outage).collect();
-    // Omit a short, late outage from a leader change if the operation has an immediate one.
+    // Omit a short, late outage caused by a leader change if the operation also has an outage right
+    // after the failure.
     let longer: Vec<_> = found.iter().filter(|outage| !outage.is_late()).cloned().collect();
     found.retain(|outage| {
         let is_same =
@@ -289,8 +290,8 @@ fn affected_partitions(group: &OutageGroup, total: usize) -> Option<AffectedPart
     Some(AffectedPartitions { min: counts().min()?, max: counts().max()?, total, names })
 }
 
-/// The index and the time of the last step before `at`. All steps of a rolling restart count as the
-/// first one.
+/// The index and time of the last step before `at`. In a rolling restart, the index is always that
+/// of the first step.
 fn step_before(experiment: &Experiment, run: &Measurement, at: Instant) -> (usize, Instant) {
     let times = experiment.anchor_steps().enumerate().filter_map(|(index, id)| {
         let (when, _) = run.steps.get(id)?;

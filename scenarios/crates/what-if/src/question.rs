@@ -9,7 +9,7 @@ use scenario::selector::Selector;
 use scenario::time;
 use serde::Serialize;
 
-/// More partitions would only slow the simulation down.
+/// The maximum partition count. More partitions would only slow the simulation down.
 const PARTITIONS_MAX: i32 = 1_000;
 
 /// The default delay before a node that lost its disk is restarted.
@@ -129,7 +129,7 @@ impl FailureMode {
         Self::Wipe,
     ];
 
-    /// The name on the command line, and the participle for messages.
+    /// The name on the command line, and the past participle used in messages.
     const fn words(self) -> [&'static str; 2] {
         match self {
             Self::Kill => ["kill", "killed"],

@@ -208,10 +208,11 @@ impl SourceCluster {
         Ok(all)
     }
 
-    /// Wraps a different cluster, keeping the mechanisms and hardware timings of this source.
+    /// Returns a source for a different cluster that keeps this source's mechanism overrides and
+    /// hardware timings.
     pub(super) fn with_cluster(&self, cluster: Cluster) -> Self {
         let own = &self.base.cluster_section;
-        // The other keys are used only to build the cluster.
+        // The other `[cluster]` keys are dropped, because they are only used to build the cluster.
         let cluster_section = ClusterSection {
             zookeeper_mechanisms: own.zookeeper_mechanisms.clone(),
             kraft_mechanisms: own.kraft_mechanisms.clone(),

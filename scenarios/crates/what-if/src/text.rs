@@ -12,7 +12,8 @@ use super::question::FailureMode;
 /// The maximum width of comments in a scenario.
 const COMMENT_WIDTH: usize = 98;
 
-/// With more topic groups than this, they are listed below the result instead of in the header.
+/// If there are more topic groups than this, they are listed below the result instead of in the
+/// header.
 const TOPIC_KINDS_MAX: usize = 2;
 
 /// The label of a line, its colour, and its text.

@@ -269,9 +269,9 @@ impl Test {
         let analysis: serde_json::Value =
             serde_json::from_slice(&output.stdout).expect("the output is JSON");
         let mut predicted = BTreeSet::new();
-        for damage in analysis["columns"][1]["losses"][0]["damage"].as_array().expect("a list") {
-            let topic = damage["subject"].as_str().expect("a name");
-            let partitions = damage["reject_writes"].as_array().expect("a list");
+        for impact in analysis["columns"][1]["losses"][0]["impacts"].as_array().expect("a list") {
+            let topic = impact["subject"].as_str().expect("a name");
+            let partitions = impact["reject_writes"].as_array().expect("a list");
             predicted.extend(partitions.iter().map(|number| format!("{topic}-{number}")));
         }
         predicted

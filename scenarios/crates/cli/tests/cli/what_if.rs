@@ -160,6 +160,6 @@ fn the_headline_does_not_merge_topics_affected_by_different_failures() {
 fn a_cluster_that_never_works_does_not_survive_anything() {
     let cluster = "scenarios/clusters/confluent-localhost-lists/docker-compose.yml";
     let report = rehearsal(&["what-if", cluster, "--lose", "any 1 of brokers", "--seed", "1"]).out;
-    assert_has(&report, &["Already down", "the current outage"]);
+    assert_has(&report, &["Already down", "the current outage", "no improvement"]);
     assert!(!report.contains("urvives") && !report.contains("best-effort"), "{report}");
 }

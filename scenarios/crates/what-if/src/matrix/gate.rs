@@ -9,14 +9,15 @@ use serde::{Deserialize, Serialize};
 
 use super::text::lines;
 use super::verdict::seconds;
-use super::{Column, Damage, ImpactLevel, Prominence, SubjectKind, ToleranceMatrix, Unit};
+use super::{Column, ImpactLevel, Prominence, SubjectImpact, SubjectKind, ToleranceMatrix, Unit};
 
-/// The maximum number of failures to list, and of topics per failure. The rest are counted.
+/// The maximum number of failures to list, and of topics to list per failure. The rest appear only
+/// as a count.
 const LISTED_LOSSES_MAX: usize = 3;
-const LISTED_DAMAGE_MAX: usize = 5;
+const LISTED_IMPACTS_MAX: usize = 5;
 
-/// The impact of one failure type on one subject. Partitions are counted but not identified, so
-/// moving a weakness to another broker does not change the baseline.
+/// The impact of one failure type on one subject (a topic or service). Partitions are counted but
+/// not identified, so moving a weakness to another broker does not change the baseline.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Weakness {
@@ -70,7 +71,7 @@ impl ToleranceMatrix {
         let Some(transactions) = of_kind(SubjectKind::Transactions) else { return };
         if lists_internal && transactions.is_assumed {
             for loss in self.columns.iter_mut().flat_map(|column| &mut column.losses) {
-                loss.damage.retain(|damage| damage.subject != transactions.name);
+                loss.impacts.retain(|entry| entry.subject != transactions.name);
             }
         }
     }
@@ -78,17 +79,16 @@ impl ToleranceMatrix {
     fn weaknesses(&self, column: &Column) -> Vec<Weakness> {
         let mut all: BTreeMap<&str, Weakness> = BTreeMap::new();
         let mut affected: BTreeMap<&str, BTreeSet<Option<i32>>> = BTreeMap::new();
-        for damage in column.losses.iter().flat_map(|loss| &loss.damage) {
-            let weakness = all.entry(&damage.subject).or_default();
-            let partitions = affected.entry(&damage.subject).or_default();
-            partitions
-                .extend(ImpactLevel::ALL.iter().flat_map(|impact| damage.partitions(*impact)));
+        for entry in column.losses.iter().flat_map(|loss| &loss.impacts) {
+            let weakness = all.entry(&entry.subject).or_default();
+            let partitions = affected.entry(&entry.subject).or_default();
+            partitions.extend(ImpactLevel::ALL.iter().flat_map(|impact| entry.partitions(*impact)));
             weakness.affected = partitions.len();
-            weakness.give_up_records += damage.give_up_records.len();
-            weakness.outage_too_long += damage.outage_too_long.len();
-            weakness.reject_writes += damage.reject_writes.len();
-            weakness.unreadable += damage.unreadable.len();
-            weakness.lose_records += damage.lose_records.len();
+            weakness.give_up_records += entry.give_up_records.len();
+            weakness.outage_too_long += entry.outage_too_long.len();
+            weakness.reject_writes += entry.reject_writes.len();
+            weakness.unreadable += entry.unreadable.len();
+            weakness.lose_records += entry.lose_records.len();
         }
         all.retain(|subject, _| !self.is_unused(subject));
         let named = |(subject, weakness): (&str, Weakness)| Weakness {
@@ -211,14 +211,14 @@ impl Gate {
                 column.losses.iter().filter(|loss| loss.impacts(&counts)).collect();
             let listed = if shows_all { failing.len() } else { LISTED_LOSSES_MAX };
             for loss in failing.iter().take(listed) {
-                let damage: Vec<Damage> =
-                    loss.damage.iter().filter(|damage| counts(&damage.subject)).cloned().collect();
+                let impacts: Vec<SubjectImpact> =
+                    loss.impacts.iter().filter(|entry| counts(&entry.subject)).cloned().collect();
                 if column.losses.len() > 1 {
                     text += &format!("  {}\n", style.paint(Paint::Bold, &loss.name));
                 }
-                text += &tolerance.damage_lines(
-                    &super::LossOutcome { damage, ..(*loss).clone() },
-                    if shows_all { usize::MAX } else { LISTED_DAMAGE_MAX },
+                text += &tolerance.impact_lines(
+                    &super::LossOutcome { impacts, ..(*loss).clone() },
+                    if shows_all { usize::MAX } else { LISTED_IMPACTS_MAX },
                     style,
                 );
             }

@@ -173,8 +173,8 @@ pub struct LossOutcome {
     /// The longest outage from which clients recover automatically.
     #[serde(rename = "longest_outage", serialize_with = "report::time::millis_as_seconds")]
     pub longest_outage_ms: u64,
-    /// One entry for each subject with more impact than a tolerable outage.
-    pub damage: Vec<Damage>,
+    /// One entry for each topic or service that suffers more than a tolerable outage.
+    pub impacts: Vec<SubjectImpact>,
 }
 
 /// Partition numbers. `None` stands for any partition of a topic with unknown placement.
@@ -182,7 +182,7 @@ pub type PartitionList = Vec<Option<i32>>;
 
 /// The partitions of one subject that a failure affects, grouped by impact.
 #[derive(Clone, Debug, Serialize)]
-pub struct Damage {
+pub struct SubjectImpact {
     pub subject: Arc<str>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reject_writes: PartitionList,
@@ -205,7 +205,7 @@ pub struct Damage {
     pub groups: Vec<String>,
 }
 
-impl Damage {
+impl SubjectImpact {
     pub fn new(subject: Arc<str>) -> Self {
         Self {
             subject,
@@ -308,7 +308,7 @@ impl Reason {
     }
 }
 
-/// Subjects that have the same replication settings and are affected alike.
+/// Topics or services that have the same replication settings and are affected in the same way.
 #[derive(Clone, Debug, Serialize)]
 pub struct Row {
     /// Indices into [`ToleranceMatrix::subjects`].
@@ -348,12 +348,12 @@ pub struct Example {
 pub struct Fix {
     /// A description of the change.
     pub change: String,
-    /// The subjects that the fix helps.
+    /// The topics and services that the fix helps.
     pub subjects: Vec<Arc<str>>,
     pub moves: Vec<Move>,
     /// Shell commands that apply the fix. `BOOTSTRAP` must hold a broker address.
     pub commands: Vec<String>,
-    /// The impact of single failures on the subjects before the fix.
+    /// How single failures affect these topics and services before the fix.
     pub before: String,
     pub after: String,
 }
@@ -393,7 +393,8 @@ impl ToleranceMatrix {
         columns.filter(|(_, column)| column.class.prominence != Prominence::WorstCase)
     }
 
-    /// Removes existing unavailability, leaving only the additional impact of each failure.
+    /// Subtracts whatever is unavailable even without a failure, leaving only the additional impact
+    /// of each failure.
     pub fn subtract_existing_impact(&mut self) {
         let (now, others) =
             self.columns.split_first_mut().expect("the first column is the current state");
@@ -402,15 +403,15 @@ impl ToleranceMatrix {
         let is_new =
             |number: &Option<i32>, old: &PartitionList| number.is_none() || !old.contains(number);
         for loss in others.iter_mut().flat_map(|column| &mut column.losses) {
-            for damage in &mut loss.damage {
-                let mut all = now.losses[0].damage.iter();
-                if let Some(present) = all.find(|present| present.subject == damage.subject) {
-                    damage.reject_writes.retain(|number| is_new(number, &present.reject_writes));
-                    damage.unreadable.retain(|number| is_new(number, &present.unreadable));
+            for entry in &mut loss.impacts {
+                let mut all = now.losses[0].impacts.iter();
+                if let Some(present) = all.find(|present| present.subject == entry.subject) {
+                    entry.reject_writes.retain(|number| is_new(number, &present.reject_writes));
+                    entry.unreadable.retain(|number| is_new(number, &present.unreadable));
                 }
             }
-            loss.damage.retain(|damage| {
-                ImpactLevel::ALL.iter().any(|impact| !damage.partitions(*impact).is_empty())
+            loss.impacts.retain(|entry| {
+                ImpactLevel::ALL.iter().any(|impact| !entry.partitions(*impact).is_empty())
             });
         }
     }

@@ -7,11 +7,11 @@ use render::html::escape;
 use report::style::pluralize;
 
 use super::verdict::seconds;
-use super::{Column, Damage, MatrixNode, Row, SubjectKind, ToleranceMatrix};
+use super::{Column, MatrixNode, Row, SubjectImpact, SubjectKind, ToleranceMatrix};
 
 const TEMPLATE: &str = include_str!("page.html");
-/// The maximum number of failures to list per cell, and of topics per failure. The rest are
-/// counted.
+/// The maximum number of failures to list per cell, and of topics to list per failure. The rest
+/// appear only as a count.
 const LISTED_MAX: usize = 8;
 
 /// Escapes text for HTML and turns backtick spans into `<code>` elements.
@@ -72,11 +72,11 @@ impl ToleranceMatrix {
         let mut losses = self.single_columns().flat_map(|(_, column)| &column.losses);
         match losses.find(|outcome| outcome.name == loss) {
             None => ("", String::new()),
-            Some(loss) if !loss.damage.is_empty() => (
+            Some(loss) if !loss.impacts.is_empty() => (
                 "stop",
                 format!(
                     "affects {}",
-                    self.describe_subjects(loss.damage.iter().map(|damage| &*damage.subject))
+                    self.describe_subjects(loss.impacts.iter().map(|entry| &*entry.subject))
                 ),
             ),
             Some(loss) if loss.longest_outage_ms > 0 => {
@@ -193,8 +193,8 @@ impl ToleranceMatrix {
     /// Renders the dialog for a cell: its failures and their impact on the row's topics.
     fn cell_details(&self, number: usize, row: &Row, index: usize) -> String {
         let column: &Column = &self.columns[index];
-        let is_of_row = |damage: &&Damage| {
-            row.subjects.iter().any(|subject| self.subjects[*subject].name == damage.subject)
+        let is_of_row = |entry: &&SubjectImpact| {
+            row.subjects.iter().any(|subject| self.subjects[*subject].name == entry.subject)
         };
         let title = escape(&format!("{}: {}", self.title(row), column.class.heading));
         let mut html = format!("<template id=\"cell-{number}-{index}\"><h2>{title}</h2>");
@@ -207,16 +207,16 @@ impl ToleranceMatrix {
         let losses = column
             .losses
             .iter()
-            .map(|loss| (loss, loss.damage.iter().filter(is_of_row).collect::<Vec<_>>()));
-        for (loss, damage) in
-            losses.filter(|(_, damage)| !damage.is_empty()).take(failing.min(LISTED_MAX))
+            .map(|loss| (loss, loss.impacts.iter().filter(is_of_row).collect::<Vec<_>>()));
+        for (loss, impacts) in
+            losses.filter(|(_, impacts)| !impacts.is_empty()).take(failing.min(LISTED_MAX))
         {
             html += &format!("<h3>{}</h3><ul>", escape(&loss.name));
-            for entry in damage.iter().take(LISTED_MAX) {
-                html += &format!("<li>{}</li>", sentence(&self.describe_damage(entry)));
+            for entry in impacts.iter().take(LISTED_MAX) {
+                html += &format!("<li>{}</li>", sentence(&self.describe_impact(entry)));
             }
-            if damage.len() > LISTED_MAX {
-                html += &format!("<li>and {} more topics</li>", damage.len() - LISTED_MAX);
+            if impacts.len() > LISTED_MAX {
+                html += &format!("<li>and {} more topics</li>", impacts.len() - LISTED_MAX);
             }
             html += "</ul>";
         }

@@ -6,7 +6,7 @@ use super::verdict::seconds;
 use super::{Cell, Column, LossOutcome, Prominence, Row, SubjectKind, ToleranceMatrix};
 
 /// The maximum number of affected topics to list per failure, unless `--all` is given.
-const LISTED_DAMAGE_MAX: usize = 15;
+const LISTED_IMPACTS_MAX: usize = 15;
 /// Longer row labels are truncated.
 const LABEL_WIDTH_MAX: usize = 30;
 
@@ -137,7 +137,8 @@ impl ToleranceMatrix {
         text
     }
 
-    /// Returns the failure if the analysis covers exactly one, not counting its worst case.
+    /// Returns the failure if the analysis covers exactly one, not counting its worst-case variant
+    /// for nodes with an unknown zone.
     fn only_loss(&self) -> Option<&LossOutcome> {
         match &self.certain_columns().collect::<Vec<_>>()[..] {
             [(_, Column { losses, class })] if losses.len() == 1 && class.all == losses[0].name => {
@@ -148,22 +149,19 @@ impl ToleranceMatrix {
     }
 
     /// Renders one line for each subject that the failure affects.
-    pub(super) fn damage_lines(&self, loss: &LossOutcome, listed: usize, style: &Style) -> String {
-        let mut damage: Vec<_> = loss.damage.iter().collect();
+    pub(super) fn impact_lines(&self, loss: &LossOutcome, listed: usize, style: &Style) -> String {
+        let mut impacts: Vec<_> = loss.impacts.iter().collect();
         // List topics last, because there may be many.
-        damage.sort_by_key(|damage| {
-            (
-                self.subject(&damage.subject).kind == SubjectKind::Topic,
-                damage.lose_records.is_empty(),
-            )
+        impacts.sort_by_key(|entry| {
+            (self.subject(&entry.subject).kind == SubjectKind::Topic, entry.lose_records.is_empty())
         });
         let line = |text: &str| style.wrap_after("  - ", text);
         let mut text: String =
-            damage.iter().take(listed).map(|damage| line(&self.describe_damage(damage))).collect();
-        if damage.len() > listed {
+            impacts.iter().take(listed).map(|entry| line(&self.describe_impact(entry))).collect();
+        if impacts.len() > listed {
             text += &line(&format!(
                 "and {} more topics (use --all to list them)",
-                damage.len() - listed
+                impacts.len() - listed
             ));
         }
         text
@@ -178,13 +176,13 @@ impl ToleranceMatrix {
         };
         let verb = if loss.nodes.len() == 1 { "is" } else { "are" };
         let question = style.paint(Paint::Bold, &format!("What if {who} {verb} {}?", self.how));
-        let others = match (loss.longest_outage_ms, loss.damage.is_empty()) {
+        let others = match (loss.longest_outage_ms, loss.impacts.is_empty()) {
             (0, true) => "No client sees an outage.".to_owned(),
             (0, false) => "No other client sees an outage.".to_owned(),
             (ms, true) => format!("Clients recover automatically within {}.", seconds(ms)),
             (ms, false) => format!("Other clients recover automatically within {}.", seconds(ms)),
         };
-        let subjects = self.describe_subjects(loss.damage.iter().map(|damage| &*damage.subject));
+        let subjects = self.describe_subjects(loss.impacts.iter().map(|entry| &*entry.subject));
         let summary = if subjects.is_empty() {
             format!("{others} No data is lost.")
         } else {
@@ -197,7 +195,7 @@ impl ToleranceMatrix {
         let summary = style.wrap_after("", &summary) + &style.wrap_after("", &self.inventory());
         format!(
             "{question}\n{summary}{}{}",
-            self.damage_lines(loss, if shows_all { usize::MAX } else { LISTED_DAMAGE_MAX }, style),
+            self.impact_lines(loss, if shows_all { usize::MAX } else { LISTED_IMPACTS_MAX }, style),
             lines(&unknown, style)
         )
     }
@@ -240,10 +238,10 @@ impl ToleranceMatrix {
                 .wrap_after("", &format!("{}: {}", self.title(row), self.names(row).join(", ")));
         }
         for (_, column) in self.single_columns() {
-            for loss in column.losses.iter().filter(|loss| !loss.damage.is_empty()) {
+            for loss in column.losses.iter().filter(|loss| !loss.impacts.is_empty()) {
                 let heading =
                     style.paint(Paint::Bold, &format!("{}: {}", column.class.heading, loss.name));
-                text += &format!("\n{heading}\n{}", self.damage_lines(loss, usize::MAX, style));
+                text += &format!("\n{heading}\n{}", self.impact_lines(loss, usize::MAX, style));
             }
         }
         text

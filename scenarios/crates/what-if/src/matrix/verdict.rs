@@ -6,8 +6,8 @@ use std::sync::Arc;
 use report::style::{first_names, group_digits, pluralize};
 
 use super::{
-    Cell, Column, Damage, Fix, ImpactLevel, LossOutcome, PartitionList, Prominence, Row, Subject,
-    SubjectKind, ToleranceMatrix, Unit,
+    Cell, Column, Fix, ImpactLevel, LossOutcome, PartitionList, Prominence, Row, Subject,
+    SubjectImpact, SubjectKind, ToleranceMatrix, Unit,
 };
 
 /// Above this number, partitions are counted instead of listed.
@@ -15,7 +15,7 @@ const LISTED_PARTITIONS_MAX: usize = 12;
 /// Above this number, single failures are counted instead of named.
 const NAMED_LOSSES_MAX: usize = 4;
 
-/// Selects subjects by name.
+/// Selects topics and services by name.
 pub(super) type Filter<'f> = &'f dyn Fn(&str) -> bool;
 
 /// Formats a duration in whole seconds, rounded up so that an outage is never understated.
@@ -37,15 +37,18 @@ fn alternatives(names: &[&str]) -> String {
 /// Joins results of [`Column::which`]. If the loss of a broker's disk follows the loss of that
 /// broker, it is shortened to "(or its disk)".
 fn join_losses(losses: &[String]) -> String {
-    let mut text = losses.first().cloned().unwrap_or_default();
-    for pair in losses.windows(2) {
-        if pair[1] == format!("the disk of {}", pair[0]) {
-            text += " (or its disk)";
-        } else {
-            text += &format!(", or {}", pair[1]);
+    let mut parts = Vec::<String>::new();
+    for loss in losses {
+        match parts.last_mut() {
+            Some(last) if *loss == format!("the disk of {last}") => last.push_str(" (or its disk)"),
+            _ => parts.push(loss.clone()),
         }
     }
-    text
+    // A part that has its own conjunction needs a stronger separator.
+    if parts.iter().any(|part| [" or ", "(or ", " and "].iter().any(|word| part.contains(*word))) {
+        return parts.join(", or ");
+    }
+    alternatives(&parts.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
 /// The smallest failures that have a given impact on some subjects.
@@ -68,10 +71,10 @@ impl SmallestLosses {
 impl Column {
     /// The subjects on which any failure in the column has this impact.
     fn affected(&self, impact: ImpactLevel) -> BTreeSet<&str> {
-        let damage = self.losses.iter().flat_map(|loss| &loss.damage);
-        damage
-            .filter(|damage| !damage.partitions(impact).is_empty())
-            .map(|damage| &*damage.subject)
+        let impacts = self.losses.iter().flat_map(|loss| &loss.impacts);
+        impacts
+            .filter(|entry| !entry.partitions(impact).is_empty())
+            .map(|entry| &*entry.subject)
             .collect()
     }
 
@@ -116,13 +119,13 @@ impl Column {
 
 impl LossOutcome {
     pub(super) fn does(&self, impact: ImpactLevel, counts: Filter<'_>) -> bool {
-        self.damage
+        self.impacts
             .iter()
-            .any(|damage| !damage.partitions(impact).is_empty() && counts(&damage.subject))
+            .any(|entry| !entry.partitions(impact).is_empty() && counts(&entry.subject))
     }
 
     pub(super) fn impacts(&self, counts: Filter<'_>) -> bool {
-        self.damage.iter().any(|damage| counts(&damage.subject))
+        self.impacts.iter().any(|entry| counts(&entry.subject))
     }
 }
 
@@ -211,29 +214,33 @@ impl ToleranceMatrix {
         let named = self.subjects.iter().filter(|subject| names.contains(&*subject.name));
         let (topics, others): (Vec<&Subject>, Vec<&Subject>) =
             named.partition(|subject| subject.kind == SubjectKind::Topic);
-        let mut parts: Vec<String> =
-            topics.iter().map(|topic| format!("topic {}", topic.name)).collect();
-        if topics.len() > 2 {
-            parts = vec![pluralize(topics.len() as u64, "topic", "topics")];
-        }
+        let mut parts = match &topics[..] {
+            [] => Vec::new(),
+            [topic] => vec![format!("topic {}", topic.name)],
+            [first, second] if others.is_empty() => {
+                vec![format!("topics {} and {}", first.name, second.name)]
+            }
+            [first, second] => vec![format!("2 topics ({}, {})", first.name, second.name)],
+            _ => vec![pluralize(topics.len() as u64, "topic", "topics")],
+        };
         parts.extend(others.iter().map(|subject| subject.title().to_owned()));
         first_names(&parts, usize::MAX - 1)
     }
 
     /// Describes which groups, transactions or partitions become unavailable, and why.
-    pub fn describe_stop(&self, damage: &Damage) -> String {
-        let subject = self.subject(&damage.subject);
-        let reasons: Vec<&str> = damage.reasons.iter().map(|reason| reason.words()).collect();
+    pub fn describe_stop(&self, entry: &SubjectImpact) -> String {
+        let subject = self.subject(&entry.subject);
+        let reasons: Vec<&str> = entry.reasons.iter().map(|reason| reason.words()).collect();
         let mut reasons = reasons.join("; ");
-        if subject.kind != SubjectKind::Topic && damage.reasons == [super::Reason::OnlyReplica] {
+        if subject.kind != SubjectKind::Topic && entry.reasons == [super::Reason::OnlyReplica] {
             reasons = format!("their {} partition loses its only replica", subject.name);
         }
-        let partitions = subject.describe(&damage.reject_writes);
-        let known = match &damage.groups[..] {
+        let partitions = subject.describe(&entry.reject_writes);
+        let known = match &entry.groups[..] {
             [] => String::new(),
             groups => format!(" ({})", first_names(groups, 5)),
         };
-        let which = match damage.reject_writes.len() {
+        let which = match entry.reject_writes.len() {
             _ if !subject.is_placed => "some or all".to_owned(),
             count if count == subject.partitions as usize => "all".to_owned(),
             _ => format!("those mapped to {} {partitions}", subject.name),
@@ -244,7 +251,7 @@ impl ToleranceMatrix {
                 format!("{which}{known} are unable to join or commit offsets: {reasons}")
             }
             SubjectKind::Transactions => format!("{which} are unable to commit: {reasons}"),
-            SubjectKind::Metadata if damage.reasons == [super::Reason::NoQuorum] => {
+            SubjectKind::Metadata if entry.reasons == [super::Reason::NoQuorum] => {
                 "unavailable: the quorum is lost".to_owned()
             }
             SubjectKind::Metadata => "unavailable".to_owned(),
@@ -252,24 +259,24 @@ impl ToleranceMatrix {
     }
 
     /// Describes the full impact of a failure on one subject.
-    pub(super) fn describe_damage(&self, damage: &Damage) -> String {
-        let subject = self.subject(&damage.subject);
+    pub(super) fn describe_impact(&self, entry: &SubjectImpact) -> String {
+        let subject = self.subject(&entry.subject);
         let impacts =
-            ImpactLevel::ALL.into_iter().filter(|impact| !damage.partitions(*impact).is_empty());
+            ImpactLevel::ALL.into_iter().filter(|impact| !entry.partitions(*impact).is_empty());
         let describe = |impact: ImpactLevel| match impact {
-            ImpactLevel::StopsWriting => self.describe_stop(damage),
-            ImpactLevel::StopsReading if damage.unreadable == damage.reject_writes => {
+            ImpactLevel::StopsWriting => self.describe_stop(entry),
+            ImpactLevel::StopsReading if entry.unreadable == entry.reject_writes => {
                 "reads are also unavailable".to_owned()
             }
             _ if subject.kind == SubjectKind::Metadata => impact.words().to_owned(),
-            _ => format!("{} on {}", impact.words(), subject.describe(damage.partitions(impact))),
+            _ => format!("{} on {}", impact.words(), subject.describe(entry.partitions(impact))),
         };
         format!("{}: {}", subject.title(), impacts.map(describe).collect::<Vec<_>>().join("; "))
     }
 
-    /// The subjects that are unavailable even without a failure.
+    /// The topics and services that are unavailable even without a failure.
     pub(super) fn broken(&self) -> BTreeSet<&str> {
-        self.columns[0].losses[0].damage.iter().map(|damage| &*damage.subject).collect()
+        self.columns[0].losses[0].impacts.iter().map(|entry| &*entry.subject).collect()
     }
 
     /// Whether the subject is a transaction log that does not exist and cannot be created, so no
@@ -297,7 +304,8 @@ impl ToleranceMatrix {
         };
         let mut parts: Vec<(String, Vec<String>)> = Vec::new();
         for column in columns.into_iter().filter(|column| column.class.size == size) {
-            // Keep subjects affected by every failure apart from those affected by only some.
+            // Separate the subjects that every failure affects from those that only some failures
+            // affect.
             let mut alike: Vec<(bool, Vec<&str>)> = Vec::new();
             for name in column.affected(impact).into_iter().filter(|name| counts(name)) {
                 let impacts = |loss: &LossOutcome| {
@@ -500,10 +508,10 @@ impl ToleranceMatrix {
         for (assumed, worst) in
             self.columns[index - 1].losses.iter().zip(&self.columns[index].losses)
         {
-            let is_new = |damage: &&Damage| {
-                assumed.damage.iter().all(|known| known.subject != damage.subject)
+            let is_new = |entry: &&SubjectImpact| {
+                assumed.impacts.iter().all(|known| known.subject != entry.subject)
             };
-            further.extend(worst.damage.iter().filter(is_new).map(|damage| &*damage.subject));
+            further.extend(worst.impacts.iter().filter(is_new).map(|entry| &*entry.subject));
         }
         let effect = if further.is_empty() {
             "affects nothing else".to_owned()
@@ -523,7 +531,7 @@ impl ToleranceMatrix {
             self.inconclusive_reasons.iter().map(|text| ("inconclusive", text.clone())).collect();
         notes.extend(self.warnings.iter().map(|text| ("warning", text.clone())));
         let only_admin_stops = |loss: &LossOutcome| {
-            matches!(&loss.damage[..], [only] if only.reasons == [super::Reason::NoQuorum]
+            matches!(&loss.impacts[..], [only] if only.reasons == [super::Reason::NoQuorum]
                 && self.subject(&only.subject).kind == SubjectKind::Metadata)
         };
         let found = self.certain_columns().find_map(|(_, column)| column.which(only_admin_stops));

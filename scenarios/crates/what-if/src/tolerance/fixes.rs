@@ -42,7 +42,7 @@ fn names_of<'s>(tolerance: &ToleranceMatrix, rows: impl Iterator<Item = &'s Row>
         .collect()
 }
 
-/// Restores the nodes that are down and the replicas that lag.
+/// Brings back the nodes that are down, and puts lagging replicas back in sync.
 fn recover(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix> {
     let is_behind = |topic: &&Topic| {
         let mut states = cluster.state.partitions.get(&topic.name).into_iter().flatten();
@@ -180,8 +180,8 @@ impl Placer {
         (factor.max(needed + 1)..=self.domain_of.len()).find(fits)
     }
 
-    /// Chooses new replicas for a partition, keeping as many as possible and especially the
-    /// preferred leader.
+    /// Chooses new replicas for a partition, keeping as many of the current ones as possible,
+    /// especially the preferred leader.
     fn place(&mut self, replicas: &[i32], needed: usize) -> Option<Vec<i32>> {
         let factor = self.factor_for(replicas.len(), needed)?;
         let mut placed: Vec<i32> = Vec::new();

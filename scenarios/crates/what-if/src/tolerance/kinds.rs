@@ -132,7 +132,8 @@ pub struct NodeCounts {
     pub left: usize,
 }
 
-/// The state of a replica after a failure. The payload is the kind of its broker.
+/// The state of a replica after a failure. The number in a variant is the node kind of the
+/// replica's broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Replica {
     Lost(usize),

@@ -30,7 +30,8 @@ pub struct LossSet {
     pub losses: Vec<Loss>,
 }
 
-/// The units of a cluster that can fail, with the question's failure mode.
+/// The parts of a cluster that can fail (nodes, disks, machines and zones), together with the
+/// question's failure mode.
 pub struct Units<'a> {
     source: &'a SourceCluster,
     cluster: &'a Cluster,
@@ -44,7 +45,7 @@ impl<'a> Units<'a> {
         Self { source, cluster, question, names: cluster.nodes().map(|(name, _)| name).collect() }
     }
 
-    /// Builds the failure of these nodes, excluding nodes that are already down.
+    /// Builds a failure that affects these nodes, excluding any that are already down.
     pub fn loss(&self, name: &str, nodes: &[impl AsRef<str>]) -> Loss {
         let mut nodes: Vec<String> = nodes.iter().map(|node| node.as_ref().to_owned()).collect();
         if self.question.how == FailureMode::PowerLoss {

@@ -208,7 +208,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         self.tolerance_of(source, sets)
     }
 
-    /// Analyses the failure of each given set of nodes.
+    /// Analyses one failure for each of the given sets of nodes.
     pub(crate) fn tolerance_nodes(
         &mut self,
         source: &SourceCluster,
@@ -348,7 +348,11 @@ impl<'a> ToleranceAnalyzer<'a> {
                 ));
                 if seen.insert(kind) {
                     inconclusive_reasons.extend(known.inconclusive_reasons.first().map(|reason| {
-                        format!("when simulating the loss of {}: {reason}", loss.name)
+                        format!(
+                            "the result for losing {} is uncertain. In a scaled-down simulation \
+                             with placeholder topics and clients: {reason}",
+                            loss.name
+                        )
                     }));
                     not_simulated.extend(known.not_simulated.iter().cloned());
                 }
@@ -460,7 +464,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         if fixes.is_empty() {
             return Ok(());
         }
-        // The assumed topic is now part of the fixed cluster.
+        // The cluster with the fixes applied already contains the assumed topic.
         let question = Question { topic: None, ..self.question.clone() };
         let options = ToleranceOptions {
             topics: topics.into_iter().map(|topic| topic.name).collect(),
@@ -479,6 +483,9 @@ impl<'a> ToleranceAnalyzer<'a> {
         for fix in &mut fixes {
             fix.before = tolerance.effect_in_single_losses(&fix.subjects);
             fix.after = after.effect_in_single_losses(&fix.subjects);
+            if fix.after == fix.before {
+                fix.after = "no improvement".to_owned();
+            }
         }
         tolerance.runs += after.runs;
         tolerance.fixes = fixes;

@@ -1,5 +1,5 @@
-//! The reduced run that represents one kind of failure. Its cluster has all voters, a few brokers
-//! of each kind, and one partition of each kind with dedicated clients.
+//! A run on a scaled-down cluster that represents one kind of failure. Its cluster has all voters,
+//! a few brokers of each kind, and one partition of each kind with dedicated clients.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use history::waits::OUTAGE_MIN;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, Instant, SortedMap};
-use report::run::{InconclusiveKind, Run};
+use report::run::Run;
 use runner::{RunObserver, SimWorldQuery};
 use scenario::ScenarioError;
 use scenario::build::{ClientOperation, END, START, outage};
@@ -105,8 +105,8 @@ impl ChosenNodes {
         chosen
     }
 
-    /// Chooses the actual nodes of a failure and of a partition, plus as many other nodes as each
-    /// kind needs.
+    /// Chooses the nodes that actually fail and those that host the partition's replicas, plus as
+    /// many other nodes as each kind needs.
     pub fn exactly(nodes: &NodeKinds, loss: &LossKind, lost: &[usize], replicas: &[usize]) -> Self {
         let mut chosen = Self { lost: Vec::new(), left: Vec::new() };
         for (members, counts) in nodes.members.iter().zip(&loss.nodes) {
@@ -141,7 +141,7 @@ struct Setup {
     source: SourceCluster,
     question: Question,
     experiment: Experiment,
-    /// The partition of each kind.
+    /// The partition that represents each partition kind.
     partitions: Vec<TopicPartition>,
 }
 
@@ -201,15 +201,7 @@ impl ReducedRun<'_> {
             .map(|violation| format!("{}: {}", violation.invariant, violation.message))
             .collect();
         if self.loss.nodes.iter().any(|counts| counts.lost > 0) {
-            // The user wrote no steps, so advice on how to change a step does not apply.
-            inconclusive_reasons.extend(run.inconclusive_reasons.iter().map(|reason| {
-                if reason.kind == InconclusiveKind::StepHadNoEffect {
-                    "the failure had no effect, for example because the nodes were already down"
-                        .to_owned()
-                } else {
-                    reason.to_string()
-                }
-            }));
+            inconclusive_reasons.extend(run.inconclusive_reasons.iter().cloned());
         }
         let mut outcomes = Outcomes {
             partitions: self.kinds.iter().zip(&setup.partitions).map(outcome).collect(),
@@ -263,7 +255,8 @@ impl ReducedRun<'_> {
     }
 
     /// Finds the leaders at the time of the failure. They depend on the seed but not on topics or
-    /// clients, so this runs the same cluster without those, up to the failure.
+    /// clients, so this runs the same cluster without topics or clients until the time of the
+    /// failure.
     fn find_leaders(&self, seed: u64) -> Result<Vec<String>, ScenarioError> {
         let mut setup = self.setup(&ChosenNodes::new(self.nodes, self.loss, |_| ()))?;
         setup.experiment.topics.clear();

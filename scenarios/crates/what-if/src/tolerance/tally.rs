@@ -11,17 +11,17 @@ use super::ToleranceOptions;
 use super::kinds::{NodeKinds, TopicKind};
 use super::losses::Loss;
 use super::reduced::{Effect, Outcome};
-use crate::matrix::{Cell, Column, Damage, Example, LossOutcome, Row, Subject, SubjectKind};
+use crate::matrix::{Cell, Column, Example, LossOutcome, Row, Subject, SubjectImpact, SubjectKind};
 
-/// The impact of one column's failures on one subject.
+/// The impact of one column's failures on one topic or service.
 #[derive(Clone, Debug, Default)]
-struct SubjectImpact {
+struct ColumnImpact {
     stops_writing: bool,
     stops_reading: bool,
     loses_records: bool,
     write_pause_ms: u64,
     read_pause_ms: u64,
-    /// The worst case so far, preceded by its severity.
+    /// The severity of the worst case so far, and the case itself.
     example: Option<((bool, Effect, Effect), Example)>,
 }
 
@@ -31,9 +31,9 @@ pub struct Tally {
     groups: SortedMap<i32, Vec<String>>,
     longest_outage_ms: u64,
     /// The impact so far, indexed by column and then subject.
-    effects: Vec<Vec<SubjectImpact>>,
+    effects: Vec<Vec<ColumnImpact>>,
     /// The impact of the current failure, whose index in its column is `loss`.
-    damage: Vec<Damage>,
+    impacts: Vec<SubjectImpact>,
     longest_ms: u64,
     loss: usize,
 }
@@ -80,14 +80,14 @@ impl Tally {
             groups,
             longest_outage_ms,
             effects: Vec::new(),
-            damage: Vec::new(),
+            impacts: Vec::new(),
             longest_ms: 0,
             loss: 0,
         }
     }
 
     pub fn begin_column(&mut self) {
-        self.effects.push(vec![SubjectImpact::default(); self.subjects.len()]);
+        self.effects.push(vec![ColumnImpact::default(); self.subjects.len()]);
         self.loss = 0;
     }
 
@@ -116,26 +116,26 @@ impl Tally {
             return;
         }
         let Subject { name, kind, .. } = &self.subjects[subject];
-        if self.damage.last().is_none_or(|last| last.subject != *name) {
-            self.damage.push(Damage::new(name.clone()));
+        if self.impacts.last().is_none_or(|last| last.subject != *name) {
+            self.impacts.push(SubjectImpact::new(name.clone()));
         }
-        let damage = self.damage.last_mut().expect("the entry was added above");
+        let entry = self.impacts.last_mut().expect("the entry was added above");
         for (list, applies) in [
-            (&mut damage.reject_writes, write == Effect::Stops),
-            (&mut damage.unreadable, read == Effect::Stops),
-            (&mut damage.lose_records, loses_records),
-            (&mut damage.give_up_records, gives_up && !stops),
-            (&mut damage.outage_too_long, pause_ms > self.longest_outage_ms && !stops),
+            (&mut entry.reject_writes, write == Effect::Stops),
+            (&mut entry.unreadable, read == Effect::Stops),
+            (&mut entry.lose_records, loses_records),
+            (&mut entry.give_up_records, gives_up && !stops),
+            (&mut entry.outage_too_long, pause_ms > self.longest_outage_ms && !stops),
         ] {
             if applies && list.last() != Some(&partition) {
                 list.push(partition);
             }
         }
-        if stops && !damage.reasons.contains(&reason) {
-            damage.reasons.push(reason);
+        if stops && !entry.reasons.contains(&reason) {
+            entry.reasons.push(reason);
         }
         if let (SubjectKind::Groups, Effect::Stops, Some(number)) = (kind, write, partition) {
-            damage.groups.extend(self.groups.get(&number).into_iter().flatten().cloned());
+            entry.groups.extend(self.groups.get(&number).into_iter().flatten().cloned());
         }
     }
 
@@ -148,7 +148,7 @@ impl Tally {
             name: loss.name.clone(),
             nodes: loss.nodes.iter().map(|node| nodes.names[*node].clone()).collect(),
             longest_outage_ms: std::mem::take(&mut self.longest_ms),
-            damage: std::mem::take(&mut self.damage),
+            impacts: std::mem::take(&mut self.impacts),
         }
     }
 
@@ -183,7 +183,7 @@ impl Tally {
         (self.subjects, rows)
     }
 
-    fn cell(&self, subjects: &[usize], column: &Column, effects: &[SubjectImpact]) -> Cell {
+    fn cell(&self, subjects: &[usize], column: &Column, effects: &[ColumnImpact]) -> Cell {
         let names: SortedSet<&str> =
             subjects.iter().map(|index| &*self.subjects[*index].name).collect();
         let effects = || subjects.iter().map(|index| &effects[*index]);
@@ -198,16 +198,16 @@ impl Tally {
             ..Cell::default()
         };
         for loss in &column.losses {
-            let damage: Vec<&Damage> =
-                loss.damage.iter().filter(|damage| names.contains(&*damage.subject)).collect();
+            let impacts: Vec<&SubjectImpact> =
+                loss.impacts.iter().filter(|entry| names.contains(&*entry.subject)).collect();
             cell.stop_writing +=
-                usize::from(damage.iter().any(|damage| !damage.reject_writes.is_empty()));
+                usize::from(impacts.iter().any(|entry| !entry.reject_writes.is_empty()));
             cell.stop_reading +=
-                usize::from(damage.iter().any(|damage| !damage.unreadable.is_empty()));
+                usize::from(impacts.iter().any(|entry| !entry.unreadable.is_empty()));
             cell.lose_records +=
-                usize::from(damage.iter().any(|damage| !damage.lose_records.is_empty()));
+                usize::from(impacts.iter().any(|entry| !entry.lose_records.is_empty()));
             cell.give_up_records +=
-                usize::from(damage.iter().any(|damage| !damage.give_up_records.is_empty()));
+                usize::from(impacts.iter().any(|entry| !entry.give_up_records.is_empty()));
         }
         cell
     }

@@ -104,8 +104,8 @@ fn tolerance(source: &SourceCluster, question: &Question) -> ToleranceMatrix {
 }
 
 fn affected(loss: &LossOutcome, impact: ImpactLevel) -> SortedSet<String> {
-    let damage = loss.damage.iter().filter(|damage| !damage.partitions(impact).is_empty());
-    let subjects = damage.map(|damage| damage.subject.to_string());
+    let impacts = loss.impacts.iter().filter(|impacts| !impacts.partitions(impact).is_empty());
+    let subjects = impacts.map(|impacts| impacts.subject.to_string());
     subjects.filter(|name| name.starts_with('t')).collect()
 }
 
@@ -247,9 +247,9 @@ fn a_down_broker_counts_against_topics_with_unknown_placement() {
     let question =
         Question { lose: vec!["kafka-2".to_owned()], seeds: 1..=1, ..Question::default() };
     let tolerance = tolerance(&cluster.source(&[]), &question);
-    assert!(tolerance.columns[0].losses[0].damage.is_empty());
-    let damage = &tolerance.columns[1].losses[0].damage;
-    let stopped: Vec<&str> = damage.iter().map(|damage| &*damage.subject).collect();
+    assert!(tolerance.columns[0].losses[0].impacts.is_empty());
+    let impacts = &tolerance.columns[1].losses[0].impacts;
+    let stopped: Vec<&str> = impacts.iter().map(|impacts| &*impacts.subject).collect();
     assert_eq!(stopped, ["__transaction_state"], "no other topic needs two in-sync replicas");
 }
 
