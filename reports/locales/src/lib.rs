@@ -47,7 +47,7 @@ macro_rules! verbatim {
     };
 }
 
-/// A translatable text without arguments, which is as cheap as a `&'static str`.
+/// A translatable text without arguments. It is as cheap to copy as a `&'static str`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Phrase(&'static [&'static str; 2]);
 
@@ -205,7 +205,7 @@ impl Serialize for Message {
     }
 }
 
-/// Serializes as an object.
+/// A message's arguments, which serialize as a JSON object keyed by name.
 struct NamedValues<'a>(&'a [(&'static str, Message)]);
 
 impl Serialize for NamedValues<'_> {

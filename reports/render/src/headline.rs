@@ -8,14 +8,14 @@ use std::time::Duration;
 use report::run::{ClientSummary, Outage, Run, Symptom, Work};
 use report::style::{first_names, format_length};
 
-/// The maximum number of topics that are all listed by name.
+/// With more topics than this, the headline names only a few and counts the rest.
 const TOPICS_MAX: usize = 3;
 
 /// Outages that start within this time of each other are reported as one.
 const SIMULTANEOUS: Duration = Duration::from_secs(5);
 
-/// Returns `Starting at 25 s, topic orders was unavailable to producers for 66 s.`, or `None` if
-/// the run had no outages.
+/// Returns a summary such as `Starting at 25 s, topic orders was unavailable to producers for 66
+/// s.`, or `None` if the run had no outages.
 pub fn outages(run: &Run) -> Option<String> {
     let (lasting, mut temporary): (Vec<&Outage>, Vec<&Outage>) =
         run.impact.outages.iter().partition(|outage| outage.to.is_none());
@@ -110,7 +110,7 @@ fn describe(run: &Run, outages: &[&Outage]) -> String {
     clauses.join(", and ")
 }
 
-/// `outages` must all be for the same topic.
+/// Describes how a topic was affected. All `outages` must be for that topic.
 fn topic_impact(run: &Run, outages: &[&Outage]) -> TopicImpact {
     let mut clients = Vec::new();
     for (work, noun) in [(Work::Produce, "producers"), (Work::Consume, "consumers")] {

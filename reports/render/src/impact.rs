@@ -25,13 +25,16 @@ pub(crate) fn partition_lines(run: &Run) -> Vec<String> {
             let mut names: Vec<_> = names.into_iter().collect();
             names.sort_by_key(|name| name.starts_with("__"));
             let longest = periods.iter().filter_map(|period| Some(period.to? - period.from)).max();
-            let (up_to, start) =
-                if periods.len() > 1 { ("up to ", "first at") } else { ("", "starting at") };
-            let length = longest.map_or("until the end of the run".to_owned(), |length| {
-                format!("for {up_to}{}", format_length(length))
-            });
             let from = format_length(first.from);
-            lines.push(format!("{}: {words} {length}, {start} {from}", first_names(&names, 3)));
+            let when = if let Some(length) = longest {
+                let up_to = if periods.len() > 1 { "up to " } else { "" };
+                format!("for {up_to}{}, starting at {from}", format_length(length))
+            } else if periods.iter().all(|period| format_length(period.from) == from) {
+                format!("from {from} until the end of the run")
+            } else {
+                format!("from as early as {from} until the end of the run")
+            };
+            lines.push(format!("{}: {words} {when}", first_names(&names, 3)));
         }
     }
     lines

@@ -213,8 +213,8 @@ fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
     rows
 }
 
-/// The total time without a running controller that had a quorum to write to, counted from when the
-/// first controller became active.
+/// The total time during which no running controller had a quorum to write to. Time before the
+/// first controller became active is not counted.
 fn without_controller(recording: &Recording) -> Option<u64> {
     let end = recording.end;
     let quorum = &recording.ensembles.iter().max_by_key(|ensemble| ensemble.voters)?.state;

@@ -22,7 +22,7 @@ pub struct Search {
     pub notes: Vec<String>,
     /// The run that determined the verdict. After a pass, this is the baseline run.
     pub run: Run,
-    /// The title of the injection point of `run`, if it has one.
+    /// The title of the injection point that `run` tested, if any.
     pub point: Option<String>,
     /// The scenario file that replays `run`.
     pub scenario: String,
@@ -32,7 +32,7 @@ pub struct Search {
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct TriedPoint {
-    /// A description of the fault and its moment.
+    /// A description of the fault and when it is injected.
     pub title: String,
     /// The result of the run with this fault.
     pub outcome: PointOutcome,

@@ -314,7 +314,7 @@ impl ScenarioTally {
     }
 
     fn worst_failure(&self) -> Option<&FailureGroup> {
-        // On a tie, the first group is used.
+        // If several groups share the worst verdict, use the first.
         self.failures.iter().rev().max_by_key(|failure| failure.verdict)
     }
 

@@ -28,8 +28,8 @@ pub struct SweptRun {
     /// All known issues that occurred in the run, whether accepted or not.
     pub known: Vec<KnownIssueInfo>,
     /// The key by which failed runs are grouped: the name of the known issue, the
-    /// [identity](report::run::Violation::identity) of the violation, or the category of the reason
-    /// why the run is inconclusive.
+    /// [identity](report::run::Violation::identity) of the violation, or, for an inconclusive run,
+    /// the kind of reason.
     pub failure_key: String,
     /// The coverage points that were reached.
     pub coverage_points: Vec<String>,
@@ -97,7 +97,7 @@ pub struct SweepSummary {
     known: KnownGroups,
     passed_with_known: u64,
     impact: ImpactCounts,
-    /// The reason why some of the requested runs are missing.
+    /// Why some of the requested runs are missing, if any are.
     incomplete: Option<String>,
     /// The number of runs that did not evaluate each invariant.
     not_evaluated: BTreeMap<String, u64>,
@@ -246,7 +246,7 @@ impl SweepSummary {
         self.incomplete = Some(why);
     }
 
-    /// The simplest run of the most frequent failure.
+    /// The simplest run that shows the most frequent failure.
     pub fn simplest_failure(&self) -> Option<&SweptRun> {
         self.groups().into_iter().find(|group| group.runs > 0).map(|group| &group.simplest)
     }
@@ -276,7 +276,7 @@ impl SweepSummary {
         self.failures.values().map(|group| group.simplest.verdict).fold(best, Verdict::max)
     }
 
-    /// The groups, the most frequent first.
+    /// The failure groups, most frequent first.
     fn groups(&self) -> Vec<&RunGroup> {
         let mut groups: Vec<_> = self.failures.values().collect();
         groups.sort_by_key(|group| (std::cmp::Reverse(group.runs), group.simplest.seed));
@@ -304,6 +304,8 @@ impl SweepSummary {
         }
         // At this failure rate, this many consecutive passes have a probability of 5 %.
         let rate = 1.0 - 0.05_f64.powf(1.0 / runs as f64);
+        // Never round an upper bound down.
+        let rate = if rate >= 0.1 { (rate * 100.0 - 1e-9).ceil() / 100.0 } else { rate };
         format!("{counts} (failure rate below {} at 95 % confidence)", percent(rate))
     }
 
@@ -343,7 +345,7 @@ impl SweepSummary {
         }
         for (name, runs) in &self.exemptions {
             let runs = pluralize(*runs, "run", "runs");
-            lines.push(format!("an invariant was waived in {runs} (exemption: {name})"));
+            lines.push(format!("a violation was waived in {runs} (exemption: {name})"));
         }
         lines
     }
@@ -573,8 +575,8 @@ impl RunGroup {
         }
     }
 
-    /// The invariant name, with the known issue that caused the violation, and the violation
-    /// message.
+    /// Returns the invariant name and the violation message. If a known issue caused the violation,
+    /// its name is appended to the invariant name.
     fn failure(&self) -> (String, String) {
         let (invariant, message) = self.simplest.failure.clone().unwrap_or_default();
         match &self.simplest.known_failure {

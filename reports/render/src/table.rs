@@ -4,7 +4,7 @@
 use comfy_table::{ColumnConstraint, ContentArrangement, LineStyle, Table, TableStyle, Width};
 use report::style::{Style, wrap_words};
 
-/// One space on either side of a cell.
+/// The total padding of a cell: one space on each side.
 const PADDING: usize = 2;
 
 /// A table with a line below the heading and no other borders.

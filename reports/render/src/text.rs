@@ -33,7 +33,7 @@ const OUTAGES_MAX: usize = 8;
 /// If there are too many key events, only those for this many partitions are shown.
 const KEY_EVENT_PARTITIONS_MAX: usize = 2;
 
-/// The age in µs up to which an unacknowledged record counts as merely in flight.
+/// An unacknowledged record up to this age, in µs, is considered to be still in flight.
 const IN_FLIGHT_MICROS: u64 = 1_000_000;
 
 /// The short report: the verdict, outages, failures, key events and the replay command.
@@ -52,8 +52,9 @@ pub fn short(run: &Run, style: &Style) -> String {
     writer.list(INCONCLUSIVE, &run.inconclusive_reasons);
     writer.application();
     writer.main_diagnosis();
-    writer.list(EXEMPTED, &exempt_periods(&run.exemptions, false));
-    writer.list(NOT_EVALUATED, &exempt_periods(&run.exempt_periods, false));
+    for (title, lines) in exemption_sections(run, false) {
+        writer.list(title, &lines);
+    }
     writer.key_events();
     writer.confirm();
     let verdict = verdict_text(run.verdict, style);
@@ -76,8 +77,9 @@ pub fn everything(run: &Run, style: &Style) -> String {
     writer.losses();
     writer.main_diagnosis();
     writer.list("Invariants", &invariant_lines(&run.invariants));
-    writer.list(EXEMPTED, &exempt_periods(&run.exemptions, true));
-    writer.list(NOT_EVALUATED, &exempt_periods(&run.exempt_periods, true));
+    for (title, lines) in exemption_sections(run, true) {
+        writer.list(title, &lines);
+    }
     writer.heading("Timeline", "! fault   ~ outage starts or ends   x failure");
     writer.text.push_str(&timeline::to_text(run_data::timeline(run), style));
     writer.final_state();
@@ -87,7 +89,8 @@ pub fn everything(run: &Run, style: &Style) -> String {
     writer.text
 }
 
-/// The reason why a run did not pass, for the message of a test. `commands` reproduce the run.
+/// Formats a test failure message that explains why a run did not pass. `commands` reproduce the
+/// run.
 pub fn failure(run: &Run, commands: &[String], style: &Style) -> String {
     let mut writer = TextReport::new(run, style);
     let shown = run.violations.len().min(TEST_VIOLATIONS_MAX);
@@ -115,8 +118,6 @@ pub fn one_line(run: &Run, style: &Style) -> String {
 }
 
 pub(crate) const INCONCLUSIVE: &str = "Why the run is inconclusive";
-pub(crate) const EXEMPTED: &str = "Exemptions used";
-pub(crate) const NOT_EVALUATED: &str = "Not evaluated";
 
 pub(crate) const NOT_EXPECTED: &str = "not expected";
 
@@ -168,7 +169,7 @@ impl<'r> TextReport<'r> {
         for missing in &run.not_simulated {
             summary += &style.wrap_after("Not simulated: ", &format!("{missing}."));
         }
-        // The title already has the version if it was requested.
+        // If a Kafka version was requested explicitly, the title already includes it.
         let version = run.kafka_version.as_ref().filter(|_| run.kafka_variant.is_none());
         let version = version.map(|version| format!("  Kafka {version}")).unwrap_or_default();
         Self { run, style, text: format!("{word}  {name}  seed {}{version}\n{summary}", run.seed) }
@@ -509,7 +510,7 @@ fn main_partitions(run: &Run, lines: &[TimelineEntry]) -> Vec<String> {
     shown
 }
 
-/// Formats a client's totals: `1,200 of 1,205 acknowledged, 5 expired, longest wait 18.765 s`.
+/// Formats a client's totals: `1,200 of 1,205 acknowledged, 5 expired, longest single wait 2.5 s`.
 pub(crate) fn client_summary(client: &ClientSummary) -> String {
     let ClientSummary { offered, acknowledged, read, .. } = client;
     let mut parts = Vec::new();
@@ -539,7 +540,7 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
         let age = format_seconds(client.oldest_waiting);
         parts.push(format!("{} still pending (oldest: {age})", group_digits(client.waiting)));
     }
-    parts.push(format!("longest wait {}", format_seconds(client.longest_wait)));
+    parts.push(format!("longest single wait {}", format_seconds(client.longest_wait)));
     let exceptions = client.exceptions.iter();
     let exceptions: Vec<_> = exceptions
         .map(|(class, records)| format!("{class} ({})", group_digits(*records)))
@@ -548,7 +549,8 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
     format!("{}{errors}{}", parts.join(", "), exceptions.join(", "))
 }
 
-/// Formats one line per result, with the number and names of the invariants.
+/// Formats one line per kind of result (held, violated, etc.), with the count and names of its
+/// invariants.
 fn invariant_lines(results: &InvariantResults) -> Vec<String> {
     let groups = [
         ("violated", &results.violated),
@@ -562,9 +564,18 @@ fn invariant_lines(results: &InvariantResults) -> Vec<String> {
         .collect()
 }
 
-/// Formats one line per exempt period. Unless `is_complete` is set, periods with the same exemption
-/// are merged and routine ones are omitted.
-pub(crate) fn exempt_periods(all: &[ExemptPeriod], is_complete: bool) -> Vec<String> {
+/// The titles and lines of two sections: violations that an exemption kept from failing the run,
+/// and periods in which invariants were not evaluated at all.
+pub(crate) fn exemption_sections(run: &Run, is_complete: bool) -> [(&'static str, Vec<String>); 2] {
+    [
+        ("Waived violations", exempt_periods(&run.exemptions, "Violated but waived", is_complete)),
+        ("Not evaluated", exempt_periods(&run.exempt_periods, "Skipped invariants", is_complete)),
+    ]
+}
+
+/// Formats one line per exempt period, with `label` before its invariants. Unless `is_complete` is
+/// set, periods with the same exemption are merged and routine ones are omitted.
+fn exempt_periods(all: &[ExemptPeriod], label: &str, is_complete: bool) -> Vec<String> {
     let mut groups: Vec<Vec<&ExemptPeriod>> = Vec::new();
     for period in all.iter().filter(|period| is_complete || !period.is_routine) {
         let is_similar = |group: &&mut Vec<&ExemptPeriod>| {
@@ -576,7 +587,6 @@ pub(crate) fn exempt_periods(all: &[ExemptPeriod], is_complete: bool) -> Vec<Str
         }
     }
     let sentence = |group: &Vec<&ExemptPeriod>| {
-        let reason = group[0].reason;
         let mut invariants: Vec<&str> = Vec::new();
         for invariant in group.iter().flat_map(|period| &period.invariants) {
             if !invariants.contains(invariant) {
@@ -587,6 +597,15 @@ pub(crate) fn exempt_periods(all: &[ExemptPeriod], is_complete: bool) -> Vec<Str
             group.iter().filter_map(|period| period.subject.as_ref()).collect();
         subjects.sort();
         subjects.dedup();
+        let reason = group[0].reason;
+        let is_about_one = ["the node", "the broker", "the partition", "the client"]
+            .iter()
+            .any(|noun| reason.starts_with(*noun));
+        let reason = if is_about_one && subjects.len() > 1 {
+            reason.replacen("the", "each", 1)
+        } else {
+            reason.to_owned()
+        };
         let subjects =
             if subjects.is_empty() { "the cluster".to_owned() } else { first_names(&subjects, 3) };
         let to = group
@@ -598,7 +617,7 @@ pub(crate) fn exempt_periods(all: &[ExemptPeriod], is_complete: bool) -> Vec<Str
         let from = format_seconds(group.iter().map(|period| period.from).min().unwrap_or_default());
         let invariants = first_names(&invariants, 3);
         let when = if from == to { format!("at {from}") } else { format!("from {from} to {to}") };
-        format!("{subjects}, {when}: {reason}. Affected checks: {invariants}")
+        format!("{subjects}, {when}: {reason}. {label}: {invariants}")
     };
     groups.iter().map(sentence).collect()
 }

@@ -129,7 +129,7 @@ fn the_short_report_fits_on_one_screen() {
 
     Clients
       write(w1)  1,200 of 1,205 acknowledged, 5 abandoned without a response,
-                 longest wait 4.522 s
+                 longest single wait 4.522 s
 
     Data loss
       - orders: lost 84 acknowledged records (allowed by rule acks=1)

@@ -68,7 +68,7 @@ pub struct CausingStep {
 }
 
 impl CausingStep {
-    /// A step, and the outage that remains without it.
+    /// `left` is how long the outage lasts when `step` is removed.
     pub fn new(step: usize, left: Duration) -> Self {
         Self { step, left }
     }

@@ -26,8 +26,8 @@ impl fmt::Display for FailureId {
     }
 }
 
-/// Distinguishes the ways in which one invariant can be violated. The default is for an invariant
-/// that has only one.
+/// Distinguishes the ways in which one invariant can be violated. Use the default if the invariant
+/// can be violated in only one way.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FailureReason(String);
 

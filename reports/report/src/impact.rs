@@ -106,8 +106,8 @@ pub enum PartitionState {
     UnderMinIsr,
 }
 
-/// The degree of redundancy loss of a partition, according to the cluster metadata. Greater values
-/// are worse.
+/// How much redundancy a partition has lost, according to the cluster metadata. Greater values are
+/// worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Redundancy {

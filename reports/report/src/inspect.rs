@@ -156,8 +156,8 @@ pub struct Route {
     pub found: String,
 }
 
-/// The brokers form `clusters` separate clusters in `cases` out of `total_cases` equally likely
-/// combinations.
+/// The probability (`cases / total_cases`) that the brokers form `clusters` separate Kafka
+/// clusters. This depends on which server each broker picks at random from its `zookeeper.connect`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClusterSplit {
     pub clusters: usize,

@@ -38,7 +38,7 @@ pub struct KnownIssueInfo {
     pub name: String,
     /// A description of the issue.
     pub what_happens: String,
-    /// The affected releases among those that are simulated.
+    /// The simulated releases that have the issue.
     pub affects: String,
     /// The ticket, the KIP or the Java method.
     pub source: String,

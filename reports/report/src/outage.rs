@@ -23,18 +23,18 @@ pub struct Outage {
     pub work: Work,
     /// The symptom that the client observed.
     pub symptom: Symptom,
-    /// The topic of the client, if it has one.
+    /// The client's topic, if it has one.
     pub topic: Option<String>,
     /// The partitions that the client waited for (`orders-0`), most recent first.
     pub partitions: Vec<String>,
     /// The topic's partition count at the end of the run.
     pub topic_partitions: usize,
-    /// The matching expectation of the scenario, if there is one.
+    /// The scenario expectation that matches this outage, if any.
     pub expected: Option<String>,
 }
 
 impl Outage {
-    /// An unexpected outage without a topic that lasts to the end of the run.
+    /// Creates an unexpected outage that has no topic and lasts until the end of the run.
     pub fn new(operation: String, from: Duration, work: Work, symptom: Symptom) -> Self {
         Self {
             operation,

@@ -188,17 +188,17 @@ impl std::fmt::Display for InconclusiveReason {
     }
 }
 
-/// The categories of reasons why a run is inconclusive.
+/// The ways in which a run can be inconclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum InconclusiveKind {
     /// A topic was not created as the scenario declares it.
     TopicNotCreated,
-    /// The trigger of a step never fired.
+    /// A step's trigger never fired.
     StepNotExecuted,
     /// A step changed nothing.
     StepHadNoEffect,
-    /// The admin tool of a step failed or did not finish.
+    /// A step's admin tool failed or did not finish.
     StepFailed,
     /// A step had only part of its intended effect.
     StepIncomplete,
@@ -216,7 +216,7 @@ pub enum InconclusiveKind {
     ClientStartedLate,
     /// A guest program (user code inside the simulation) was still running at the end.
     GuestUnfinished,
-    /// The results of the application could not be evaluated.
+    /// The application's results could not be evaluated.
     Application,
     /// The trace file could not be written.
     TraceNotWritten,
@@ -225,7 +225,7 @@ pub enum InconclusiveKind {
 }
 
 impl InconclusiveKind {
-    /// A reason of this kind.
+    /// Creates a reason of this kind with the given message.
     pub fn with(self, message: String) -> InconclusiveReason {
         InconclusiveReason { kind: self, message }
     }
@@ -404,7 +404,7 @@ impl AllowedLoss {
     }
 }
 
-/// The outcome of a scenario that allows metadata loss.
+/// Whether and when metadata was lost, in a scenario that allows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct AllowedMetadataLoss {
@@ -461,7 +461,7 @@ impl ExecutedStep {
     }
 }
 
-/// The result of one expectation of the scenario.
+/// The result of one of the scenario's expectations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Expectation {
@@ -479,7 +479,7 @@ pub struct Expectation {
     /// was met.
     #[serde(skip)]
     pub after: Option<Duration>,
-    /// When the expectation was met, or the reason why it was not.
+    /// Says when the expectation was met, or why it was not.
     pub explanation: String,
 }
 
@@ -510,7 +510,7 @@ pub enum ExpectationStatus {
 }
 
 impl Expectation {
-    /// A result that no known issue explains.
+    /// Creates an expectation result that is not attributed to an accepted known issue.
     pub fn new(
         kind: ExpectationKind,
         condition: String,
@@ -554,7 +554,7 @@ pub struct Statistics {
 }
 
 impl Run {
-    /// A run without any evidence, which is inconclusive.
+    /// Creates an empty result. Its verdict is inconclusive until the runner sets it.
     pub fn new(scenario: String, seed: u64) -> Self {
         Self {
             scenario,

@@ -52,7 +52,8 @@ impl Style {
         }
     }
 
-    /// Wraps `text`. The first line starts with `first`, the others are indented by the same width.
+    /// Wraps `text`. The first line starts with `first`, and the others are indented by the same
+    /// width.
     pub fn wrap_after(&self, first: &str, text: &str) -> String {
         let indent = first.chars().count();
         let room = self.columns().saturating_sub(indent).max(20);
@@ -78,7 +79,8 @@ pub fn wrap_words(text: &str, room: usize) -> Vec<String> {
     if words.is_empty() {
         return Vec::new();
     }
-    // The defaults depend on features, which another crate in a user's build may enable.
+    // Set the options explicitly: the `textwrap` defaults depend on Cargo features, which another
+    // crate in a user's build may enable.
     let options = Options::new(room)
         .wrap_algorithm(WrapAlgorithm::FirstFit)
         .word_separator(WordSeparator::AsciiSpace)

@@ -46,9 +46,9 @@ pub(crate) fn optional_seconds<S: Serializer>(
     time.map(as_seconds).serialize(to)
 }
 
-/// A value that consists of times in milliseconds.
+/// A time in milliseconds, or a container of such times.
 pub trait Millis {
-    /// The value with the same shape, in seconds.
+    /// Returns the same structure with every time converted to seconds.
     fn in_seconds(&self) -> impl Serialize;
 }
 

@@ -21,7 +21,7 @@ pub struct TimelineEntry {
     pub kind: TimelineKind,
     /// The name of a node, scenario step, client operation or invariant.
     pub node: String,
-    /// The predicate of a sentence whose subject is `node`.
+    /// What happened, worded to follow `node` in a sentence.
     pub message: Message,
     /// The simulation step in which the event happened; 0 if it happened outside a step.
     pub step: u32,
@@ -83,7 +83,7 @@ impl TimelineKind {
 pub struct Timeline {
     entries: Vec<TimelineEntry>,
     steps: Vec<StepLinks>,
-    /// The last simulation step that has an entry, indexed by node.
+    /// For each node, the last simulation step that has a timeline entry.
     last_notable: Vec<u32>,
 }
 
@@ -91,7 +91,7 @@ pub struct Timeline {
 #[derive(Clone, Copy, Debug)]
 struct StepLinks {
     cause: u32,
-    /// The most recent earlier step of the same node that has an entry.
+    /// The same node's most recent earlier step that has a timeline entry.
     notable_before: u32,
 }
 
@@ -133,7 +133,8 @@ impl Timeline {
         self.steps.push(StepLinks { cause, notable_before });
     }
 
-    /// Records that the current step has an entry on which later steps of the same node depend.
+    /// Records that the current step has a timeline entry, so that the node's later steps link back
+    /// to it.
     pub fn mark_notable(&mut self, node: u32) {
         let index = node as usize;
         if self.last_notable.len() <= index {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::diagnosis::{Cause, CausingStep, DecidingSetting, Diagnosis, Reason, Subject};
 use crate::run::Run;
-use crate::style::{first_names, format_length};
+use crate::style::format_length;
 
 /// The label of a field in a diagnosis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,9 +80,14 @@ impl Diagnosis {
             Cause::Together(steps) => {
                 let actions: Vec<_> =
                     steps.iter().map(|step| &run.steps[*step].action[..]).collect();
-                first_names(&actions, 2)
+                // An action can contain commas.
+                if actions.len() > 3 {
+                    format!("{}; and {} more", actions[..2].join("; "), actions.len() - 2)
+                } else {
+                    actions.join("; ")
+                }
             }
-            Cause::NoStep => "not caused by a step".to_owned(),
+            Cause::NoStep => "none of the steps".to_owned(),
             Cause::NotTried => "not analysed".to_owned(),
         }
     }
@@ -111,15 +116,13 @@ impl Diagnosis {
             }
             Cause::Together(steps) => {
                 let steps: Vec<_> = steps.iter().map(|index| step(*index)).collect();
-                let steps = steps.join(", and ");
+                let steps = steps.join("; ");
                 let text =
-                    format!("{steps}; only removing all of these steps prevents the {problem}");
+                    format!("{steps}. Only removing all of these steps prevents the {problem}");
                 lines.push((Label::Cause, text));
             }
             Cause::NoStep => {
-                let text = format!(
-                    "not caused by a step: the {problem} also occurs with all steps removed"
-                );
+                let text = format!("none of the steps: the {problem} also occurs without them");
                 lines.push((Label::Cause, text));
             }
             Cause::NotTried => {

@@ -6,7 +6,7 @@ use report::run::{Outage, Run};
 
 /// The maximum number of clients that are listed individually, each with its own row and lane.
 const CLIENTS_MAX: usize = 8;
-/// Each topic that never recovers gets its own group, unless there are more than this many.
+/// Clients that never recover are grouped by topic, unless they use more than this many topics.
 const LASTING_TOPICS_MAX: usize = 4;
 /// The maximum number of topics in a group's name.
 const NAMED_TOPICS_MAX: usize = 6;

@@ -44,11 +44,8 @@ pub fn findings(run: &Run) -> Findings {
             fields.push((label.title(), sentence(&text)));
         }
     }
-    for (label, all) in
-        [(text::EXEMPTED, &run.exemptions), (text::NOT_EVALUATED, &run.exempt_periods)]
-    {
-        let sentences = text::exempt_periods(all, false).into_iter();
-        fields.extend(sentences.map(|sentence| (label, format!("{sentence}."))));
+    for (label, lines) in text::exemption_sections(run, false) {
+        fields.extend(lines.iter().map(|line| (label, format!("{line}."))));
     }
     Findings { headline: headline(run), fields }
 }

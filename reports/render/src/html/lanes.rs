@@ -252,7 +252,7 @@ fn lasting_outage(length: &str) -> Message {
 fn client(row: &ClientRow<'_>, run: &Run, recording: &Recording) -> Vec<Bar> {
     let known = recording.clients.iter().find(|client| client.operation == row.operation);
     let expected = known.into_iter().flat_map(|client| &client.expected);
-    // A window that covers the whole run is not worth showing.
+    // An expected-outage window that covers the whole run is not worth showing.
     let expected = expected.filter(|(from, to)| *from > 0 || *to < recording.end);
     let expected = expected.map(|(from, to)| Bar::new(*from, *to, "expected", Message::default()));
     let outages = row.outages.iter().map(|outage| stopped(outage, run, recording));

@@ -23,7 +23,7 @@ use crate::text;
 use client_groups::{ClientGroup, ClientRow, Impact};
 use lanes::{Lane, lanes};
 
-/// Built from `reports/page`.
+/// The HTML template, built from `reports/page`.
 const PAGE: &str = include_str!("page.html");
 const KOREAN_START: &str = r#"<script type="text/plain" id="korean">"#;
 /// The maximum number of violations shown in the summary.

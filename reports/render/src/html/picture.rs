@@ -71,8 +71,8 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
     )
 }
 
-/// Draws a bar with its label inside. If a step or violation is too narrow, the label goes next to
-/// the bar, provided that it fits before `end`.
+/// Draws a bar with its label inside. If the bar for a step or violation is too narrow, the label
+/// goes next to the bar, provided that it fits before `end`.
 fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> String {
     let x = scale(bar.from);
     let width = (scale(bar.to) - scale(bar.from)).max(2.0);
