@@ -19,7 +19,7 @@ const SEEDS_MAX: u64 = 200;
 /// In these scenarios, any broker state change clears the effect of the bug, and the added faults
 /// cause such changes.
 const MASKED_BY_BROKER_CHANGES: [&str; 3] = [
-    // Every registration makes the controller send all metadata.
+    // Every broker registration makes the controller send all metadata.
     "metadata-reaches-brokers--isr-change-not-propagated",
     // A registration also makes the controller retry every leaderless partition.
     "partition-gets-leader--initial-state-response-lost",

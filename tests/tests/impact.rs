@@ -58,7 +58,9 @@ fn unavailable_partitions_are_reported_even_without_clients() {
         [PartitionState::Offline, PartitionState::UnderMinIsr]
     );
     assert_eq!((offline.from.as_secs(), offline.to, under.to), (10, Some(under.from), None));
-    assert!(render::text::short(&run, &STYLE).contains("t-0: under min ISR until the end"));
+    let report = render::text::short(&run, &STYLE);
+    let line = report.lines().find(|line| line.contains("t-0: under min ISR from "));
+    assert!(line.is_some_and(|line| line.ends_with("until the end of the run")), "{report}");
 }
 
 #[test]

@@ -68,7 +68,8 @@ fn run_on(path: &Path, kafka_variant: &str, seed: u64) -> Option<Run> {
     let cluster =
         scenario::TargetCluster::FromScenario.resolve(&scenario).expect("the scenario is valid");
     let plan = scenario::plan::make_plan(&scenario, &cluster, seed);
-    // Skip upgrade scenarios: starting from another release, the upgrade could become a downgrade.
+    // Skip upgrade scenarios: if the cluster starts on another release, the upgrade could become a
+    // downgrade.
     let mut changes = plan.steps.iter().filter_map(|step| step.action.change.as_ref());
     if changes.any(|change| change.kafka_version.is_some()) {
         return None;

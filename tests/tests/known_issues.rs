@@ -336,7 +336,7 @@ fn the_same_symptom_from_an_injected_bug_is_not_a_known_issue() {
             without_counterpart.push(issue.name());
         }
     }
-    // The next test covers this issue.
+    // The next test covers the one issue that has no such scenario.
     assert_eq!(without_counterpart, ["only-voter-commits-before-flush"]);
 }
 

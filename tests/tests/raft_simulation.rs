@@ -2,8 +2,8 @@
 //! `scenarios/raft-simulation`: first unchanged, then with the clock and disk faults that Kafka's
 //! test omits.
 //!
-//! The seed also chooses the version and the numbers of voters and observers. `REHEARSAL_SEEDS`
-//! runs more seeds.
+//! The seed also chooses the version and the numbers of voters and observers. Set `REHEARSAL_SEEDS`
+//! to run more seeds.
 
 use rehearsal::Verdict;
 use tests::{problems, run_source, scenarios, seeds_or, stem};

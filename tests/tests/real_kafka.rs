@@ -348,17 +348,20 @@ fn generated_half(issue: KnownIssue) -> String {
         (failed, _) if failed == recorded => format!("all {recorded} recorded runs"),
         (failed, _) => format!("{failed} of the {recorded} recorded runs"),
     };
+    let control = &controls[0];
+    let control_result = match verdict(&[&control.run]).as_str() {
+        "PASS" => format!("passed on real Kafka {}", control.kafka),
+        other => format!("did not pass on real Kafka {} ({other})", control.kafka),
+    };
     format!(
         "## Workaround\n\n{}\n## Reproduction on real Kafka\n\n```text\n{}```\n\nThis issue was \
          {}. It occurred in {failed_runs}.\n\n```text\n$ {}\n{text}```\n\n## Control \
-         scenario\n\n{description}\n\nThe result of [the control \
-         scenario](../../scenarios/real/known/{name}--control.toml) on real Kafka {} was \
-         {}.\n\nSee also [what we have not checked](README.md#what-we-have-not-checked).\n",
+         scenario\n\n{description}\n\n[The control \
+         scenario](../../scenarios/real/known/{name}--control.toml) {control_result}.\n\nSee also \
+         [what we have not checked](README.md#what-we-have-not-checked).\n",
         PLAIN.wrap_after("", known.workaround),
         read(&scenario_of(name)),
         known.evidence,
         real.command.replace(" --seed", " \\\n    --seed"),
-        controls[0].kafka,
-        verdict(&[&controls[0].run]),
     )
 }

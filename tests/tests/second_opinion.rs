@@ -84,7 +84,7 @@ fn run(seed: u64) -> (Run, NaiveObserver, String) {
     (run, observer, scenario.to_toml())
 }
 
-/// One call of `send`.
+/// A single call to `send`.
 struct Call {
     partition: i32,
     records: u64,
@@ -263,7 +263,7 @@ impl NaiveObserver {
         let mut silences = late;
         for reads in self.reads.values() {
             let times = || [0].into_iter().chain(reads.iter().copied()).chain([run.end().micros()]);
-            // Earlier records may still be read after the late one was written.
+            // The consumer may still be reading earlier records after a delayed record was written.
             let gaps = times().zip(times().skip(1));
             silences.extend(gaps.filter(|(from, to)| to - from > SECOND / 2));
         }

@@ -183,8 +183,9 @@ fn only_the_control_plane_distinguishes_zookeeper_from_kraft() {
     assert_none("code outside the control plane that depends on the cluster mode", found);
 }
 
-/// Releases are not ordered, so the compiler rejects `<`. This test rejects the other ways to
-/// branch on a specific release. Only tests may name a row of the release tables.
+/// Release types have no ordering, so the compiler rejects comparisons such as `<`. This test
+/// rejects the other ways to branch on a specific release. Only tests may name a row of the release
+/// tables.
 #[test]
 fn code_queries_release_properties_instead_of_versions() {
     let patterns = [

@@ -1,5 +1,6 @@
-//! Verifies the data behind the animation. The messages, vote counts and timeouts captured from the
-//! network and from node state must match the history, which is built only from node events.
+//! Verifies the data behind the web UI's animation. The messages, vote counts and timeouts captured
+//! from the network and from node state must match the history, which is built only from node
+//! events.
 
 use lessons::playground::{Fork, Playground};
 use machine::Instant;

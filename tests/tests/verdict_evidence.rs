@@ -129,8 +129,10 @@ fn a_failed_condition_shows_the_values_of_its_false_terms() {
         "finally = ['acked(p) > 5000 and offline-partitions = 0', 'leader(t-0) is kafka-2']";
     let run = run(12, KRAFT, "", expect);
     let acknowledged = run.clients[0].acknowledged;
-    assert!(run.violations[0].message.ends_with(&format!("end: acked(p) is {acknowledged}")));
-    assert!(run.violations[1].message.ends_with("end: leader(t-0) is kafka-1"));
+    assert!(
+        run.violations[0].message.ends_with(&format!("end of the run: acked(p) is {acknowledged}"))
+    );
+    assert!(run.violations[1].message.ends_with("end of the run: leader(t-0) is kafka-1"));
 }
 
 #[test]

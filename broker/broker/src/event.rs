@@ -1022,7 +1022,7 @@ impl BrokerEvent {
             Self::TooFewBrokersForOffsetsTopic { alive, required } => message!(
                 "offsets-topic-not-created",
                 "cannot create __consumer_offsets: offsets.topic.replication.factor is \
-                 {required}, but the number of live brokers is {alive}"
+                 {required}, but there are too few live brokers ({alive})"
             ),
             Self::GroupsLoaded { partition, groups } => {
                 message!(
@@ -1037,7 +1037,7 @@ impl BrokerEvent {
             Self::TooFewBrokersForTransactionTopic { alive, required } => message!(
                 "transaction-topic-not-created",
                 "cannot create __transaction_state: transaction.state.log.replication.factor is \
-                 {required}, but the number of live brokers is {alive}"
+                 {required}, but there are too few live brokers ({alive})"
             ),
             Self::TransactionStateChanged { transactional_id, producer, state, .. } => {
                 verbatim!("records transaction state {state:?} for {transactional_id} ({producer})")

@@ -106,7 +106,7 @@ impl Queue {
         next.map(|(at, _)| at)
     }
 
-    /// Takes the next event if it is due by `limit`, and advances the time to it.
+    /// Takes the next event if it is due by `limit`, and advances the clock to the event's time.
     #[inline]
     pub(crate) fn pop(&mut self, limit: u64) -> Option<QueuedEvent> {
         if self.soon.is_empty() {

@@ -1,6 +1,6 @@
 //! Compares consumer group timings with values measured once each on real Kafka. Where a timing
 //! depends on the phase of the heartbeat interval, the measurement is compared with the median or a
-//! high percentile of 50 seeds.
+//! high percentile across 50 seeds.
 
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::error;

@@ -78,8 +78,8 @@ fn check_times(run: &MeasuredRun, victim: u32) {
     let (from, to) = run.longest_gap(down - 1_000_000);
     assert!(from < down + 150_000, "acks must stop when the leader dies\n{description}");
     assert!(to > expired_at(run, victim), "acks must resume after session expiry\n{description}");
-    // In the measured setup, sessions of 6 s expired 4 to 8 s after the last heartbeat of the
-    // broker.
+    // In the measured setup, a session with a 6 s timeout expired 4 to 8 s after the broker's last
+    // heartbeat.
     let min = GAPS_MS.0 * 800 - 1_000_000;
     let max = GAPS_MS.1 * 1_200;
     assert!((min..=max).contains(&(to - from)), "a gap of {} µs\n{description}", to - from);

@@ -176,7 +176,7 @@ fn check_checkpoints(run: &MeasuredRun) {
     let text = run.text_file(broker, "meta.properties");
     let lines: Vec<_> = text.lines().collect();
     assert_eq!([lines[0], lines[2], lines[3]], ["#", "broker.id=1", "version=0"]);
-    // EEE MMM dd HH:mm:ss zzz yyyy
+    // The timestamp has Java's date format: `EEE MMM dd HH:mm:ss zzz yyyy`.
     let words: Vec<_> = lines[1].trim_start_matches('#').split(' ').collect();
     assert_eq!(words.iter().map(|word| word.len()).collect::<Vec<_>>(), [3, 3, 2, 8, 3, 4]);
     assert_eq!(lines.len(), 4);

@@ -39,7 +39,7 @@ impl<E> Events<E> {
         all.filter(move |(at, ..)| *at >= after)
     }
 
-    /// The time of the first matching event of a node after `after`.
+    /// The time of the node's first matching event that is later than `after`.
     pub fn first(&self, node: &str, after: u64, is_match: impl Fn(&E) -> bool) -> Option<u64> {
         let mut events = self.since(after).filter(|(_, source, _)| *source == node);
         events.find(|(.., event)| is_match(event)).map(|(at, ..)| at)
@@ -118,7 +118,7 @@ impl MeasuredRun {
         &self.deployment.history.ensembles[0]
     }
 
-    /// The data tree of a server.
+    /// A ZooKeeper server's data tree.
     pub fn tree(&self, server: &str) -> &DataTree {
         match self.deployment.world.machine(self.deployment.nodes[server]) {
             Some(Node::ZooKeeper(server)) => server.tree().expect("the server is running"),

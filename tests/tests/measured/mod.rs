@@ -10,7 +10,7 @@
 //! |---|---|
 //! | an append with acks=1 to a healthy partition blocks for 29 s | `one-partition-waits-for-zookeeper` |
 //! | a broker that is leaving does not rejoin an ISR | `controlled-shutdown-and-preferred-leader` |
-//! | a full disk leaves an empty log, and the server never starts again | `disk-full-on-one-server` |
+//! | a full disk leaves an empty log, and the server never starts | `disk-full-on-a-zookeeper-server` |
 
 mod consumer_groups;
 mod kafka_3_9_brokers;

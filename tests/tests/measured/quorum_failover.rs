@@ -57,7 +57,7 @@ fn the_first_vote_after_a_crash_is_split() {
 }
 
 /// Two measured handovers took 0.218 and 0.547 s, with one candidate each. The simulation can be
-/// faster, because the time comes from its generic model of processing time.
+/// faster, because its handover time depends on a generic model of processing time.
 #[test]
 fn a_resigning_leader_nominates_its_successor() {
     for seed in seeds() {
@@ -68,8 +68,8 @@ fn a_resigning_leader_nominates_its_successor() {
     }
 }
 
-/// Starting from epoch 1, the real controller reached epochs 25, 50, 74, 98 and 122 after one to
-/// five minutes.
+/// Starting from epoch 1, the real controller reached epochs 25, 50, 74, 98 and 122 after one, two,
+/// three, four and five minutes.
 #[test]
 fn a_lone_controller_increments_its_epoch_indefinitely() {
     for seed in seeds() {

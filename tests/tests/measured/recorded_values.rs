@@ -53,7 +53,7 @@ allowed-losses = [{ records = "acked(t)", rule = "acks=1" }]
     // The bound still rejects a model in which an ISR update does not block the partition.
     let unblocked = lost("2.3", "kafka-mechanisms = { isr-write = 'non-blocking' }");
     assert!(!is_like_recording(&unblocked), "{unblocked:?}");
-    // Followers may lag for 30 s, so the ISR is not updated.
+    // In Kafka 2.5, followers may lag for 30 s, so the pause does not cause an ISR update.
     let all = lost("2.5", "");
     assert!(all[0] >= 3_214 && all[all.len() - 1] <= 4_822, "{all:?}");
 }

@@ -72,7 +72,7 @@ const TREE: &str = r#"
 /zookeeper/quota '' 0 0
 "#;
 
-/// The tree of a server as text, one znode per line.
+/// A server's data tree as text, one znode per line.
 fn tree(run: &MeasuredRun, server: &str) -> String {
     let mut lines = vec![String::new()];
     for (path, znode) in run.tree(server).iter() {
@@ -191,7 +191,8 @@ fn check_orders(run: &MeasuredRun) {
         ["/brokers/topics/bs-test", "/config/topics/bs-test", "/admin/delete_topics/bs-test"];
     assert_eq!(outer, last);
     assert!(inner.iter().all(|path| path.starts_with("/brokers/topics/bs-test/")), "{inner:?}");
-    // The zxid in between belongs to the attempt to create the parent, which already exists.
+    // The zxid between the two writes is used by a failed attempt to create the parent znode, which
+    // already exists.
     let altered = [
         "set /config/topics/first-test",
         "error",

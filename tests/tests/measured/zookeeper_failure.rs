@@ -123,8 +123,8 @@ fn a_new_leader_serves_after_500_to_1250_ms() {
         times.sort_unstable();
         let [low, high] = [ELECTED_MS[0] * 8 / 10, ELECTED_MS[1] * 12 / 10];
         assert!(times[0] >= low && times[42] <= high, "{version}: {times:?}");
-        // Up to ZooKeeper 3.4, a refused connection adds a second, or more if two votes were
-        // already lost.
+        // Up to ZooKeeper 3.4, a refused connection delays the election by one second, or by more
+        // if two votes were already lost.
         assert!(times[49] <= high + 250, "{version}: {times:?}");
         assert!(
             times[49] > times[0] + 150,

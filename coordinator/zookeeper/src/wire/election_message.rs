@@ -26,7 +26,7 @@ pub enum ServerState {
     Observing,
 }
 
-/// The vote of a server, and its round.
+/// A server's vote and election round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Notification {
     /// The state of the sender.

@@ -31,7 +31,7 @@ pub struct Leader {
     epoch: Epoch,
     stage: LeaderStage,
     learner_handlers: SortedMap<Conn, LearnerHandler>,
-    /// The servers counted for the quorum of the current stage.
+    /// The servers that count towards the quorum in the current stage.
     quorum_members: SortedSet<ServerId>,
     /// The largest epoch accepted by any server that has connected, even if it has since
     /// disconnected.

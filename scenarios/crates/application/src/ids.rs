@@ -1,4 +1,4 @@
-//! Extracts the input record id from a result.
+//! Extracts the input record id from a record that the application produced.
 
 use bytes::Bytes;
 use kafka_wire::record_batch::{self, Record, RecordBatchHeader};
@@ -45,7 +45,7 @@ fn locate(record: &Record, bytes: &[u8], location: &IdLocation) -> Option<String
             };
         }
     };
-    // Java's `IntegerSerializer` and `LongSerializer`
+    // A big-endian number, as written by Java's `IntegerSerializer` or `LongSerializer`.
     if matches!(field.len(), 4 | 8) && field[0] == 0 {
         return Some(field.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)).to_string());
     }

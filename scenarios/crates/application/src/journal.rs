@@ -58,13 +58,14 @@ pub struct ProcessRecord {
     pub node: String,
     /// The exit time and code; `None` while the process is running, or if it was killed.
     pub exit: Option<(Instant, i32)>,
-    /// The time of the process's last input. Set once it has exited or been killed.
+    /// When the process last received a simulator input. Set once it has exited or been killed.
     pub(crate) ended_at: Option<Instant>,
     pub(crate) got_sigterm: bool,
     pub(crate) was_paused: bool,
     /// The time at which the process left its consumer group, if it did so before any SIGTERM.
     pub(crate) left_group_at: Option<Instant>,
-    /// The API and the code of the last error in a response to Produce, OffsetCommit or EndTxn.
+    /// The API name and error code of the last Produce, OffsetCommit or EndTxn response that had an
+    /// error.
     pub(crate) last_error: Option<(&'static str, i16)>,
     pub(crate) client_bugs: ClientBugDetector,
 }
@@ -74,7 +75,7 @@ pub(crate) struct ResultRecord {
     pub writes: Vec<Write>,
     /// The time at which the result was first acknowledged or reported as done.
     pub completed_at: Option<Instant>,
-    /// The last claim that each process made about the result.
+    /// The status that each process last reported for the result.
     pub claims: BTreeMap<usize, Claim>,
 }
 

@@ -1,4 +1,4 @@
-//! Infers why a record was lost, duplicated or reordered from the application's Kafka requests.
+//! Uses the application's Kafka requests to infer why a record was lost, duplicated or reordered.
 
 use kafka_wire::error;
 use kafka_wire::id::Offset;
@@ -7,7 +7,7 @@ use report::style::{format_length, pluralize};
 
 use crate::journal::{Commit, Journal, ProcessRecord, Write, WriteState};
 
-/// Several times `retry.backoff.max.ms`.
+/// How long a producer is given to retry a failed write: several times `retry.backoff.max.ms`.
 const RETRY_TIME_MAX: Duration = Duration::from_secs(5);
 
 pub struct Reason {
@@ -65,7 +65,7 @@ pub fn first_commit_past<'j>(input: &InputRecord, journal: &'j Journal) -> Optio
     journal.commits.iter().find(|commit| input.is_before(commit))
 }
 
-/// Explains the loss of a result from the attempts to write it.
+/// Explains why a result was lost, based on the attempts to write it.
 fn from_writes(id: &str, journal: &Journal) -> Option<Reason> {
     let last = journal.writes_of(id).last()?;
     let node = &journal.processes[last.process].node;

@@ -1,4 +1,4 @@
-//! Verifies the results of an application against its input and its delivery guarantee.
+//! Verifies an application's results against its input and its delivery guarantee.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -506,8 +506,8 @@ impl ResultChecker<'_> {
         {
             self.stall(format!("it exited after {records} of {expected} records"));
         }
-        // The application tried to send all its records, and correctly reported none as sent
-        // because none was acknowledged.
+        // Whether the application tried to send all its records and correctly reported none as
+        // sent, because none was acknowledged.
         let has_nothing_to_report = application.sends.is_some() && journal.last_result_at.is_none();
         if !has_nothing_to_report && journal.results.values().all(|result| result.claims.is_empty())
         {

@@ -33,17 +33,17 @@ Examples:
   # Run a scenario on real brokers and compare it with 50 simulated runs
   rehearsal confirm lose-the-leader-broker
 
-  # Check whether the scenario's expectations hold on an exact Kafka release
+  # Check whether the scenario's expectations hold on a specific Kafka release
   rehearsal confirm finding.toml --kafka-version 4.4.0
 
-  # Use an exact release in ZooKeeper mode
+  # Use a specific release in ZooKeeper mode
   rehearsal confirm finding.toml --kafka-version 3.9.2-zookeeper
 
   # Inject a seed's random faults, skipping those unsupported on real Kafka
   rehearsal confirm --chaos --seed 36 --skip-unsupported
 
 Requires a JDK, and Maven for the first download of each Kafka release. The
-command takes the duration of the scenario plus about 20 s.
+command takes about 20 s longer than the scenario.
 
 Exit codes:
   0  the real run passed and matches the simulation

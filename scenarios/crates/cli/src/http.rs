@@ -106,7 +106,7 @@ impl HttpServer {
                 let response = handle(request, token.clone(), handler.clone());
                 async { encode(response.await) }
             });
-            // With a timer, a connection that sends no request is closed after 30 s.
+            // Setting a timer makes hyper close a connection that sends no request within 30 s.
             let mut http = http1::Builder::new();
             http.timer(TokioTimer::new()).half_close(true);
             tokio::spawn(http.serve_connection(TokioIo::new(stream), service));

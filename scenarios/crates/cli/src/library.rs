@@ -41,7 +41,7 @@ Examples:
   # Copy a scenario to edit it, then use `rehearsal run mine.toml`
   rehearsal library lose-the-leader-broker > mine.toml
 
-  # List the scenario names in a script
+  # Print only the scenario names, for use in scripts
   rehearsal library --json | jq -r .name";
 
 #[derive(Args, Debug)]

@@ -47,7 +47,8 @@ impl LoadedScenario {
         self.scenario.not_simulated(&self.cluster).into_iter().filter(NotSimulated::is_setting)
     }
 
-    /// Warns about [`Self::settings_not_simulated`], for output that has no report of a single run.
+    /// Warns about [`Self::settings_not_simulated`], for output that does not include a per-run
+    /// report.
     pub fn warn_of_settings_not_simulated(&self) {
         for setting in self.settings_not_simulated() {
             terminal::print_warning(&format!("{}: not simulated: {setting}", self.title()));
@@ -126,12 +127,12 @@ pub fn indirect_inputs(scenario: &Scenario, cluster: &Cluster) -> Vec<PathBuf> {
 #[derive(Args, Clone, Debug, Default)]
 pub struct TargetArgs {
     /// Use the cluster defined by these files, such as a docker-compose.yml or one zoo.cfg per
-    /// server. Must come after the scenarios
+    /// server. Consumes all file arguments that follow it
     #[arg(long, value_name = "FILE", num_args = 1.., action = clap::ArgAction::Append)]
     #[arg(value_hint = ValueHint::FilePath)]
     cluster: Vec<PathBuf>,
     /// Kafka version to run, such as 4.1 or 2.8.2. Kafka 3 also needs a mode: 3.9-zookeeper or
-    /// 3.9-kraft. `run` accepts a comma-separated list and compares the versions
+    /// 3.9-kraft
     #[arg(long = "kafka-version", value_name = "VERSION", value_delimiter = ',')]
     #[arg(value_parser = parse_kafka_version)]
     pub kafka_versions: Vec<RequestedKafka>,
@@ -174,7 +175,7 @@ impl TargetArgs {
         if all.is_empty() { vec![None] } else { all }
     }
 
-    /// Fails if two of the requested Kafka versions run as the same model, because they would be
+    /// Fails if two of the requested Kafka versions map to the same simulated version, which would
     /// run only once.
     pub fn check_distinct_versions(&self) -> Result<(), ScenarioError> {
         for (index, later) in self.kafka_versions.iter().enumerate() {

@@ -43,7 +43,8 @@ use scenario::ScenarioError;
 
 use terminal::{EXIT_CODES, Exit};
 
-/// A run makes dozens of small allocations per message, all on one thread.
+/// mimalloc suits the simulator, which makes dozens of small allocations per message, all on one
+/// thread.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

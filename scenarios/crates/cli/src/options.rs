@@ -13,7 +13,7 @@ use scenario::{parse_seeds, versions};
 
 use crate::terminal;
 
-/// More threads than this only contend with each other.
+/// The maximum number of threads. Any more would only contend with each other.
 const JOBS_MAX: usize = 256;
 
 /// The seeds of a command that can run several.

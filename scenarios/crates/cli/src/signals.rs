@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use crate::diagnostics;
 use crate::terminal::Exit;
 
-/// Signals within this time count as one. `timeout` signals both its child and the process group.
+/// Signals that arrive within this time count as one, because the `timeout` command signals both
+/// its child and the process group.
 const REPEAT_WINDOW: Duration = Duration::from_millis(500);
 
 /// Makes a signal end the command with an error. This is for analyses, which have no result until

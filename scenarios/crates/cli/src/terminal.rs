@@ -12,7 +12,7 @@ use report::style::Style;
 
 use crate::json::{self, ObjectType};
 
-/// Longer lines are hard to read, even on a wide terminal.
+/// The maximum line width. Longer lines are hard to read, even on a wide terminal.
 const WIDTH_MAX: usize = 120;
 
 static IS_STDOUT_RESERVED: AtomicBool = AtomicBool::new(false);

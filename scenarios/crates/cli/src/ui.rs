@@ -136,7 +136,7 @@ fn respond(backend: &Backend, request: &[u8], cancellations: &AtomicU64) -> Resp
     let is_cancelled = || cancellations.load(Ordering::Relaxed) != before;
     let progress = |_| {
         if is_cancelled() {
-            // Unlike a panic, this prints nothing.
+            // Unwind to abort the simulation. Unlike `panic!`, this prints nothing.
             panic::resume_unwind(Box::new(()));
         }
     };

@@ -40,7 +40,7 @@ pub struct Diagnostic {
 }
 
 impl Diagnostic {
-    /// Creates an error without a label and without help.
+    /// Creates an error with no label or help text.
     pub fn error(
         code: &'static str,
         (file, source): (&str, Arc<str>),

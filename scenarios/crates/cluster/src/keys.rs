@@ -11,7 +11,7 @@ pub struct ConfigKey {
     pub name: &'static str,
     /// Whether the setting affects the outcome of failures.
     pub affects_failures: bool,
-    /// The defaults in the older and in the newer version.
+    /// The default value for each [`VersionGroup`]: older, then newer.
     defaults: [DefaultValue; 2],
     pub modelled: Modelled,
     /// What is not simulated; empty if the setting is fully supported.
@@ -41,7 +41,7 @@ pub enum VersionGroup {
     Newer,
 }
 
-/// The Kafka releases that have their own column, by name.
+/// The names of the Kafka releases that have their own column of defaults in the settings table.
 const KAFKA_COLUMNS: [(&str, VersionGroup); 2] =
     [("2.3", VersionGroup::Older), ("2.5", VersionGroup::Newer)];
 

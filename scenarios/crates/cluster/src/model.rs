@@ -302,7 +302,7 @@ pub struct Hardware {
     pub dns_cache: Duration,
     /// A broker that is not serving within this time after it starts is killed and restarted.
     pub liveness_probe: Option<Duration>,
-    /// The delay between launching a ZooKeeper process and reading its configuration.
+    /// The time from launching a ZooKeeper process until it reads its configuration.
     pub zookeeper_start_time: StartTime,
     pub broker_start_time: StartTime,
     /// The startup time of a dedicated KRaft controller.
@@ -333,7 +333,7 @@ impl Default for Hardware {
             link_speed: 125_000_000,
             host_speed: None,
             disk_speed: 200_000_000,
-            // `networkaddress.cache.ttl` of the JVM
+            // The JVM's `networkaddress.cache.ttl`.
             dns_cache: seconds(30),
             liveness_probe: None,
             zookeeper_start_time: StartTime::Restarts(seconds(1), seconds(2)),
@@ -569,7 +569,7 @@ impl Broker {
         self.properties.push(property);
     }
 
-    /// The mechanisms of the broker's Kafka release.
+    /// The version-specific behaviours (mechanisms) of the broker's Kafka release.
     pub fn mechanisms(&self) -> broker::mechanism::Mechanisms {
         broker::mechanism::Mechanisms::of(self.release)
     }
@@ -595,7 +595,8 @@ impl Broker {
         mechanisms: broker::mechanism::Mechanisms,
     ) -> Result<(KafkaConfig, Vec<KafkaWarning>), kafka::ConfigError> {
         let pair = |property: &Property| match property.key.as_str() {
-            // The broker would reject a configured id as high as the generated ones.
+            // Use a placeholder, because the broker rejects a configured id in the range reserved
+            // for generated ids.
             "broker.id" if self.has_generated_id => ("broker.id".to_owned(), "0".to_owned()),
             key => (key.to_owned(), property.value.clone()),
         };
@@ -709,7 +710,7 @@ pub struct Topic {
 /// One line of `zoo.cfg` or `server.properties`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Property {
-    /// A key of the file, or [`MYID`].
+    /// A key in the file, or [`MYID`].
     pub key: String,
     pub value: String,
     pub origin: Origin,

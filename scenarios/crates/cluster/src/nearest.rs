@@ -18,8 +18,8 @@ pub fn did_you_mean<'n>(input: &str, names: impl IntoIterator<Item = &'n str>) -
     (!near.is_empty()).then(|| format!("did you mean {}?", near.join(" or ")))
 }
 
-/// The setting that a key almost certainly misspells: it differs only in separators, in case, or in
-/// at most two characters. Other unknown keys may belong to plug-ins.
+/// Returns the setting that was almost certainly meant: one that differs from `input` only in
+/// separators, in case, or in at most two characters. Other unknown keys may belong to plug-ins.
 pub fn misspelt_key<'n>(input: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
     let plain = |name: &str| name.to_lowercase().replace(['_', '-'], ".");
     let input = plain(input.get(..80).unwrap_or(input));

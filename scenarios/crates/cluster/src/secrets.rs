@@ -112,8 +112,8 @@ pub fn find_secrets(text: &str) -> Vec<Range<usize>> {
 }
 
 /// Like [`find_secrets`], but for a shell script.
-pub fn find_secrets_in_script(scenario: &str) -> Vec<Range<usize>> {
-    secret_ranges(scenario, Syntax::Shell)
+pub fn find_secrets_in_script(script: &str) -> Vec<Range<usize>> {
+    secret_ranges(script, Syntax::Shell)
 }
 
 /// Masks the secrets in a file while preserving all offsets.
@@ -296,7 +296,7 @@ impl LineScanner<'_> {
         Some(start..start + end.unwrap_or(value.len()))
     }
 
-    /// Whether the line is the key of a secret with a value on the next lines: `KEY: |`.
+    /// Whether the line names a secret whose value follows on the next lines: `KEY: |`.
     fn begins_block(&self) -> bool {
         if self.syntax != Syntax::File {
             return false;

@@ -18,7 +18,7 @@ pub const TOLERANCE_PERCENT: u64 = 20;
 /// Times also agree if the gap is at most this many ms, the natural jitter of real processes that
 /// share a machine.
 pub const RESOLUTION_MS: u64 = 500;
-/// Shorter waits do not count as outages, so their length is unknown.
+/// Waits shorter than this do not count as outages, so their length is unknown.
 const OUTAGE_MIN_MS: u64 = history::waits::OUTAGE_MIN.as_millis();
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -38,16 +38,16 @@ pub struct Comparison {
     pub times: Vec<ComparedTime>,
 }
 
-/// The seeds that come closest to one real run.
+/// The simulated runs that most closely match one real run.
 #[derive(Clone, Debug, Serialize)]
 pub struct Match {
     /// The indices of the simulated runs that differ from the real run in the fewest subjects.
     pub closest: Vec<usize>,
-    /// The differences from the first closest run. Empty if the order is the same.
+    /// How the real run differs from the first run in `closest`. Empty if the order is the same.
     pub differences: Vec<Difference>,
-    /// Whether the real run has a failure that the first closest run does not reproduce.
+    /// Whether the real run has a failure that the first run in `closest` does not reproduce.
     pub misses_failure: bool,
-    /// Whether all closest runs fail although the real run does not.
+    /// Whether the real run does not fail but all of the best-matching simulated runs do.
     pub is_unconfirmed: bool,
 }
 
@@ -80,7 +80,8 @@ pub struct ComparedTime {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Measure {
-    /// The time until the last of these facts, which are the subject's full history so far.
+    /// The time until the last of these facts occurs. The list is the subject's full history up to
+    /// that point.
     Until(Vec<Fact>),
     /// The total length of the outages that start with the step.
     Outage,
@@ -346,7 +347,7 @@ mod tests {
             verdict: Verdict::Fail,
             failures: vec![Failure {
                 invariant: "expect".into(),
-                message: "false at the end".into(),
+                message: "the condition is false at the end of the run".into(),
                 expectation: Some(expectation.into()),
                 known: None,
             }],

@@ -14,7 +14,7 @@ use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch};
 use scenario::cluster_query::MigrationPhase;
 use serde::{Deserialize, Serialize};
 
-/// The subject of the facts that are not about a znode.
+/// The subject under which facts are recorded if they do not concern a znode.
 const SUBJECT: &str = "migration";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -414,8 +414,8 @@ impl Observer {
         failures.dedup_by(|failure, earlier| {
             failure.invariant == earlier.invariant && failure.is_broken_guarantee()
         });
-        // On another Kafka version or mode, the expectations do not apply. Only compare the two
-        // runs.
+        // On another Kafka version or mode, the expectations do not apply. They are used only to
+        // compare the real and simulated runs.
         let unmet =
             failures.extract_if(.., |failure| self.is_moved && !failure.is_broken_guarantee());
         let unmet: Vec<_> = unmet.map(|failure| failure.message).collect();
@@ -478,8 +478,8 @@ impl fmt::Display for Fact {
             Self::State(state) => state.fmt(f),
             Self::Created => f.write_str("is created"),
             Self::Deleted => f.write_str("is deleted"),
-            Self::Registered => f.write_str("is unfenced"),
-            Self::Fenced => f.write_str("is fenced"),
+            Self::Registered => f.write_str("becomes live"),
+            Self::Fenced => f.write_str("is no longer live"),
             Self::Elected => f.write_str("is elected"),
             Self::Exits(code) => write!(f, "exits with code {code}"),
             Self::Migration(fact) => fact.fmt(f),

@@ -23,7 +23,7 @@ pub struct RealRecording {
     pub java: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<Unreproducible>,
-    /// The partitions that could not be read after the run. Their data loss is unknown.
+    /// The partitions that could not be read after the run. It is unknown whether they lost data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unread: Vec<String>,
     /// The peak one-minute load average per core. Only available on Linux.
@@ -70,7 +70,8 @@ impl RealRecording {
     }
 }
 
-/// Whether `done` is `step` with the same action verb, or the end of that step's `for` period.
+/// Whether `done` records the execution of `step` (same id and action verb) or the end of its `for`
+/// period.
 fn is_of_step(done: &ObservedStep, step: &Step) -> bool {
     let planned = step.action.kind.to_string();
     let verb = planned.split([' ', ',']).next().expect("there is a first word");

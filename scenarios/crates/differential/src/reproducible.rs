@@ -370,7 +370,8 @@ fn number_problem(number: &NumericExpr, is_final: bool) -> Option<&'static str> 
     }
 }
 
-/// Whether any step changes a link.
+/// Whether any step partitions or delays a network link, which requires relays between the real
+/// processes.
 pub fn needs_relays(plan: &Plan) -> bool {
     use ActionKind::*;
     let mut steps = plan.steps.iter().filter(|step| !plan.left_out.contains(&step.id));

@@ -11,11 +11,11 @@ use crate::comparison::{
 use crate::observation::{Fact, Observation, RecordAccounting};
 use crate::recording::RealRecording;
 
-/// The maximum number of rows per step, and of differences. `--json` is not limited.
+/// The maximum number of rows shown per step, and of differences shown. `--json` is not limited.
 const ROWS_MAX: usize = 12;
 
-/// The load per core that starting the cluster causes by itself on a two-core machine. A higher
-/// load is reported.
+/// The load per core caused by cluster startup alone on a two-core machine. The report mentions any
+/// higher load.
 const BUSY_LOAD: u32 = 3;
 
 /// Returns the report and the comparison that it is based on.
@@ -107,7 +107,7 @@ fn headline(
     line.replacen(word, &style.paint(paint, word), 1)
 }
 
-/// Describes the verdict of the first run among those with the worst verdict.
+/// Describes the worst verdict, using the first run that has it.
 pub fn verdict(runs: &[&Observation]) -> String {
     let worst = runs.iter().rev().max_by_key(|run| (run.breaks_guarantee(), run.verdict));
     let worst = worst.expect("there is a run");
@@ -153,7 +153,8 @@ pub fn first_difference(found: &Match) -> Option<String> {
     Some(format!("{subject} (real: {real}; simulated: {simulated})"))
 }
 
-/// The table cells for a time: the subject, what is measured, the real time and the simulated time.
+/// Formats one compared time as a table row: the subject, what is measured, the real time and the
+/// simulated time.
 pub fn time_cells(time: &ComparedTime) -> [String; 4] {
     let span = |span: Span| match time.measure {
         Measure::Outage if span.max == 0 => "none".to_owned(),

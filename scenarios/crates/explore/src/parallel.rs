@@ -13,7 +13,7 @@ use std::thread;
 /// build.
 pub const STACK_SIZE: usize = 16 << 20;
 
-/// The value of [`set_cores`]; 0 if it was not called.
+/// The value passed to [`set_cores`]; 0 if it was not called.
 static CORES: AtomicUsize = AtomicUsize::new(0);
 
 /// The number of threads to use: by default, as many as this machine can run at the same time.

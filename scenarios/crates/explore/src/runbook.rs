@@ -130,7 +130,7 @@ impl Safeguard {
 const ZK_BROKERS: NumericExpr = NumericExpr::Migration(MigrationMetric::ZkBrokers);
 const ZK_WRITE_LAG: NumericExpr = NumericExpr::Migration(MigrationMetric::ZkWriteLag);
 
-/// The timeout for admin tools, which is longer than any fault in a trial.
+/// The timeout for admin tools, which outlasts any fault injected during the operation.
 const TOOL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The ids of the migration stages, and of the final step of every runbook.
@@ -165,7 +165,7 @@ enum StageStep {
 #[derive(Clone, Debug)]
 pub struct Stage {
     pub id: String,
-    /// Empty if the stage continues the previous one.
+    /// The stage's title; empty if the stage continues the previous one.
     pub title: String,
     step: StageStep,
     pub safeguards: Vec<Safeguard>,
@@ -464,7 +464,7 @@ impl Runbook<'_> {
         stages
     }
 
-    /// The migration stages, except those that the cluster's files show to be complete.
+    /// The migration stages that are not yet complete according to the cluster's files.
     fn migration(&self) -> Vec<Stage> {
         let Cluster { brokers, controllers, new_nodes, .. } = self.cluster;
         let roll_to = |id, title, nodes: &[Broker], mode: MetadataMode| {

@@ -11,7 +11,8 @@ use machine::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Guarantee {
     ReplicationFactor,
-    /// Topics exist or not as requested, with the requested partitions, placement and configs.
+    /// Topics are created and deleted as requested, and have the requested partitions, placement
+    /// and configs.
     Topics,
     /// A reassignment ends with the requested replicas.
     Reassignment,
@@ -57,11 +58,12 @@ pub struct Finding {
     pub is_about_unknown_records: bool,
     /// The affected input and output records of a consume-transform-produce client.
     pub records: Vec<(TopicPartition, Offset)>,
-    /// The numbers of the partitions that are missing from the topic.
+    /// The ids of the partitions that are missing from the topic.
     pub absent_partitions: Vec<i32>,
     /// If something happened too early, the clock error that would be needed to explain it.
     pub early_by: Option<Duration>,
-    /// If two members own the same partition, its topic and the range between their generations.
+    /// Set if two members own the same partition: the partition's topic, and the range between the
+    /// members' generations.
     pub contested: Option<(Arc<str>, Range<i32>)>,
 }
 

@@ -154,7 +154,7 @@ impl KeyComparison<'_> {
                 let may_be_later = other.may_be_elsewhere || other.offset > Some(offset);
                 let may_have_expired = other.record.value.is_none()
                     && self.time_left(other.record, self.rules.delete_retention_ms).is_none();
-                // A later record that must be present is verified separately.
+                // If a later record must be present, a separate check verifies that it is.
                 is_owed_later || other.may_be_committed && may_be_later && may_have_expired
             })
     }

@@ -167,8 +167,8 @@ impl KafkaModel {
                 let operation = *process.request.insert(operations.request(now));
                 topics.command_sent(command, operation);
                 if let Command::DeleteGroup { group } = &**command {
-                    // The marker of a completed transaction may restore offsets, so a successful
-                    // deletion guarantees nothing.
+                    // A transaction marker may restore the group's offsets, so if the group uses
+                    // transactions, a successful deletion guarantees nothing.
                     let has_transactions = groups.has_transactions(group);
                     let deletion =
                         if has_transactions { operations.request(now) } else { operation };

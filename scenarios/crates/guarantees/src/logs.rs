@@ -161,7 +161,7 @@ impl LogComparison<'_> {
         batches.binary_search_by_key(&base, |batch| batch.base).ok().map(|index| &batches[index])
     }
 
-    /// Verifies the batches that the log is required to contain.
+    /// Verifies that the log contains every batch that it is required to contain.
     fn missing_records(&self, is_owed: &dyn Fn(&SentBatch) -> bool) -> Vec<Finding> {
         let mut owed = self.sent.iter().filter(|batch| is_owed(batch));
         let may_be_too_large = self.may_exceed_retention_bytes();

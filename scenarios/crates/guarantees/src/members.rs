@@ -56,7 +56,7 @@ impl Members {
                 self.end_session(client);
             }
             GroupRequestRejected { code: ErrorCode::FENCED_MEMBER_EPOCH, .. } => {
-                // The member missed two responses in a row.
+                // This error means that the member missed two responses in a row.
                 self.end_session(client);
             }
             GroupRequestRejected {

@@ -28,7 +28,7 @@ impl Operations {
         id
     }
 
-    /// Starts an operation that has no effect until it is requested.
+    /// Starts an operation that cannot take effect until the client sends its request.
     pub fn prepare(&mut self, now: Instant) -> OperationId {
         self.0.push(Operation {
             requested_at: now,
@@ -128,7 +128,7 @@ impl<T> Register<T> {
         self.0.is_empty()
     }
 
-    /// Whether no write is certain to have happened, so that a read may return the initial state.
+    /// Whether a read may return the initial state, because no write is certain to have happened.
     pub fn may_be_unwritten(&self, read: Read<'_>) -> bool {
         !self.writes().any(|(operation, _)| read.must_see(operation))
     }

@@ -35,7 +35,7 @@ pub struct Pipelines {
 struct ProcessedPartition {
     /// The acknowledged outputs for each processed record.
     outputs: BTreeMap<Offset, Vec<OutputRecord>>,
-    /// Whether the last member found no committed offset and is about to reset its position.
+    /// Whether a member has found no committed offset and is about to reset its position.
     awaits_position: bool,
     /// The highest offset to which a member has reset its position. Earlier records may have been
     /// skipped.
@@ -110,8 +110,8 @@ impl Pipelines {
         }
     }
 
-    /// Records an acknowledged batch. A batch is numbered after its first `send` and has one record
-    /// per `send`.
+    /// Records an acknowledged batch. A batch has one record per `send` call, and takes the number
+    /// of the first call.
     #[inline]
     pub fn acknowledged(
         &mut self,

@@ -207,7 +207,7 @@ impl Fixture {
         self.log().end.0 += 1;
     }
 
-    /// Writes the output for one input, and commits the offset after it in the same transaction.
+    /// Writes the output for one input, and commits the next input offset in the same transaction.
     fn process(&mut self, input: i64, result: TransactionResult) {
         let source = partition();
         let to = partition();

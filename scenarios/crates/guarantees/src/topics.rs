@@ -51,14 +51,15 @@ struct NewTopic {
 pub struct LogRules {
     /// The age in ms at which records may be deleted, or `None` if they never expire.
     pub retention_ms: Option<i64>,
-    /// Records may also be deleted if the log is still this large without them.
+    /// The size-based retention limit: records may be deleted if the log would still have this many
+    /// bytes without them.
     pub retention_bytes: Option<i64>,
     pub is_compacted: bool,
     pub delete_retention_ms: i64,
     pub compaction_lag_ms: i64,
     /// Whether deletion of the topic was ever requested.
     pub may_be_deleted: bool,
-    /// The request time of a deletion that definitely took effect.
+    /// When a deletion that definitely took effect was requested.
     pub deleted_at: Option<Instant>,
 }
 

@@ -15,8 +15,8 @@ use super::zk_server::{ObservedZkServer, extend_fingerprint};
 pub struct CommittedState {
     /// All committed transactions in order, with their digests.
     pub txns: Vec<(Zxid, u64)>,
-    /// Fingerprints by index in `txns`. They are comparable with those of
-    /// [`super::zk_server::TxnHistory`].
+    /// The fingerprint of the history up to each entry of `txns`. These are comparable with those
+    /// of [`super::zk_server::TxnHistory`].
     fingerprints: Vec<u64>,
     /// Every transaction that was proposed, logged or delivered, by zxid and digest.
     records: BTreeMap<(Zxid, u64), Arc<TxnLogEntry>>,

@@ -11,8 +11,8 @@ use world::NodeId;
 
 use super::kafka::KafkaState;
 
-/// Time limits apply again once a follower has neither replicated pre-existing data nor been
-/// throttled for this duration.
+/// The invariants' time limits apply again once a follower has neither replicated pre-existing data
+/// nor been throttled for this duration.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 const THROTTLED_REPLICAS: [&str; 2] =

@@ -19,11 +19,11 @@ pub enum FaultKind {
     Latency(HostId, Duration),
     /// The node's link to this host is lossy or has limited bandwidth.
     BadLink(HostId),
-    /// The node's syncs have up to the given latency.
+    /// The node's disk syncs take up to the given time.
     SyncLatency(Duration),
     /// The time the node takes to handle each input, assuming a kilobyte of data.
     ServiceTime(Duration),
-    /// The node's syncs make nothing durable.
+    /// The node's disk ignores syncs, so they make nothing durable.
     IgnoredSyncs,
     /// The node's wall clock jumped forwards by this many microseconds.
     ClockJump(i64),
@@ -291,8 +291,8 @@ impl Faults {
         shift
     }
 
-    /// The maximum overestimate and underestimate of a timestamp's age, if one of `clocks` assigned
-    /// the timestamp at or after `from` and one of them evaluates it by `to`.
+    /// The most by which a timestamp's age can be overestimated and underestimated, if one of
+    /// `clocks` assigned the timestamp at or after `from` and one of them computes its age by `to`.
     pub fn age_errors(&self, clocks: &[NodeId], from: Instant, to: Instant) -> [Duration; 2] {
         let changes = self.between(from, to).filter(|fault| clocks.contains(&fault.node));
         let mut times: Vec<_> = changes.flat_map(|fault| [fault.from, fault.to]).collect();

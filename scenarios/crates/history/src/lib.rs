@@ -112,7 +112,7 @@ pub enum Service {
 
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// The time of the last step.
+    /// The time of the last simulation step.
     pub now: Instant,
     /// The number of the last simulation step that emitted events.
     pub step: u32,
@@ -183,7 +183,7 @@ impl History {
             }
         } else {
             migration.zk_brokers.insert(node);
-            // The broker deletes its metadata log.
+            // A migrating ZooKeeper-mode broker deletes its metadata log at startup.
             if config.migration.is_some() {
                 self.raft.add_node(node, &config.raft_config());
             }
@@ -349,7 +349,8 @@ impl History {
         }
     }
 
-    /// After a quorum of disks is wiped, ZooKeeper's state is whatever its new leader has.
+    /// After the disks of a quorum of servers are wiped, ZooKeeper's state is whatever its new
+    /// leader has.
     #[cold]
     fn adopt_history_after_wipe(&mut self, node: NodeId) {
         let leader = &self.servers[&node];
@@ -527,8 +528,8 @@ impl History {
         self.kafka.process_exited(node);
     }
 
-    /// The time since which a node has had data to lose. A broker without a metadata log has only
-    /// its records.
+    /// The time since which a node has had data to lose. A broker without a metadata log has none
+    /// until it appends its first record.
     fn has_data_since(&self, node: NodeId) -> Instant {
         if self.raft.replica(node).is_some() {
             return Instant::ZERO;

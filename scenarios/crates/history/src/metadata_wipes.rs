@@ -16,7 +16,7 @@ pub enum MetadataStore {
 #[derive(Clone, Debug)]
 pub struct MetadataWipe {
     pub store: MetadataStore,
-    /// When the last disk of the quorum was wiped.
+    /// When the number of wiped servers reached a quorum.
     pub from: Instant,
     /// When the servers converged on a single history again, or `None` until then.
     pub to: Option<Instant>,

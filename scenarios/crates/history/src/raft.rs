@@ -98,7 +98,8 @@ pub struct RaftState {
     epochs: SortedMap<LeaderEpoch, EpochHistory>,
     committed: OffsetAndEpoch,
     newly_committed: Vec<Batch>,
-    /// Whether a second leader in a committed epoch replaced that epoch's batches.
+    /// Whether an epoch with committed records got a second leader, which replaced that epoch's
+    /// batches.
     is_committed_replaced: bool,
     last_leader: Option<(LeaderEpoch, NodeId)>,
     has_lost_metadata: bool,
@@ -348,8 +349,8 @@ impl RaftState {
         self.contains(self.committed, log)
     }
 
-    /// For the batch that ends at `end`, returns the preceding position in its leader's log and its
-    /// checksum.
+    /// For the batch that ends at `end`, returns the position before it in its leader's log, and
+    /// the batch's checksum.
     pub fn written_batch(&self, end: OffsetAndEpoch) -> Option<(OffsetAndEpoch, u32)> {
         let history = self.epochs.get(&end.epoch)?;
         let index = history.count_below(end.offset).checked_sub(1)?;
@@ -378,7 +379,8 @@ impl RaftState {
         2 * voters.iter().filter(counts).count() > voters.len()
     }
 
-    /// The leader, if it has committed in its epoch and is connected to a majority that follows it.
+    /// The leader, if it has committed a record in its epoch and is connected to a majority that
+    /// follows it.
     pub fn leader(&self, world: &dyn WorldQuery) -> Option<NodeId> {
         let (epoch, node) = self.last_leader?;
         let leader = self

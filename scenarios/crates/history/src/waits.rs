@@ -32,7 +32,7 @@ const JOIN_TIME: Duration = Duration::from_secs(5);
 /// Successful waits shorter than this are not recorded.
 const RECORDED_MIN: Duration = Duration::from_millis(100);
 
-/// A point in time and the simulation step being handled.
+/// A point in time, and the simulation step that was being handled at that time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
     pub at: Instant,
@@ -168,8 +168,8 @@ impl WaitLog {
         Some(Wait { partition, symptom, from, to: None, is_startup, configured })
     }
 
-    /// Records that the client was permanently rejected. Its waits no longer count as startup
-    /// waits.
+    /// Records that the client was permanently rejected. From now on, time spent waiting counts as
+    /// an outage rather than as startup time.
     pub(super) fn was_refused(&mut self) {
         self.worked_at = self.worked_at.or(self.running_since);
     }

@@ -19,7 +19,7 @@ pub struct ObservedZkClient {
     pub state: SessionState,
     /// The server that the client is connected to (`host:port`).
     pub server: Option<Arc<str>>,
-    /// The node of that server, or `None` if no server has the address.
+    /// The node that the client is connected to, or `None` if no server has that address.
     pub server_node: Option<NodeId>,
     /// The server that the client last tried to connect to.
     pub last_tried: Option<NodeId>,
@@ -45,7 +45,7 @@ pub struct ObservedZkClient {
     starting_since: Option<Instant>,
     /// When the client started its first operation. Cleared once an operation succeeds.
     first_attempt_at: Option<Instant>,
-    /// When an operation was lost after the last successful one, if any.
+    /// When an operation was lost, if that has happened since the last successful operation.
     failing_since: Option<Instant>,
     disconnected_since: Option<Instant>,
 }

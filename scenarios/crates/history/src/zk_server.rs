@@ -22,7 +22,7 @@ pub struct ObservedZkServer {
     pub current_epoch: Epoch,
     /// The transactions in the server's log, snapshot or memory. Kept when the process exits.
     pub history: TxnHistory,
-    /// The known transactions just before the last recovery.
+    /// The transactions that the server was known to have just before its last recovery.
     pub history_before_recovery: TxnHistory,
     /// The last transaction that was applied in this incarnation, or recovered.
     pub last_processed: Zxid,
@@ -68,7 +68,7 @@ pub enum ObservedServerState {
     Synchronizing,
     Leading {
         epoch: Epoch,
-        /// Whether a quorum has the leader's history, so that it serves clients.
+        /// Whether a quorum has the leader's history, which allows the leader to serve clients.
         established: bool,
     },
     Following {
@@ -256,7 +256,7 @@ impl TxnHistory {
         self.0.get(index)
     }
 
-    /// The number of transactions up to and including this one.
+    /// The number of transactions up to and including `zxid`.
     pub fn count_up_to(&self, zxid: Zxid) -> usize {
         self.0.partition_point(|entry| entry.zxid <= zxid)
     }
@@ -287,7 +287,7 @@ impl TxnHistory {
         }
     }
 
-    /// Removes and returns everything after this transaction.
+    /// Removes and returns all transactions after `last_kept`.
     fn truncate(&mut self, last_kept: Zxid) -> Vec<TxnEntry> {
         self.0.split_off(self.count_up_to(last_kept))
     }

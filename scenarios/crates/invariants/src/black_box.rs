@@ -41,7 +41,8 @@ fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<detection::Subject> {
         }
         Subject::Group(group) => {
             let state = Needed::group(group, kafka);
-            // A lost commit has lasting effects on the output.
+            // A lost offset commit has lasting effects on the output, so exactly-once findings
+            // depend on the whole log.
             let whole = state.as_ref().and_then(Needed::partition).map(Needed::whole_log);
             subjects.extend(if finding.guarantee == Guarantee::ExactlyOnce {
                 whole

@@ -25,11 +25,12 @@ pub enum Subject {
     Disk { node: NodeId, at: Instant },
     /// The records below `end` that a leader has but another broker lacks.
     MissingRecords { leader: ReplicaKey, on: BrokerKey, end: Offset },
-    /// The numbers of the partitions that are missing from a broker's description of a topic.
+    /// The ids of the partitions that are missing from a broker's description of a topic.
     AbsentPartitions { topic: Arc<str>, numbers: Vec<i32> },
     /// The crash with this index in the history.
     Crash(usize),
-    /// The positions in one partition of the consumer group or standalone consumer with this index.
+    /// The positions that a reader (a consumer group or standalone consumer) has had in one
+    /// partition.
     Positions { reader: usize, partition: PartitionKey },
     /// The assumption that the black-box model has observed every request to the cluster.
     Requests,
@@ -165,8 +166,8 @@ pub(crate) struct ClockError {
     pub clocks: Vec<NodeId>,
     pub since: Instant,
     pub size: Duration,
-    /// The direction of the error in a timestamp's age. `None` if the error is not about an age, or
-    /// if either direction explains it.
+    /// Whether a timestamp's age was overestimated or underestimated. `None` if the error is not
+    /// about an age, or if either direction explains it.
     pub age: Option<WrongAge>,
 }
 

@@ -203,7 +203,7 @@ fn may_be_corrupt(subject: &Subject, kafka: &KafkaState) -> bool {
     }
 }
 
-/// Returns `true` if the subject overlaps a data loss that Kafka's design permits.
+/// Returns `true` if the subject is affected by data loss that Kafka's design permits.
 fn is_tainted(subject: &Subject, kafka: &KafkaState) -> bool {
     match subject {
         Subject::Records { partition, offsets } => {

@@ -36,7 +36,8 @@ struct RunningInvariant {
 /// How often [`Invariant::on_tick`] is called.
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A read-back response that violates an invariant, unless the broker was merely lagging.
+/// A read-back response that either violates an invariant or came from a broker that was merely
+/// lagging.
 pub struct StaleResponse {
     pub failure: InvariantFailure,
     subject: Subject,

@@ -97,8 +97,8 @@ fn healthy_quorum(
             && other.ensemble_config.peers.contains(a)
             && world.has_healthy_connection(*a, *b)
     };
-    // Starts with each member in turn and adds every server that is connected to all previous ones.
-    // This is sufficient for small ensembles.
+    // Build a group from each member in turn, adding every server that is connected to all servers
+    // already in the group. This greedy search is sufficient for small ensembles.
     let groups = members.iter().map(|first| {
         let mut group: Vec<&Member<'_>> = Vec::new();
         for candidate in std::iter::once(first).chain(&members) {
@@ -172,14 +172,13 @@ impl Invariant for PartitionLeader {
                 |key: &&BrokerKey| partition.assigned_replicas.contains(&kafka.broker(**key).id);
             let mut candidates =
                 partition.isr.iter().chain(partition.elr.iter().filter(is_replica));
-            // Time does not count while only an unclean election is possible.
+            // The timer does not run while only an unclean election is possible.
             if candidates.clone().all(|key| stability.broker_stable_for(*key, state).is_none()) {
                 cx.pause((index, 0), &partition.name);
                 continue;
             }
             let elected = partition.state.as_ref().map_or(BrokerId::NONE, |state| state.leader);
-            // Time during which the controller cannot notify the elected broker does not count
-            // either.
+            // The timer also does not run while the controller cannot notify the elected broker.
             let is_cut_off = |key| is_up(key) && stability.broker_stable_for(key, state).is_none();
             let mut involved = kafka.controller().into_iter().chain([elected]);
             if involved.any(|id| kafka.broker_by_id(id).is_some_and(is_cut_off)) {
@@ -234,7 +233,7 @@ impl HealthyPairs {
     }
 }
 
-/// The pending batches of healthy producers, with the index of the client.
+/// The pending batches of healthy producers, each with its producer's index and node.
 fn pending_batches(
     cx: &InvariantContext<'_>,
 ) -> impl Iterator<Item = (usize, NodeId, PendingBatch)> {
@@ -247,7 +246,7 @@ fn pending_batches(
     })
 }
 
-/// The partitions of [`pending_batches`], once for each producer.
+/// The distinct producer and partition pairs in [`pending_batches`].
 fn awaited_partitions(cx: &InvariantContext<'_>) -> SortedSet<(usize, NodeId, PartitionKey)> {
     pending_batches(cx).map(|(index, client, batch)| (index, client, batch.partition)).collect()
 }

@@ -22,8 +22,8 @@ const BROKEN_BY_TWO_HISTORIES: [&str; 5] = [
     TotalOrder::DEFINITION.description.name,
 ];
 
-/// The invariants that track epochs and zxids. They are reset when the history is replaced, so that
-/// the new history is verified as strictly as the old one.
+/// The invariants that track epochs and zxids. They are reset when wiped servers start a new
+/// transaction history, so that it is verified as strictly as the old one.
 const RESTARTED: [&str; 5] = [
     LinearizableWrites::DEFINITION.description.name,
     SequentialZnodes::DEFINITION.description.name,

@@ -103,8 +103,8 @@ impl SkipReason {
             }
             Self::MissedRequest => (
                 "missed-request",
-                "the broker may have missed a request that the controller sends only once \
-                 (KIP-550)",
+                "the broker may have missed a controller request, such as LeaderAndIsr, that \
+                 is not resent (KIP-550)",
             ),
             Self::CorruptEpoch => {
                 ("corrupt-epoch", "disk corruption may have changed the leader epochs in the log")
@@ -121,7 +121,8 @@ impl SkipReason {
     }
 }
 
-/// The interval during which one invariant skipped one subject for one reason.
+/// An interval during which an invariant was not evaluated for a partition, client, group or
+/// transactional id, and the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Skip {
     pub reason: SkipReason,

@@ -16,7 +16,7 @@ use world::NodeId;
 #[derive(Debug, Default)]
 pub struct StabilityTracker {
     nodes: SortedMap<NodeId, AvailabilityClock>,
-    /// The links between available brokers that have ever had a fault.
+    /// The links between available brokers, limited to links that have had a fault.
     links: SortedMap<(NodeId, NodeId), AvailabilityClock>,
     quorum_leader: Option<NodeId>,
     controller: Option<NodeId>,
@@ -138,8 +138,8 @@ impl StabilityTracker {
         self.stable_for(state.kafka.broker(broker).node, state)
     }
 
-    /// The time since a replica of a partition last failed. `None` while two available replicas
-    /// cannot reach each other.
+    /// The time since any of a partition's replicas last failed. `None` while two available
+    /// replicas cannot reach each other.
     pub fn partition_stable_for(
         &self,
         partition: &ObservedPartition,

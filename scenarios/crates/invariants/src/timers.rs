@@ -32,8 +32,8 @@ struct Timer {
     discarded: Duration,
 }
 
-/// A condition is undecidable once the time discarded because of faults exceeds this multiple of
-/// its limit.
+/// Long faults reset a condition's timer. Once these resets have discarded more than this multiple
+/// of the time limit, they may be hiding a violation, and the condition is undecidable.
 const DISCARDED_LIMITS_MAX: u64 = 2;
 
 /// A condition that had neither cleared nor exceeded its time limit when the run ended.
@@ -67,8 +67,8 @@ impl ConditionTimers {
         timer
     }
 
-    /// Must be called at every tick at which the condition is true. Returns `true` once: when the
-    /// condition has been true for `limit`, and `applies` is set.
+    /// Must be called at every tick at which the condition is true. Returns `true` only on the
+    /// first call at which the condition has been true for `limit` and `applies` is set.
     pub fn has_exceeded(
         &mut self,
         key: ConditionKey,

@@ -23,8 +23,8 @@ const NODES_MAX: usize = 48;
 /// A Kafka node has a client port and a controller port. A ZooKeeper server has a client port, a
 /// quorum port and an election port.
 const PORTS_PER_NODE: u16 = 3;
-/// These ports are below the ephemeral range, because an outgoing connection could otherwise take
-/// the port of a node that is down.
+/// The ports available to nodes. They are below the ephemeral range, because an outgoing connection
+/// could otherwise take the port of a node that is down.
 const PORTS: std::ops::Range<u16> = 10_000..32_000;
 
 const CLUSTER_ID: &str = "cmVoZWFyc2FsLWthZmthAA";
@@ -302,7 +302,7 @@ impl Layout {
     }
 
     fn kafka_settings(&self, node: &Node, kafka: &Broker) -> BTreeMap<String, String> {
-        // The default would use 128 MB per broker.
+        // Shrink the log cleaner's buffer, which defaults to 128 MB per broker.
         let mut settings =
             BTreeMap::from([("log.cleaner.dedupe.buffer.size".to_owned(), "4194304".to_owned())]);
         let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);

@@ -37,13 +37,13 @@ pub struct ClusterEvent {
     /// The node name, or the `source` passed to [`RealCluster::run_tool`].
     pub source: String,
     pub kind: EventKind,
-    /// The number of the node's process.
+    /// Identifies which of the node's successive processes the event came from.
     incarnation: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EventKind {
-    /// A server started. A broker now serves clients.
+    /// A server started. If it is a broker, it now serves clients.
     Started,
     /// A controller's migration driver logged a state transition.
     DriverTransitioned(DriverState),

@@ -12,7 +12,7 @@ use scenario::{ScenarioError, plan};
 use super::file::Fact;
 use crate::playground::Playground;
 
-/// A client counts as working if it completed an operation within this time.
+/// A client counts as working if its last completed operation is no older than this.
 const WORKS_WITHIN: Duration = Duration::from_secs(2);
 /// The earliest time to evaluate. At time zero, nodes are down only because they have not started
 /// yet.

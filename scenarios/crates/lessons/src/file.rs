@@ -69,9 +69,9 @@ pub(super) struct Prediction {
 pub(super) enum Fact {
     /// This client operation, such as `produce(shop)`, is succeeding.
     Works(String),
-    /// This scenario language condition is true.
+    /// This condition, written in the scenario language, is true.
     Condition(String),
-    /// This scenario language condition has been true at some point.
+    /// This condition, written in the scenario language, has been true at some point.
     Ever(String),
     /// This invariant, such as `committed-write-lost`, has not been violated so far.
     Check(String),

@@ -59,7 +59,7 @@ impl Fork {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ManualAction {
-    /// A scenario language verb and its target node.
+    /// A step verb, such as `kill`, and its target node.
     Node(String, String),
     /// Drops all packets from the first node to the second.
     Partition(String, String),
@@ -301,7 +301,7 @@ fn without_expectations(mut scenario: Scenario) -> Result<Scenario, ScenarioErro
         allows_metadata_loss,
         ..Expectations::default()
     };
-    // With an `[expect]` table, every outage must be expected.
+    // With an `[expect]` table, any unexpected outage fails the run, so allow all outages.
     let mut works = SortedSet::new();
     for client in &scenario.clients {
         works.insert(client.work.keyword());

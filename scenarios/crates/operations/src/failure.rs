@@ -12,7 +12,7 @@ use scenario::cluster_query::MigrationPhase;
 use scenario::condition::{Condition, NumericExpr};
 use scenario::selector::{NodeState, Role, Selector};
 
-/// The ids of the first and last steps of a failure.
+/// The ids of the first and last scenario steps that inject a failure.
 pub const FAILURE: &str = "failure";
 pub const HEALED: &str = "healed";
 /// The description of [`Failure::None`].
@@ -30,7 +30,8 @@ pub enum Failure {
     Disk,
     WrongFile,
     /// `ForgottenBroker`: a rolling restart skips a broker. `BrokerWithoutZooKeeper`: a broker
-    /// crashes while the controllers cannot reach ZooKeeper. Both are used only to justify gates.
+    /// crashes while the controllers cannot reach ZooKeeper. Both are used only to show why a
+    /// runbook gate (a check before a step) is needed.
     ForgottenBroker,
     BrokerWithoutZooKeeper,
 }

@@ -36,7 +36,8 @@ use explore::runbook::{COPY, DUAL_WRITE, FINALIZE, Safeguard, Stage, TO_KRAFT, T
 use failure::Failure;
 use trial::{Direction, Trial, Trials, with_end_criteria};
 
-/// The catch-up times, in seconds, that are tested to find each tool's safe limit.
+/// The broker catch-up times, in seconds, that are tested to find the longest one for which each
+/// restart tool is safe.
 const CATCH_UP_TIMES: [u64; 15] = [0, 2, 5, 10, 15, 20, 30, 45, 60, 75, 90, 105, 120, 180, 300];
 /// The number of seeds for the fault-free operation. The worst result is reported.
 const SEEDS: u64 = 3;
@@ -134,7 +135,8 @@ fn describe(operation: &Operation) -> String {
     }
 }
 
-/// Builds the trials on a scaled-down cluster. Also returns the full cluster with all its topics.
+/// Prepares the operation's trial runs on a scaled-down cluster. Also returns the full cluster with
+/// all its topics.
 fn prepare<'a>(
     source: &SourceCluster,
     operation: &'a Operation,
@@ -142,11 +144,11 @@ fn prepare<'a>(
 ) -> Result<(Trials<'a>, Cluster), ScenarioError> {
     let mut base = source.scenario("plan", options.directory);
     base.duration = Duration::from_secs(1).into();
-    // Trials fail individual nodes, even if they share a machine.
+    // Failures are injected into individual nodes, even if nodes share a machine.
     base.hosts.clear();
     base.cluster_section.kafka_variant =
         options.kafka_variant.or(base.cluster_section.kafka_variant);
-    // If the version has no model of its own, the preflight checks and the notes deal with that.
+    // If this Kafka version is only approximated, the preflight checks and notes report it.
     let stated_version = base.source.take_approximated_kafka();
     let target = source.imported.clone().map_or(TargetCluster::FromScenario, TargetCluster::from);
     let mut whole = target.resolve(&base)?;
@@ -294,8 +296,8 @@ impl Planner<'_> {
         .collect()
     }
 
-    /// Finds the tool's safe limit, assuming that a tool that is unsafe for one catch-up time is
-    /// also unsafe for longer ones.
+    /// Finds the longest broker catch-up time for which the tool is safe, assuming that a tool that
+    /// is unsafe for one catch-up time is also unsafe for longer ones.
     fn try_tool(&self, tool: &str) -> ToolResult {
         let trial = Trial { tool, ..self.fault_free.clone() };
         let is_safe = |seconds, disables_dns_cache| {

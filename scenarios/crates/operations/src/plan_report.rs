@@ -101,7 +101,7 @@ impl Outcome {
         self.partition.clone()
     }
 
-    /// Lists every problem of the run in one line.
+    /// Lists all of the run's problems on one line.
     fn summary(&self) -> String {
         let partition = self.affected();
         let known = self.known.iter().map(|issue| format!("known issue `{}` occurs", issue.name));
@@ -192,7 +192,7 @@ impl ToolResult {
         };
         let safe = if self.outcome.is_safe() { "safe" } else { "NOT SAFE" };
         format!(
-            "Restarting with `{}` is {safe}: {}. {subject} is {limit}.",
+            "The restart method `{}` is {safe}: {}. {subject} is {limit}.",
             self.tool,
             self.outcome.summary()
         )
@@ -276,7 +276,7 @@ const COLUMN_LEGEND: [(&str, &str); 7] = [
     ("bad-config", "one node has an incorrect configuration file"),
 ];
 
-/// The meaning of each line of a cell.
+/// The meaning of each line in a cell of the results table.
 const METRIC_LEGEND: [(&str, &str); 3] = [
     ("outage", "the longest wait of a producer with acks=all (- means no outage)"),
     ("result", "done, STALLS (the operation does not finish) or VIOLATION (a guarantee is broken)"),

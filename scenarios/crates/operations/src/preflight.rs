@@ -9,8 +9,8 @@ use kraft::mechanism::{EligibleLeaderReplicas, Mechanisms};
 use machine::{SortedMap, SortedSet};
 use report::style::first_names;
 
-/// Beyond this many partitions of one kind, a partition is kept only if it covers a new pair of
-/// brokers.
+/// Once the scaled-down cluster has this many partitions with the same replication settings,
+/// another is kept only if it covers a new pair of brokers.
 const PARTITIONS_PER_KIND: usize = 24;
 
 /// Problems that would block the operation. The runs start from a healthy cluster, so they would
@@ -221,8 +221,9 @@ pub fn notes(operation: &Operation, cluster: &Cluster) -> Vec<String> {
     notes
 }
 
-/// Builds one topic for each kind of partition, named after the first topic of that kind, with one
-/// partition for each set of brokers. This keeps run time independent of cluster size.
+/// Groups partitions by replica count, `min.insync.replicas` and unclean election setting. Builds
+/// one topic per group, named after the group's first topic, with one partition for each set of
+/// brokers. This keeps run time independent of cluster size.
 pub fn reduced_topics(cluster: &Cluster) -> Vec<Topic> {
     let ids: Vec<i32> = cluster.brokers.iter().filter_map(Broker::id).collect();
     let mut kinds: SortedMap<_, Topic> = SortedMap::new();

@@ -26,7 +26,7 @@ const GIVEN_UP: &str = "given-up";
 const LEADER_LOST: &str = "leader-lost";
 /// The time allowed for restarting one node, in addition to its catch-up time.
 const NODE_TIME: Duration = Duration::from_secs(40);
-/// The time allowed for a failure.
+/// The extra run time allowed for an injected failure.
 const FAILURE_TIME: Duration = Duration::from_secs(420);
 /// The time allowed for recovery at the end of the run.
 const RECOVERY_TIME: Duration = Duration::from_secs(120);
@@ -150,7 +150,7 @@ impl Trials<'_> {
     }
 
     /// Adds the criteria of [`Outcome::is_safe`] to the scenario as expectations, so that running
-    /// it gives the verdict of the plan. The outcome is safe only if that run passes.
+    /// it gives the same verdict as `plan`. The outcome is safe only if that run passes.
     pub fn with_safety_criteria(&self, outcome: Outcome) -> Outcome {
         let mut outcome = with_end_criteria(outcome);
         let mut scenario = outcome.scenario;
@@ -210,8 +210,7 @@ impl Trials<'_> {
                 if time_of(FAILURE).is_some() {
                     "a runbook gate never passes"
                 } else {
-                    "this failure was not tested, because the operation stalls before it would \
-                     be injected"
+                    "the operation stalls before the planned failure is injected"
                 }
                 .to_owned()
             };

@@ -85,7 +85,8 @@ impl Sim {
         Duration::from_micros(self.run.now().as_micros())
     }
 
-    /// Advances the simulation until `is_true` returns `true`. It is called after every event.
+    /// Advances the simulation until `is_true` returns `true`. The closure is called after every
+    /// event.
     ///
     /// # Errors
     /// The condition did not become true in time, or the scenario ended first.
@@ -96,8 +97,8 @@ impl Sim {
         self.advance_until("the condition", &mut |view| is_true(&ClusterState(view)))
     }
 
-    /// Advances the simulation until a scenario language condition is true, such as
-    /// `leader(orders-0) is kafka-2 and zk.quorum`.
+    /// Advances the simulation until a condition is true. The condition is written as in a scenario
+    /// file, for example `leader(orders-0) is kafka-2 and zk.quorum`.
     ///
     /// # Errors
     /// The errors of [`Self::step_until`].

@@ -33,8 +33,8 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the input is held back while the application fetches from only some of the partitions.
 const ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long to wait for a missing result after the results of the last records have arrived.
-/// Applies only to applications that use the real clock.
+/// How long to keep waiting for a missing output record once the application has produced output
+/// for the final input records. Applies only to applications that use the real clock.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(15);
 /// The default `metadata.max.age.ms`, which bounds how long a client takes to discover a new
 /// partition.

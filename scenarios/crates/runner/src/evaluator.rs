@@ -260,7 +260,8 @@ impl Evaluator {
 
     // -- at the end
 
-    /// Evaluates everything but the read-back and the application.
+    /// Evaluates everything except the final read-back of the cluster's data and the user's
+    /// application.
     pub fn finish(
         &mut self,
         plan: &Plan,
@@ -356,7 +357,7 @@ impl Evaluator {
         metadata_loss
     }
 
-    /// Returns an inconclusive reason for each guest that is still running.
+    /// Reports each guest program that is still running, which makes the run inconclusive.
     fn finish_guests(&self, plan: &Plan, deployment: &mut Deployment) -> Vec<InconclusiveReason> {
         for guest in &plan.guests {
             if !deployment.nodes.contains_key(guest) {
@@ -402,8 +403,8 @@ impl Evaluator {
     }
 }
 
-/// Returns the inconclusive reasons for unfinished rolling restarts and for steps that were never
-/// executed.
+/// Reports unfinished rolling restarts and steps that were never executed, both of which make the
+/// run inconclusive.
 fn unfinished_steps(
     plan: &Plan,
     deployment: &mut Deployment,

@@ -28,7 +28,7 @@ struct Observations {
     was_evaluated: bool,
     /// When an `eventually` became true, or a `never` or an `always` was violated.
     decided_at: Option<Instant>,
-    /// The actual values at the violation, or when the window of an `eventually` closed.
+    /// The actual values when the condition was violated, or when an `eventually` window closed.
     values: String,
     /// The unknown value that left the condition undecided at its last evaluation.
     unknown: Option<NumericExpr>,
@@ -128,7 +128,7 @@ impl ExpectationTracker {
             } else {
                 let explanation = message!(
                     "condition-never-true",
-                    "not true in {window}{values}",
+                    "not true in the window {window}{values}",
                     values = seen.values
                 );
                 results.failed.push(unmet("eventually", &expected.text, &explanation));
@@ -162,7 +162,7 @@ impl ExpectationTracker {
             } else {
                 let explanation = message!(
                     "condition-false-at-end",
-                    "false at the end{values}",
+                    "the condition is false at the end of the run{values}",
                     values = actual_values(expected, view)
                 );
                 results.failed.push(unmet("finally", &expected.text, &explanation));

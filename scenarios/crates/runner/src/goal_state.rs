@@ -83,7 +83,7 @@ impl RecoveryExemption {
 /// A part of the cluster, or a client, that has not reached the goal state.
 #[derive(Debug)]
 pub(crate) struct Shortfall {
-    /// The name of its [`report::failure_id::FailureReason`].
+    /// The name of the [`report::failure_id::FailureReason`] for this unmet condition.
     pub reason: &'static str,
     /// `None` if no known issue can cause this unmet condition.
     pub anomaly: Option<Anomaly>,
@@ -93,7 +93,7 @@ pub(crate) struct Shortfall {
 /// The differences between a cluster and the goal state at one point in time.
 #[derive(Debug, Default)]
 pub(crate) struct GoalState {
-    /// The unmet conditions. Those of the quorum come first, because they may be the cause of the
+    /// The unmet conditions. Quorum conditions come first, because they may be the cause of the
     /// broker, partition and client problems.
     pub shortfalls: Vec<Shortfall>,
     /// The exemptions that apply, each with the name of the affected node, partition or client.
@@ -257,8 +257,8 @@ impl GoalState {
                 continue;
             }
             degraded.insert(partition.clone());
-            // The leader must come from the first non-empty list. Any replica can lead a new
-            // partition.
+            // The leader must come from the ISR or the ELR or, if both are empty, from the last
+            // known ELR. Any replica can lead a new partition.
             let mut elr = view.elr(&partition, false);
             elr.retain(|broker| replicas.contains(broker));
             let choices = [[isr, elr].concat(), view.elr(&partition, true), replicas];
@@ -403,7 +403,7 @@ impl GoalState {
                 continue;
             }
             let node = view.deployment.nodes[client];
-            // A step has stopped the client since it crashed.
+            // Ignore a crashed client that a step has since stopped.
             if view.deployment.history.faults.active_on(node).any(|fault| fault == FaultKind::Down)
             {
                 continue;

@@ -1,5 +1,5 @@
-//! Every invariant that a report can name: those on the cluster, and those with which the runner
-//! evaluates a scenario. `docs/reference/invariants.md` is generated from this list.
+//! Every invariant that a report can name: the cluster invariants, and those that the runner uses
+//! to evaluate a scenario. `docs/reference/invariants.md` is generated from this list.
 
 pub use invariants::InvariantDescription;
 pub use invariants::SkipReason;

@@ -49,7 +49,8 @@ impl MetadataLoss {
         None
     }
 
-    /// Returns the loss if the scenario allows it, and otherwise one failure per occurrence.
+    /// Returns the metadata loss if the scenario allows it. Otherwise, returns one failure for each
+    /// time metadata was lost.
     pub fn finish(
         &mut self,
         deployment: &Deployment,

@@ -273,8 +273,8 @@ fn timeline_entries(outage: &Outage, observed: &ClientOutage) -> Vec<TimelineEnt
     [begins].into_iter().chain(ends).collect()
 }
 
-/// An expected outage and its windows, one for each execution of the step that they are relative
-/// to.
+/// An expected outage and its time windows. If the outage is timed relative to a step, there is one
+/// window for each execution of that step.
 struct Expected<'a> {
     outage: &'a ExpectedOutage,
     services: Vec<String>,

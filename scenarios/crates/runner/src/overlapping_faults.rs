@@ -24,7 +24,8 @@ struct ActiveFault {
 }
 
 impl OverlappingFaults {
-    /// Records a step that applies `faults`. `faults_of` translates another action on its targets.
+    /// Records a step that applies `faults`. `faults_of` returns the faults that another action
+    /// would apply to the same targets.
     pub fn step_applied(
         &mut self,
         step: &Step,
@@ -47,8 +48,9 @@ impl OverlappingFaults {
         self.0.retain(|active| !active.recoveries.is_empty() || active.ended_by.is_some());
     }
 
-    /// Records that the `for` duration of a step has elapsed. `applied` are its `recoveries`,
-    /// except for those of links to nodes that are still isolated.
+    /// Records that the `for` duration of a step has elapsed. `recoveries` are the changes that
+    /// undo the step. `applied` is the subset that was applied, which excludes links to nodes that
+    /// are still isolated.
     pub fn step_undone(
         &mut self,
         step: &Step,

@@ -24,7 +24,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// `transaction.max.timeout.ms`, plus time for the coordinator to detect the timeout.
 const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(16 * 60);
 
-/// The state used by a read-back in progress.
+/// The state of the final read-back while it is in progress.
 pub(crate) struct ReadBack<'a> {
     pub plan: &'a Plan,
     pub deployment: &'a mut Deployment,
@@ -180,7 +180,7 @@ impl ReadBack<'_> {
     }
 }
 
-/// Returns an inconclusive reason if the read-back missed data that a healthy broker should have
+/// Reports the run as inconclusive if the read-back missed data that a healthy broker should have
 /// served. `deployment` is the state after the read-back.
 pub(crate) fn unexplained_gap(
     client: NodeId,

@@ -189,7 +189,7 @@ impl RecordingBuilder {
         world: &World<Node>,
     ) {
         let mut is_sampled = false;
-        // Guest programs are added later.
+        // Guest programs are added after the roles are assigned, so they have no entry.
         let role = self.roles.get(node.0 as usize).copied().unwrap_or(NodeRole::Other);
         match (event, role) {
             (NodeEvent::ZooKeeper(_), NodeRole::Server(index)) => {

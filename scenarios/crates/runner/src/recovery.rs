@@ -1,8 +1,9 @@
 //! Evaluates `recovers`: whether the cluster reaches the [goal state](crate::goal_state) within the
 //! window and stays there.
 //!
-//! The goal state is stable once it has held for [`STABLE_TIME`] and no ongoing fault can still be
-//! undetected. It is then monitored until the window closes or the next step is executed.
+//! The goal state is stable once it has held for [`STABLE_TIME`] and the cluster has had time to
+//! detect every ongoing fault. It is then monitored until the window closes or the next step is
+//! executed.
 
 use invariants::{InvariantFailure, KnownCauses, Subject};
 use locales::{Message, message};
@@ -131,7 +132,7 @@ impl RecoveryTracker {
         Some(expectation)
     }
 
-    /// Returns the parts of the goal state that were exempt.
+    /// Returns the recovery requirements that were waived.
     pub fn exemptions(&self) -> Vec<ExemptPeriod> {
         let Some(attempt) = &self.attempt else { return Vec::new() };
         let from = duration(attempt.from.as_micros());

@@ -31,7 +31,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub(crate) struct RestartManager {
     containers: SortedMap<NodeId, RestartedContainer>,
-    /// The time within which a broker must be serving after it starts.
+    /// How long a broker may take to begin serving after it starts.
     liveness_probe: Option<Duration>,
 }
 

@@ -41,7 +41,8 @@ pub(crate) enum RollEffect {
 }
 
 impl Rollers {
-    /// Starts the roll of the step with this index. `tool` is the node of its admin client.
+    /// Starts the rolling restart for the step with this index. `tool` is the node of its admin
+    /// client.
     pub fn start(
         &mut self,
         index: usize,
@@ -57,7 +58,7 @@ impl Rollers {
         deployment.unfinished_rolls.insert(step.id.clone(), IN_PROGRESS.to_owned());
     }
 
-    /// Whether the node is the admin client of a roll.
+    /// Whether the node is a rolling restart's admin client.
     pub fn is_tool(&self, node: NodeId) -> bool {
         self.0.values().any(|roller| roller.tool == node)
     }
@@ -67,7 +68,7 @@ impl Rollers {
         self.0.values().any(|roller| roller.is_stopping(node))
     }
 
-    /// Continues the roll of the step with this index, and schedules the next poll.
+    /// Continues the rolling restart for the step with this index, and schedules the next poll.
     pub fn poll(
         &mut self,
         index: usize,

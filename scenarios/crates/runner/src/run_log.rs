@@ -68,8 +68,8 @@ pub(crate) struct RunLog {
     pub read_back: Option<String>,
     /// The partitions that no read-back attempt could read, or `None` if no broker responded.
     pub unread: Option<Vec<TopicPartition>>,
-    /// The invariants that the read-back responses violate, unless the responding broker was merely
-    /// lagging.
+    /// The invariants that the read-back responses appear to violate, although the responding
+    /// broker may merely have been lagging.
     pub undecided_invariants: SortedSet<&'static str>,
     /// The contents of the application's topics, from the latest read-back.
     pub application_logs: SortedMap<TopicPartition, FetchedLog>,

@@ -40,8 +40,8 @@ use crate::step_executor::{self, PreparedStep, StepExecutor};
 use crate::traffic::TrafficWindow;
 use crate::{impact, summary};
 
-/// Runs a plan on a cluster until it ends or there are too many violations. Takes the outputs out
-/// of `observer`.
+/// Runs a plan on a cluster until it ends or there are too many violations. Consumes the callbacks
+/// and writers in `observer`.
 pub fn run(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Run {
     run_with_deployment(plan, cluster, observer).0
 }

@@ -23,7 +23,7 @@ pub(crate) enum ScheduledAction {
     UndoStep(usize, Box<Action>),
     /// Starts a node whose previous process was still stopping when a step started it.
     StartAfterExit(NodeId),
-    /// The window of an expectation begins or ends.
+    /// An expectation's time window begins or ends.
     Evaluate,
     PollApplication,
     /// Continues the `roll` of the step with this index.

@@ -15,14 +15,14 @@ const BROKER_START_TIMEOUT: Duration = Duration::from_secs(30);
 /// after that.
 pub(crate) const FIRST_FETCH_BACKOFF: Duration = Duration::from_secs(2);
 
-/// The maximum number of topic creation rounds. Topics are created one at a time; if there are more
-/// topics than rounds, each round creates several, which bounds the setup time.
+/// Topics are created in consecutive rounds, normally one topic per round. If there are more topics
+/// than this limit, each round creates several, which bounds the setup time.
 const ROUNDS_MAX: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SetupPhase {
     WaitingForBrokers,
-    /// Creating the round of topics that starts at this index in the plan.
+    /// Creating the next batch of topics, starting at this index in the plan's topic list.
     CreatingTopics(usize),
     Done,
 }

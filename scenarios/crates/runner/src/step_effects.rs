@@ -34,7 +34,7 @@ pub(crate) struct Execution<'a> {
 pub(crate) struct StepEffects {
     /// The outcome of each executed step, in execution order.
     outcomes: Vec<Outcome>,
-    /// The incarnation of each node that was last asked to stop.
+    /// For each node, the incarnation that was last asked to stop.
     stopping: SortedMap<NodeId, u64>,
     /// Nodes to start when their process has exited, each with the index of its outcome.
     waiting_starts: SortedMap<NodeId, usize>,

@@ -253,7 +253,8 @@ pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec
         let mut summary = ExemptPeriod::new(cause.name(), cause.reason(), from, invariants);
         summary.subject = name_of(scope, deployment);
         summary.to = to.map(|to| duration(to.as_micros()));
-        // A node that stays slow still appears to participate, so its exemption is not routine.
+        // Exemptions for faulted nodes are routine, except for a node that is still slow at the end
+        // of the run, because that node appears to be participating.
         let world = &deployment.world;
         let stays_slow = to.is_none()
             && matches!(scope, Scope::Node(node) if world.is_up(node) && !world.is_healthy(node));
@@ -290,8 +291,8 @@ pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec
     all
 }
 
-/// Returns an inconclusive reason for each unhealthy condition that persisted to the end of the run
-/// because faults kept resetting its timer.
+/// Reports each unhealthy condition that lasted to the end of the run but never exceeded its time
+/// limit, because faults kept resetting its timer. These make the run inconclusive.
 pub(crate) fn undecidable_limits(
     invariants: &InvariantSet,
 ) -> impl Iterator<Item = InconclusiveReason> {

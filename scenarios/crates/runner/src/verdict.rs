@@ -89,7 +89,7 @@ pub(crate) fn evaluate_admin_steps(
                 (false, false) => ExpectationStatus::NotEvaluated,
             };
             if status == ExpectationStatus::Violated {
-                // The id of the step is left out: a generated id changes when steps are removed.
+                // Omit the step id, because a generated id changes when steps are removed.
                 let message = message!("step-result-differs", "{condition}: {explanation}");
                 failed.push(InvariantFailure::new(&EXPECT, FailureReason::named(what), message));
             }

@@ -45,14 +45,14 @@ use crate::selector::{self, NameKind, Selector};
 use crate::table_reader::{TableReader, integer, keyword_of, look_up, number};
 use crate::{limits, request, time};
 
-/// The action of a step and the nodes to which it is applied.
+/// A step's action and the nodes that it targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Action {
     pub kind: ActionKind,
-    /// The affected nodes. If the action has two sides, the nodes of `from`.
+    /// The affected nodes. For an action between two sets of nodes, the `from` set.
     pub targets: Selector,
-    /// The other side (`to`), if the action has two sides.
+    /// The `to` set, for an action between two sets of nodes.
     pub peers: Option<Selector>,
     /// The version, configuration or address change applied by `start`, `restart` or `roll`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -188,13 +188,13 @@ pub enum DiskAction {
 }
 
 impl Action {
-    /// Creates an action that has targets but no other side.
+    /// Creates an action that applies to a single set of nodes.
     pub fn new(kind: ActionKind, targets: Selector) -> Self {
         Self { kind, targets, peers: None, change: None }
     }
 
-    /// The action that undoes this one, which was executed by the step named `step`; `None` if it
-    /// cannot be undone.
+    /// The action that undoes this one, or `None` if it cannot be undone. `step` is the id of the
+    /// step that executed this action.
     pub fn undo(&self, step: &str) -> Option<Self> {
         let step = || step.to_string();
         let peers = self.peers.as_ref().map(|_| Selector::Peers { step: step() });
@@ -388,10 +388,13 @@ impl ActionKind {
     pub fn message(&self, nodes: &Message) -> Message {
         match self {
             Self::Kill => message!("kill", "kill {@nodes}"),
-            Self::Roll(roll) => {
-                message!("roll", "rolling restart ({tool}) of {@nodes}", tool = roll.tool)
+            Self::Roll(roll) if roll.tool == roll::TOOLS[0] => {
+                message!("roll-default", "rolling restart of {@nodes}")
             }
-            Self::Nothing => message!("step-reached", "is reached"),
+            Self::Roll(roll) => {
+                message!("roll", "rolling restart (tool: {tool}) of {@nodes}", tool = roll.tool)
+            }
+            Self::Nothing => message!("step-reached", "continue (no action)"),
             Self::ZooKeeperShell(ShellCommand::Delete { path }) => {
                 message!("delete-znode", "delete the znode {path}")
             }
@@ -430,10 +433,11 @@ impl ActionKind {
             Self::Isolate => message!("isolate", "isolate {@nodes}"),
             Self::Reconnect => message!("reconnect", "reconnect {@nodes}"),
             Self::Latency { bounds: Some((min, max)) } => {
-                message!("latency", "latency between {@nodes} (min {min}, max {max})")
+                let latency = latency_range(*min, *max);
+                message!("latency", "add {@latency} of latency between {@nodes}")
             }
             Self::Latency { bounds: None } => {
-                message!("restore-latency", "restore the latency between {@nodes}")
+                message!("restore-latency", "restore normal latency between {@nodes}")
             }
             Self::PacketLoss { per_million } => {
                 message!("packet-loss", "packet loss of {per_million} ppm between {@nodes}")
@@ -463,6 +467,12 @@ impl fmt::Display for ActionKind {
     }
 }
 
+/// Formats latency bounds: `3 s to 5 s`, or `5 s` if they are equal.
+fn latency_range(min: Duration, max: Duration) -> Message {
+    let [min, max] = [min, max].map(|bound| bound.to_string().replace('s', " s"));
+    if min == max { Message::verbatim(min) } else { message!("latency-range", "{min} to {max}") }
+}
+
 /// Describes a fault that is injected into `request`.
 pub fn request_fault_message(fault: RequestFault, request: &Message) -> Message {
     match fault {
@@ -483,10 +493,11 @@ impl DiskAction {
     fn message(&self, nodes: &Message) -> Message {
         match self {
             Self::SyncLatency { bounds: Some((min, max)) } => {
-                message!("slow-fsync", "slow fsync on {@nodes} (min {min}, max {max})")
+                let latency = latency_range(*min, *max);
+                message!("slow-fsync", "slow fsync on {@nodes} ({@latency} per call)")
             }
             Self::SyncLatency { bounds: None } => {
-                message!("restore-fsync", "restore the fsync latency of {@nodes}")
+                message!("restore-fsync", "restore normal fsync latency on {@nodes}")
             }
             Self::Slow { writes: false, latency, .. } => {
                 message!("slow-reads", "reads take {latency} on {@nodes}")
@@ -663,7 +674,7 @@ fn is_kraft_verb(verb: &str) -> bool {
     )
 }
 
-/// Checks an action that was not read from a file.
+/// Validates an action that was built in code rather than read from a file.
 pub(crate) fn check(action: &Action, fields: &TableReader<'_>) {
     let cx = fields.cx;
     let span = &fields.span;

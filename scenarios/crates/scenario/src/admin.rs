@@ -229,8 +229,8 @@ impl From<&AdminToolCommand> for Command {
 }
 
 impl AdminToolCommand {
-    /// Describes the command: `create topic orders`. Only commands about voters and brokers name
-    /// `nodes`.
+    /// Describes the command: `create topic orders`. Only commands that target a voter or a broker
+    /// mention `nodes`.
     pub fn message(&self, nodes: &Message) -> Message {
         match self {
             Self::CreateTopic(topic) => message!(
@@ -346,7 +346,7 @@ pub fn read(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminAction> {
     Some(AdminAction { command, bootstrap, timeout, expect_exit, expected_output })
 }
 
-/// Checks a command that was not read from a file.
+/// Validates a command that was built in code rather than read from a file.
 pub(crate) fn check(admin: &AdminAction, fields: &TableReader<'_>) {
     if !admin.bootstrap.is_empty() {
         check_bootstrap(&admin.bootstrap, fields);

@@ -8,7 +8,7 @@ use cluster::secrets::{MASK, find_secrets, find_secrets_in_script, is_secret};
 use crate::application::Application;
 
 const REFERENCE_START: &str = "{env:";
-/// The minimum length of a secret that is searched for in all text. A shorter secret is masked only
+/// Secrets of at least this length are masked wherever they appear. A shorter secret is masked only
 /// where it is declared, because it would match unrelated text.
 const SEARCHED_BYTES_MIN: usize = 5;
 
@@ -44,7 +44,8 @@ pub struct Secrets {
 pub struct RedactedCommands {
     pub command: Vec<String>,
     pub reset: Option<String>,
-    /// The variables that the new references name. Empty if there was no secret.
+    /// The environment variables that the redacted commands refer to in place of secrets. Empty if
+    /// there were no secrets.
     pub variables: Vec<String>,
 }
 
@@ -152,8 +153,8 @@ impl Secrets {
 }
 
 /// The arguments with which a shell runs a script.
-fn shell_words(scenario: &str) -> [String; 2] {
-    ["-c".to_owned(), scenario.to_owned()]
+fn shell_words(script: &str) -> [String; 2] {
+    ["-c".to_owned(), script.to_owned()]
 }
 
 /// The parts of a word that are recognisable as secrets, from the word itself or from the preceding
@@ -174,7 +175,7 @@ fn declared_secrets(words_before: &[String], word: &str) -> Vec<Range<usize>> {
         ranges.clear();
         ranges.push(name.len() + 1..word.len());
     } else if let ("-u" | "--user", Some((user, password))) = (option, word.split_once(':'))
-        // Not a URL, a port or a group id.
+        // The part after the colon is a password, unless it is a URL, a port or a group id.
         && !password.starts_with("//")
         && password.parse::<u16>().is_err()
     {

@@ -79,7 +79,7 @@ pub enum ChaosFault {
     ReplaceDisk,
     /// Stops a consumer group's members, deletes the group, and starts the members again.
     DeleteGroup,
-    /// Deletes the last topic of the scenario while it has clients, and creates it again.
+    /// Deletes the scenario's last topic while clients are using it, and then recreates it.
     DeleteTopic,
     UncleanElection,
     LoseRenames,

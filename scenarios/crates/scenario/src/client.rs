@@ -16,7 +16,7 @@ use crate::selector::Selector;
 /// A client as declared in the scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientEntry {
-    /// The name of the client, of its node and of its host.
+    /// The client's name, which is also the name of its node and its host.
     pub id: Located<String>,
     pub work: ClientWorkload,
     pub session_timeout: Duration,
@@ -58,7 +58,7 @@ pub enum ClientWorkload {
         path: String,
         every: Duration,
         bytes: u64,
-        /// Uses the last known version as the expected version (compare and set).
+        /// Makes each write conditional on the znode's last known version (compare-and-set).
         checked: bool,
     },
     Read {
@@ -338,7 +338,8 @@ impl ClientWorkload {
         }
     }
 
-    /// The producer itself, or the `output` producer of a consumer.
+    /// The workload's producer settings. For a consumer, these are the settings of its `output`
+    /// producer.
     pub fn producer(&self) -> Option<&ProducerWorkload> {
         match self {
             Self::Produce(produce) => Some(produce),
@@ -384,7 +385,7 @@ pub(crate) const WORKLOADS: [(&str, &str); 8] = [
     ("consume", "Consumes a topic"),
 ];
 
-/// The keyword of a workload, if `name` is one.
+/// Returns the workload keyword that equals `name`, if there is one.
 pub fn workload_named(name: &str) -> Option<&'static str> {
     workload_names().find(|work| *work == name)
 }

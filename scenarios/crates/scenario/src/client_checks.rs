@@ -117,7 +117,12 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
     check_delivery(produce, fields);
     let needs_idempotence = produce.idempotent == Some(true) || produce.transactions.is_some();
     if needs_idempotence && let Some((key, help)) = idempotence_blocker(produce) {
-        let message = format!("this value of `{key}` is not valid for an idempotent producer");
+        let producer = if produce.transactions.is_some() {
+            "a transactional producer, because transactions require idempotence"
+        } else {
+            "an idempotent producer"
+        };
+        let message = format!("this value of `{key}` is not valid for {producer}");
         let report = cx.error("E0114", &fields.key_span(key), message);
         report.label("the producer would not start").help(help);
     }
@@ -266,7 +271,7 @@ pub fn check_path(path: &Located<String>, cx: &FileContext) -> Option<()> {
     Some(())
 }
 
-/// Checks a `bootstrap` that was not read from a file.
+/// Checks a `bootstrap` list that was built in code.
 pub fn check_bootstrap(addresses: &[String], fields: &TableReader<'_>) {
     let addresses = addresses.iter().map(|address| fields.locate("bootstrap", address.clone()));
     check_addresses(&addresses.collect::<Vec<_>>(), fields);

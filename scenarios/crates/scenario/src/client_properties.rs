@@ -112,7 +112,7 @@ const IGNORED_PREFIXES: [&str; 10] = [
     "spring.",
 ];
 
-/// Whether a real client has this property, and the simulated clients ignore it.
+/// Whether this is a real client property that the simulated clients ignore.
 fn is_ignored(name: &str) -> bool {
     // A real producer only warns about a consumer property, and vice versa.
     PRODUCER.iter().chain(CONSUMER).any(|(known, _)| *known == name)
@@ -126,7 +126,8 @@ const FOREVER_MS: i64 = 10 * 365 * 86_400_000;
 /// Kafka client properties by name, as in a `.properties` file.
 pub type ClientProperties = SortedMap<String, String>;
 
-/// Calls `read` on a table after translating its `config` entry, which may contain `properties`.
+/// Calls `read` on a table after translating its `config` entry, which may set any of the Kafka
+/// properties in `properties`.
 pub(crate) fn read_with<T>(
     properties: &[Property],
     fields: &mut TableReader<'_>,

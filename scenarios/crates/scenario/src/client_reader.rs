@@ -181,7 +181,7 @@ fn read_produce(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     Some(produce)
 }
 
-/// Reads the settings of a producer without its load.
+/// Reads a producer's settings, except those that define its load.
 fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     let topic = read_topic(fields);
 

@@ -116,13 +116,14 @@ pub enum ProducerMetric {
 /// Queries about a running cluster. Nodes, clients and steps are identified by their names in the
 /// plan.
 pub trait ClusterQuery: KafkaQuery {
-    /// All ZooKeeper servers or KRaft controllers ("servers" below), in the order of the cluster.
+    /// All ZooKeeper servers or KRaft controllers ("servers" below), in the order in which the
+    /// cluster defines them.
     fn servers(&self) -> Vec<String>;
 
     /// Whether the node is currently in this state.
     fn has_role(&self, node: &str, role: NodeState) -> bool;
 
-    /// Whether there is a leader that serves and has a quorum.
+    /// Whether there is a leader that has a quorum and is serving clients.
     fn has_quorum(&self) -> bool {
         self.leader().is_some()
     }
@@ -133,7 +134,7 @@ pub trait ClusterQuery: KafkaQuery {
         self.leader()
     }
 
-    /// Whether a step has run, and its tool succeeded.
+    /// Whether this step has run and the tool that it invoked succeeded.
     fn is_done(&self, _step: &str) -> bool {
         false
     }
@@ -174,7 +175,7 @@ pub trait ClusterQuery: KafkaQuery {
     /// The state of this client's session.
     fn session_state(&self, client: &str) -> SessionState;
 
-    /// The number of expired sessions of this client.
+    /// The number of times that this client's session has expired.
     fn expirations(&self, client: &str) -> u64;
 
     /// The server to which this client is connected.
@@ -183,12 +184,12 @@ pub trait ClusterQuery: KafkaQuery {
     /// Whether this client holds its lock, as far as the client knows.
     fn holds_lock(&self, client: &str) -> bool;
 
-    /// The number of successful operations of this client, or of acknowledged records of a
-    /// producer.
+    /// The number of this client's operations that succeeded. For a producer, the number of
+    /// acknowledged records.
     fn acked(&self, client: &str) -> u64;
 
-    /// The number of this client's operations that failed or ended with CONNECTIONLOSS, or of
-    /// records that a producer failed to deliver.
+    /// The number of this client's operations that failed or ended with CONNECTIONLOSS. For a
+    /// producer, the number of records that it failed to deliver.
     fn failed(&self, client: &str) -> u64;
 
     /// The number of watch events that this client received.
@@ -199,7 +200,7 @@ pub trait ClusterQuery: KafkaQuery {
 /// ZooKeeper or the metadata log, even if the broker is down. Offsets come from the leader recorded
 /// there.
 pub trait KafkaQuery {
-    /// All brokers, in the order of the cluster.
+    /// All brokers, in the order in which the cluster defines them.
     fn brokers(&self) -> Vec<String>;
 
     /// All partitions of all topics, in order.
@@ -212,7 +213,7 @@ pub trait KafkaQuery {
     /// exist.
     fn partition_leader(&self, partition: &TopicPartition) -> Option<String>;
 
-    /// The leader of the partition in the metadata of this broker, which may be the broker itself.
+    /// The partition's leader according to this broker's metadata. It may be the broker itself.
     fn partition_leader_seen_by(&self, partition: &TopicPartition, broker: &str) -> Option<String>;
 
     fn isr(&self, partition: &TopicPartition) -> Vec<String>;
@@ -220,7 +221,7 @@ pub trait KafkaQuery {
     /// The ISR known to this broker, as leader or from its metadata.
     fn isr_seen_by(&self, partition: &TopicPartition, broker: &str) -> Vec<String>;
 
-    /// The eligible leader replicas (KIP-966), or the last known ones.
+    /// The eligible leader replicas (KIP-966), or the last known ELR if `last_known` is set.
     fn elr(&self, partition: &TopicPartition, last_known: bool) -> Vec<String>;
 
     /// The assigned replicas; the first one is the preferred leader.
@@ -251,13 +252,13 @@ pub trait KafkaQuery {
     /// The leader epoch of this replica.
     fn leader_epoch_seen_by(&self, partition: &TopicPartition, broker: &str) -> Option<u64>;
 
-    /// The high watermark of the current leader.
+    /// The current leader's high watermark.
     fn high_watermark(&self, partition: &TopicPartition) -> Option<u64>;
 
     /// The high watermark of this replica.
     fn high_watermark_seen_by(&self, partition: &TopicPartition, broker: &str) -> Option<u64>;
 
-    /// The log end offset of the current leader.
+    /// The current leader's log end offset.
     fn log_end_offset(&self, partition: &TopicPartition) -> Option<u64>;
 
     /// The log end offset of this replica.
@@ -281,7 +282,8 @@ pub trait KafkaQuery {
 
     fn producer_metric(&self, client: &str, metric: ProducerMetric) -> u64;
 
-    /// The number of acknowledged records of this topic that are missing on the current leaders.
+    /// The number of acknowledged records in this topic that are missing from the current leaders'
+    /// logs.
     fn lost_records(&self, topic: &str) -> u64;
 
     /// Whether more records may have been lost, on damaged disks that no broker has read yet.

@@ -34,7 +34,7 @@ pub struct ClusterSection {
     /// `run-on`: the Kafka version and mode to run on, instead of those that the scenario is
     /// written for.
     pub kafka_variant: Option<KafkaVariant>,
-    /// A node of the Kafka cluster to import, if the files describe several.
+    /// If the files describe several Kafka clusters, selects the one that contains this node.
     pub only: Option<Located<String>>,
     /// Values for `${NAME}` in the files.
     pub variables: SortedMap<String, Located<String>>,
@@ -114,7 +114,7 @@ pub(crate) const SERVER_LISTS: [(&str, ServerLists); 3] = [
 ];
 
 impl Default for ServerSource {
-    /// No servers yet.
+    /// A section with no servers yet.
     fn default() -> Self {
         Self::Files(Vec::new())
     }
@@ -292,8 +292,8 @@ impl ClusterSection {
         }
     }
 
-    /// The cluster to deploy: the inline or imported one, with the changes of the scenario. `None`
-    /// if the scenario names files but none were imported.
+    /// The cluster to deploy: the inline or imported one, with the scenario's overrides applied.
+    /// `None` if the scenario names files but none were imported.
     pub fn build_cluster(&self, imported: Option<Cluster>) -> Option<Cluster> {
         let mut cluster = imported.or_else(|| self.inline_cluster())?;
         if let Some(kafka_variant) = self.kafka_variant {
@@ -372,7 +372,7 @@ pub fn nodes_matching<'p>(
     matching.map(str::to_owned).collect()
 }
 
-/// Puts all nodes on one machine in the same zone, if the zone of any of them is known.
+/// Assigns nodes that share a machine to the same zone, if the zone of any of them is known.
 pub fn share_zone<'p>(cluster: &mut Cluster, machine: impl Iterator<Item = &'p str> + Clone) {
     let nodes = nodes_matching(cluster, machine);
     let mut zones = cluster.nodes_by_zone();
@@ -499,7 +499,8 @@ pub(crate) fn report_no_controllers(key: &str, fields: &TableReader<'_>) {
     ));
 }
 
-/// Reports keys that need brokers, if there are none. `None` if an error was reported.
+/// Reports keys that require brokers in a cluster that has none. Returns `None` if an error was
+/// reported.
 fn check_needs_brokers(
     brokers: u64,
     has: &dyn Fn(&str) -> bool,

@@ -67,7 +67,7 @@ pub enum Condition {
         predicate: Predicate,
     },
     TopicExists(String),
-    /// The step with this id has run, and its tool succeeded.
+    /// The step with this id has run, and the tool that it invoked succeeded.
     Done(String),
     Migration(MigrationPhase),
     Compare {
@@ -77,7 +77,7 @@ pub enum Condition {
     },
 }
 
-/// The predicates after `is`.
+/// What can follow `is` in a condition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Predicate {
@@ -111,7 +111,8 @@ pub enum NumericExpr {
     Count(Selector, Predicate),
     /// The sum of a counter over these clients.
     ClientTotal(ClientMetric, Selector),
-    /// The number of acknowledged records of this topic that are missing on the current leaders.
+    /// The number of acknowledged records in this topic that are missing from the current leaders'
+    /// logs.
     Lost(String),
     GroupMetric(GroupMetric, String),
     ControllerEpoch,
@@ -528,8 +529,9 @@ pub fn parse(text: Located<String>, cx: &FileContext) -> Option<StatedCondition>
     Some(StatedCondition { text, condition })
 }
 
-/// The location of each comparison, in source order. A comparison is everything except `and`, `or`,
-/// `not` and parentheses around them. `source` is the text of the whole file.
+/// The location of each comparison, in source order. Here, a comparison is any part of a condition
+/// that is not built from other conditions with `and`, `or`, `not` or parentheses. `source` is the
+/// text of the whole file.
 pub fn comparison_spans(stated: &StatedCondition, source: &str) -> Vec<Span> {
     if stated.text.span == NOWHERE {
         return Vec::new();
@@ -725,7 +727,7 @@ fn parse_comparison(left: NumericExpr, lexer: &mut Lexer<'_>) -> Parse<Condition
     }
 }
 
-/// Parses a number, if there is one.
+/// Parses a numeric expression, if one is next.
 fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
     let word = lexer.peek();
     // A node may be called `2`, as in `2 is up`.

@@ -45,7 +45,7 @@ pub struct Expectations {
     /// Whether the metadata may be lost after the disks of a quorum were wiped.
     #[serde(default)]
     pub allows_metadata_loss: bool,
-    /// Coverage points that at least one run of an invocation must reach.
+    /// Coverage points that must be reached in at least one of the runs that a command performs.
     pub sometimes: Vec<String>,
     /// Conditions that are true at the end.
     pub finally: Vec<StatedCondition>,
@@ -77,7 +77,7 @@ pub struct ExpectedRecovery {
 }
 
 impl ExpectedRecovery {
-    /// The default of `nodes`.
+    /// The default value of `nodes`.
     pub(crate) fn all_nodes() -> Selector {
         Selector::union([Selector::Servers, Selector::Brokers])
     }
@@ -87,7 +87,7 @@ impl ExpectedRecovery {
 /// If the period is relative to a repeated step, it applies to each firing of the step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpectedOutage {
-    /// The text in the scenario: `write(w1)`.
+    /// The operation as written in the scenario, such as `write(w1)`.
     pub text: String,
     /// The workload (`write`, …), or `session` for the connection to ZooKeeper.
     pub work: String,
@@ -244,11 +244,11 @@ pub const COVERAGE_POINTS: [&str; 58] = [
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OutageEnd {
-    /// Any time: only the duration matters.
+    /// The outage may end at any time; only its duration matters.
     #[default]
     Anytime,
     Within(Located<Window>),
-    /// Not before the end of the run.
+    /// The outage lasts until the end of the run.
     Never,
 }
 

@@ -87,7 +87,8 @@ impl PartialEq for Source {
 
 impl Eq for Source {}
 
-/// Formats diagnostics as text, one after the other. `colour` does not change the text itself.
+/// Formats diagnostics as text, one after the other. `colour` only adds colours; the wording stays
+/// the same.
 pub fn render(diagnostics: &[Diagnostic], colour: bool) -> String {
     diagnostics.iter().map(|diagnostic| diagnostic.render(colour) + "\n").collect()
 }
@@ -229,7 +230,7 @@ impl FileContext {
         }
     }
 
-    /// The errors that were reported, if any.
+    /// Returns the errors that were reported, if any.
     pub fn into_result(self) -> Result<(), Vec<Diagnostic>> {
         self.finish(Some(()))
     }

@@ -24,7 +24,7 @@ pub fn format_source(source: &str, file: &str) -> Result<String, Vec<Diagnostic>
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TomlTokenKind {
-    /// A part of a key, a number, a date, a string of any kind.
+    /// A key segment, a number, a date, or a string of any kind.
     Word,
     /// `[` or `{`
     Open,

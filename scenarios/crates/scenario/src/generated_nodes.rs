@@ -55,7 +55,7 @@ fn property(key: &str, value: &str, from: &str) -> Property {
     Property::new(key, value, Origin::Derived(from.to_string()))
 }
 
-/// The client address of this server, from its settings.
+/// The address that clients use to reach this server, according to its settings.
 pub fn client_address(server: &ZooKeeper) -> String {
     let settings = server.config(server.release, server.release.mechanisms());
     let address = settings.ok().and_then(|(config, _)| config.client_port_address);

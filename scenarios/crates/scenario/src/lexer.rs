@@ -32,7 +32,7 @@ pub struct SyntaxError;
 
 pub type Parse<T> = Result<T, SyntaxError>;
 
-/// Parses a whole string. `code` is the error code for unexpected tokens after its end.
+/// Parses a whole string. `code` is the error code to report if tokens are left over.
 pub fn parse_text<T>(
     text: &Located<String>,
     cx: &FileContext,
@@ -92,7 +92,8 @@ impl<'t> Lexer<'t> {
         self.tokens.get(self.next + 1).map_or("", |token| token.text)
     }
 
-    /// The token after the parenthesis that closes the next one.
+    /// If the next token is `(`, returns the token after the matching `)`. Otherwise returns an
+    /// empty string.
     pub fn after_parenthesis(&self) -> &'t str {
         let mut open = 0;
         for (index, token) in self.tokens.iter().enumerate().skip(self.next) {

@@ -24,8 +24,8 @@ pub const PARTITIONS: Limit = 1..=10_000;
 pub const PARTITION_NUMBER: Limit = 0..=9_999;
 pub const REPLICAS: Limit = 1..=999;
 
-/// The size of a znode, record or batch. Znodes are limited to 1 MiB, which is also the default
-/// `max.request.size`.
+/// The size of a znode, record or batch. The limit is just under 1 MiB, which is the maximum znode
+/// size and the default `max.request.size`.
 pub const BYTES: Limit = 0..=1_000_000;
 pub const BATCH_RECORDS: Limit = 1..=100_000;
 pub const IN_FLIGHT: Limit = 1..=1_000;

@@ -61,7 +61,8 @@ fn variants<'de, M: DeserializeOwned>(
     variants
 }
 
-/// Overrides of a version's mechanisms, by key. Lists are appended to those of the version.
+/// Overrides of a version's mechanisms, by key. A list is appended to the version's own list
+/// instead of replacing it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct MechanismOverrides<M> {

@@ -42,7 +42,7 @@ pub struct Scenario {
     pub steps: Vec<StepEntry>,
     pub expect: Expectations,
     pub chaos: Option<ChaosSection>,
-    /// The seed and the fingerprint of the run from which the file was saved.
+    /// `seed` and `fingerprint` identify the run from which the file was saved.
     pub seed: Option<u64>,
     pub fingerprint: Option<String>,
 }

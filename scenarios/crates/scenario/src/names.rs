@@ -26,17 +26,17 @@ const MIGRATE_TO: &str = "add `migrate-to = { controllers = 3 }` to [cluster]";
 /// All names that a scenario can use on a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScenarioNames {
-    /// The ZooKeeper servers or KRaft controllers, in the order of the cluster. Combined nodes are
-    /// also brokers.
+    /// The ZooKeeper servers or KRaft controllers, in the order in which the cluster defines them.
+    /// Combined nodes are also brokers.
     pub servers: Vec<String>,
     /// The KRaft controllers of a migrating cluster, in which `servers` are the ZooKeeper servers.
     /// Otherwise empty.
     pub migration_controllers: Vec<String>,
     /// The brokers, in the order in which the cluster defines them.
     pub brokers: Vec<String>,
-    /// The clients, in the order of the file.
+    /// The clients, in the order in which the scenario declares them.
     pub clients: Vec<String>,
-    /// The guest programs of a test.
+    /// The guest programs that a test adds.
     pub guests: Vec<String>,
     /// The nodes of the application.
     pub instances: Vec<String>,
@@ -601,8 +601,8 @@ impl NameChecker<'_> {
                 );
             }
             ReferenceKind::KRaftWord if !cluster.is_kraft() => {
-                // A KRaft scenario that runs in ZooKeeper mode may keep the keyword in its
-                // expectations.
+                // A KRaft scenario that runs in ZooKeeper mode may still use KRaft-only keywords in
+                // its expectations.
                 let is_moved = self.scenario.cluster_section.is_moved_to(cluster);
                 if !is_moved || reference.owner.step().is_some() {
                     let report = self.cx.error(
@@ -756,7 +756,7 @@ impl NameChecker<'_> {
         }
     }
 
-    /// Checks a broker, or a pattern that must only match brokers.
+    /// Checks that `name` is a broker, or a pattern that matches only brokers.
     fn check_broker(&self, name: &str, span: &Span) {
         let nodes = self.names.nodes(name);
         let is_good = !nodes.is_empty() && nodes.iter().all(|node| self.names.is_broker(node));
@@ -774,7 +774,7 @@ impl NameChecker<'_> {
         report.suggest(name, self.names.brokers.iter().map(String::as_str));
     }
 
-    /// Checks a topic that exists at some time during the run.
+    /// Checks that the topic exists at some time during the run.
     fn check_topic(&self, topic: &str, span: &Span) {
         let topics = &self.names.topics;
         if !topics.contains_key(topic) && !self.reports_no_brokers(span) {
@@ -784,7 +784,7 @@ impl NameChecker<'_> {
         }
     }
 
-    /// Checks a partition that exists at some time during the run.
+    /// Checks that the partition exists at some time during the run.
     fn check_partition(&self, name: &str, span: &Span) {
         let Ok(TopicPartition { topic, partition }) = name.parse() else { return };
         match self.names.topics.get(&*topic) {
@@ -1039,7 +1039,8 @@ impl NameChecker<'_> {
         }
     }
 
-    /// Checks that brokers start with the settings of the scenario, and accept its topic configs.
+    /// Checks that brokers can start with the scenario's settings and will accept its topic
+    /// configs.
     fn check_settings(&self, cluster: &Cluster) {
         let section = &self.scenario.cluster_section;
         let mut settings = None;

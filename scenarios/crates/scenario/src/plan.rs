@@ -40,10 +40,10 @@ pub struct Plan {
     pub is_kraft: bool,
     /// Whether the scenario was written for another Kafka version or mode.
     pub is_moved: bool,
-    /// The ZooKeeper servers or KRaft controllers, in the order of the cluster. Combined nodes are
-    /// also brokers.
+    /// The ZooKeeper servers or KRaft controllers, in the order in which the cluster defines them.
+    /// Combined nodes are also brokers.
     pub servers: Vec<String>,
-    /// The brokers, in the order of the cluster.
+    /// The brokers, in the order in which the cluster defines them.
     pub brokers: Vec<String>,
     /// The topics that are created before the clients start.
     pub topics: Vec<Topic>,
@@ -51,13 +51,13 @@ pub struct Plan {
     pub best_effort_topics: Vec<String>,
     /// The nodes on each host. They lose power together.
     pub hosts: SortedMap<String, Vec<String>>,
-    /// Overrides of the mechanisms of each server's version.
+    /// Overrides for the ZooKeeper servers' version-specific behaviours (mechanisms).
     pub mechanisms: ZooKeeperOverrides,
-    /// Overrides of the mechanisms of each broker's version.
+    /// Overrides for the brokers' version-specific behaviours (mechanisms).
     pub kafka_mechanisms: KafkaOverrides,
     pub kraft_mechanisms: KRaftOverrides,
     pub clients: Vec<Client>,
-    /// The names of the guest programs of a test.
+    /// The names of the guest programs that a test adds.
     pub guests: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub application: Option<Application>,
@@ -73,7 +73,7 @@ pub struct Plan {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Client {
-    /// The name of the client, of its node and of its host.
+    /// The client's name, which is also the name of its node and its host.
     pub id: String,
     pub work: ClientWorkload,
     /// Not used by producers and consumers.
@@ -87,7 +87,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// The settings of a Kafka client of this version; `None` for a ZooKeeper client.
+    /// The client's settings for this Kafka version; `None` for a ZooKeeper client.
     pub fn kafka_config(
         &self,
         release: &'static kafka_wire::release::KafkaRelease,
@@ -485,7 +485,8 @@ impl<'n> Planner<'n> {
         let shuffled = |all: Vec<String>, choices: &mut u32| {
             *choices += 1;
             let mut rng = self.rng(&format!("{owner}/{choices}"), "which");
-            // Adding a client that starts later must not change what is chosen among the others.
+            // Adding a client that starts later must not change the random order of the other
+            // nodes.
             let (late, mut these): (Vec<_>, Vec<_>) = all.into_iter().partition(starts_late);
             rng.shuffle(&mut these);
             for client in late {

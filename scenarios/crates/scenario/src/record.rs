@@ -101,7 +101,8 @@ pub fn portable(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) ->
     scenario
 }
 
-/// The scenario without its description and the settings that are not simulated.
+/// Returns the scenario without the parts that may hold secrets: its description and any settings
+/// that are not simulated.
 pub fn without_secrets(original: &Scenario, cluster: &Cluster) -> Scenario {
     let keys = modelled_keys(cluster);
     let mut scenario = Scenario { description: String::new(), ..original.clone() };

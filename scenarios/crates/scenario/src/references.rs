@@ -152,7 +152,7 @@ struct Collector<'s> {
     owner: Owner,
     /// The location of the owner, used as a fallback for a name that is not found in the source.
     owner_span: Span,
-    /// The offset in the source at which the names of the owner begin.
+    /// The offset in the source at which the owner's names begin.
     start: usize,
     /// The mentions already assigned to a reference, as name and index.
     used: SortedSet<(&'s str, usize)>,
@@ -334,7 +334,8 @@ impl<'s> Collector<'s> {
 
     fn window(&mut self, window: &Window) {
         self.time_point(&window.from);
-        // An unknown step is reported once for `down..down + 5s`.
+        // If both ends refer to the same step, as in `down..down + 5s`, report an unknown step only
+        // once.
         if window.to.anchor != window.from.anchor {
             self.time_point(&window.to);
         }

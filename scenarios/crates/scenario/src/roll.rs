@@ -29,9 +29,9 @@ pub enum Gate {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RollOrder {
-    /// The order of the selector.
+    /// The order in which the selector lists the nodes.
     Listed,
-    /// The reverse order of the selector.
+    /// The reverse of the order in which the selector lists the nodes.
     Reverse,
     /// Voters first, then brokers. Within each group, nodes that are not ready come first and the
     /// active controller comes last. If the gate blocks one node, the tool tries the next.
@@ -74,7 +74,7 @@ pub(crate) const GATES: [(&str, Gate); 6] = [
     ("min-isr", Gate::MinIsr),
 ];
 
-/// The gates that make sense after a start.
+/// The gates that a tool can wait for after starting a node.
 const WAITS: &[(&str, Gate)] = GATES.split_at(5).0;
 
 pub(crate) const ORDERS: [(&str, RollOrder); 3] = [
@@ -115,8 +115,8 @@ impl Roll {
             "shell" => shell,
             "statefulset" => Self { order: RollOrder::Reverse, ..pods },
             "drain" => Self { gate: Gate::Port, ..pods },
-            // No timeout is modelled: after one, Strimzi's next reconciliation resumes at the same
-            // node.
+            // No timeout is modelled, because after a timeout Strimzi's next reconciliation resumes
+            // at the same node.
             "strimzi" => Self {
                 order: RollOrder::ControllerLast,
                 gate: Gate::MinIsr,

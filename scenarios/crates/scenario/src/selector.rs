@@ -65,7 +65,7 @@ pub enum Selector {
     Victims {
         step: String,
     },
-    /// The other side (`to`) of a step when it last fired.
+    /// The nodes that a step's `to` selector matched when the step last fired.
     Peers {
         step: String,
     },
@@ -84,7 +84,7 @@ pub enum Selector {
     Any {
         count: u64,
         selector: Box<Selector>,
-        /// All nodes in the random order of this choice. Empty until the plan is made.
+        /// The random ranking of all nodes for this choice. Empty until the plan is made.
         ranking: Vec<String>,
     },
     /// The union, without duplicates.
@@ -248,7 +248,7 @@ impl Selector {
         })
     }
 
-    /// The partition, if this is [`Self::followers`].
+    /// The partition, if this selector has the form `followers(partition)`.
     pub(crate) fn as_followers(&self) -> Option<&TopicPartition> {
         let Self::Difference(replicas, _) = self else { return None };
         let Self::Replicas { partition } = &**replicas else { return None };

@@ -5,8 +5,8 @@ use crate::step::StepEntry;
 use crate::time::{Anchor, TimePoint};
 use machine::SortedMap;
 
-/// The earliest and latest time of every step, in µs. Steps that depend on a condition are missing,
-/// and so are steps relative to them.
+/// The earliest and latest time of every step, in µs. Steps that depend on a condition are omitted,
+/// as are steps whose times are relative to them.
 pub struct StepTimes<'s> {
     /// The end of the run, in µs.
     pub end: u64,

@@ -261,8 +261,8 @@ impl<'a> TableReader<'a> {
         self.text(key, description)
     }
 
-    /// Parses an expression in a string. `code` is the error code for unexpected tokens after its
-    /// end.
+    /// Parses an expression in a string. `code` is the error code to report if tokens are left
+    /// over.
     pub fn phrase<T>(
         &mut self,
         key: Key,

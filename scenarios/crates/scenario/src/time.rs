@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::file_context::{FileContext, Located, Span};
 use crate::lexer::{Lexer, Parse, SyntaxError};
 
-/// The error code for invalid times and windows. Durations have their own.
+/// The error code for invalid times and windows. Invalid durations have a separate code.
 pub const CODE: &str = "E0204";
 
 /// The longest duration: a century, so that sums of times cannot overflow.

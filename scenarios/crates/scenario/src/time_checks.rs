@@ -52,8 +52,7 @@ impl<'s> TimeChecker<'s> {
             span = self.end_of(&span);
         }
         if self.times.first_firing(&step.id).is_some_and(|(_, latest)| latest >= self.times.end) {
-            let message =
-                format!("the time of step `{}` can fall after the end of the run", step.id.value);
+            let message = format!("step `{}` may be due after the end of the run", step.id.value);
             let report = self.cx.error("E0501", &span, message).label("too late");
             self.label_end_of_run(report).help("increase `duration`, or schedule the step earlier");
         }
@@ -157,7 +156,8 @@ impl<'s> TimeChecker<'s> {
         }
     }
 
-    /// The latest time at which the ensemble loses its quorum, and the step that causes it.
+    /// The time by which the ensemble is certain to have lost its quorum, and the step that causes
+    /// the loss.
     fn loss_of_quorum(&self, names: &ScenarioNames) -> Option<(u64, &'s StepEntry)> {
         let steps = self.scenario.steps.iter();
         let taking = steps.filter(|step| step.action.kind.makes_nodes_unavailable());

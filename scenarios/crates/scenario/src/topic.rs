@@ -122,7 +122,7 @@ pub fn read_options(name: String, fields: &mut TableReader<'_>) -> Option<Topic>
     })
 }
 
-/// Checks that the given count, if any, matches the one in `replicas`.
+/// Checks that an explicit partition count or replication factor matches what `replicas` implies.
 fn reconcile_count(
     written: Option<u64>,
     assigned: u64,

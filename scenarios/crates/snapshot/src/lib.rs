@@ -36,7 +36,7 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// The alternative for clusters that this crate cannot connect to.
+/// Help text that suggests a workaround for clusters that this crate cannot connect to.
 const TOOLS_HELP: &str = "save the output of `kafka-topics --describe`, `kafka-configs \
      --describe --all --entity-type brokers` and `kafka-metadata-quorum describe --status`, and \
      pass those files instead of a snapshot";

@@ -85,7 +85,7 @@ impl Snapshot {
     }
 }
 
-/// A part of the snapshot that may fail to be read.
+/// A part of the snapshot that the cluster may fail to provide.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Part {
     Broker,

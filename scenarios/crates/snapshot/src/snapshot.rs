@@ -169,8 +169,8 @@ impl Broker {
 }
 
 impl Voter {
-    /// Brokers do not know the zones of dedicated controllers, so they are left for the user to
-    /// fill in.
+    /// Brokers do not know the zones of dedicated controllers, so the user has to fill those zones
+    /// in.
     fn to_yaml(&self, id: i32) -> String {
         let state = match (self.is_active, self.is_down) {
             (true, _) => ", active: true",

@@ -79,7 +79,8 @@ impl ServerCertVerifier for Verifier {
             self.chains.verify_server_cert(certificate, intermediates, name, ocsp, now)
         };
         match result {
-            // The host name is checked last, so the rest of the certificate is valid.
+            // The host name is checked last, so this error means that the certificate is otherwise
+            // valid.
             Err(rustls::Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if !self.checks_name => Ok(ServerCertVerified::assertion()),

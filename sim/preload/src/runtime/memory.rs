@@ -69,7 +69,7 @@ impl UserBytes {
         unsafe { core::ptr::copy(self.address as *const u8, target.as_mut_ptr(), count) }
     }
 
-    /// Copies `source` into the buffer at `offset`, as many bytes as fit.
+    /// Copies as much of `source` as fits into the buffer at `offset`.
     pub fn write(self, offset: usize, source: &[u8]) {
         if offset < self.length {
             let count = source.len().min(self.length - offset);

@@ -7,7 +7,8 @@ use scenario::Scenario;
 use scenario::action::ActionKind;
 use toml_edit::InlineTable;
 
-/// The maximum age in µs of an operation that was in flight when a step was executed.
+/// An operation that started up to this many µs before a step counts as in flight when the step
+/// ran.
 const IN_FLIGHT_MICROS: u64 = 1_000_000;
 const SECOND: u64 = 1_000_000;
 
@@ -34,8 +35,8 @@ pub fn expectations_for(scenario: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
                 let executed = |executed: &&ExecutedStep| {
                     executed.id == step.id.value && executed.at.micros() <= at + slack
                 };
-                // A run lists every stop and start of a rolling restart, but times are relative to
-                // the first entry.
+                // A run lists every stop and start of a rolling restart, but expectation times are
+                // relative to the first of them.
                 let is_roll = matches!(step.action.kind, ActionKind::Roll(_));
                 let mut executions = run.steps.iter().filter(executed);
                 let anchor = if is_roll { executions.next() } else { executions.next_back() };

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
-/// The same limit as in Linux.
+/// The maximum number of symbolic links to follow, as on Linux.
 const SYMLINKS_MAX: usize = 40;
 
 /// The permissions of an output file.

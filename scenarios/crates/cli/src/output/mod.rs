@@ -19,7 +19,8 @@ pub use files::is_same_file;
 pub use kind::{DATABASE_ID, Kind};
 
 const STDOUT_NAMES: [&str; 4] = ["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"];
-/// Paths that refer to open file descriptors, which a rename would detach from their files.
+/// Paths that refer to open file descriptors. They are written in place, because a rename would
+/// detach the descriptor from its file.
 const DESCRIPTOR_PATHS: [&str; 3] = ["/dev/stderr", "/dev/fd", "/proc/self/fd"];
 
 #[derive(Args, Clone, Copy, Debug)]

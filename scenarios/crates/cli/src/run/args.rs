@@ -39,7 +39,8 @@ Examples:
   # Process the result in a script (one JSON object per run, times in seconds)
   rehearsal run lose-the-leader --seed 7 --json | jq .impact
 
-The default seed is the one recorded in a saved run, or 1 otherwise.";
+The default seed is the one recorded in a saved run, or 1 otherwise. To compare
+Kafka versions, pass a comma-separated list to --kafka-version.";
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"))]

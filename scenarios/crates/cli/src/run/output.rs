@@ -35,7 +35,8 @@ pub struct RunOutput {
     failed: u64,
     is_nondeterministic: bool,
     write_errors: Vec<ScenarioError>,
-    /// Measured in simulated time, because the runs of one command can differ greatly in length.
+    /// Progress is measured in simulated time, because the runs of one command can differ greatly
+    /// in length.
     progress: ProgressBar,
 }
 
@@ -45,7 +46,7 @@ impl RunOutput {
             jobs.scenarios.iter().map(|loaded| loaded.scenario.duration.value.as_millis());
         let total = lengths.fold(0, u64::saturating_add);
         let total = total.saturating_mul(jobs.args.seeds_per_scenario());
-        // Do not mix the progress bar with data on the terminal.
+        // Hide the progress bar if `--quiet` or `--json` output goes to the terminal.
         let style = terminal::stdout_style();
         let is_hidden = (jobs.args.quiet || jobs.args.json) && terminal::is_stdout_terminal();
         let progress = if is_hidden {

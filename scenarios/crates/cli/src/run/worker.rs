@@ -27,7 +27,7 @@ pub struct Jobs {
     pub scenarios: Vec<LoadedScenario>,
     pub skipped: Vec<SkippedVariant>,
     pub files: RunFiles,
-    /// The simulated time of all runs, including those in progress.
+    /// The total simulated time of all runs, including those in progress.
     pub simulated_ms: AtomicU64,
 }
 
@@ -74,7 +74,7 @@ pub fn start(jobs: Arc<Jobs>, queue: Receiver<u64>, events: Sender<WorkerEvent>)
     thread::spawn(move || {
         parallel::for_each(jobs.args.worker_count(), queue.into_iter(), |number| {
             let run = catch_unwind(AssertUnwindSafe(|| Box::new(execute(&jobs, number))));
-            // Fails only while the process is exiting.
+            // Sending fails only while the process is exiting.
             let _ = events.send(WorkerEvent::RunFinished(number, run.ok()));
         });
     });

@@ -1,4 +1,4 @@
-//! The work of a sweep: its scenarios and seeds.
+//! The scenarios and seeds that a sweep runs.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;

@@ -287,7 +287,7 @@ fn prepare_database(
     if has_sweep && args.resume {
         return Ok(());
     }
-    // A sweep can be hours of work, so forgetting --resume must not discard it.
+    // A sweep can take hours, so forgetting --resume must not discard it.
     if has_sweep && !args.output.force {
         let name = path.display().to_string();
         let message = format!("`{name}` already contains a sweep");

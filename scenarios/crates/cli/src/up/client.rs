@@ -98,8 +98,9 @@ pub fn server_mode(server: SocketAddr) -> Option<String> {
     text.lines().find_map(|line| line.strip_prefix("Mode: ")).map(str::to_owned)
 }
 
-/// Takes over `session`, or opens a new one if it is `NONE`, then sends the requests and closes the
-/// session. Returns the replies, or `None` if the session is no longer open.
+/// Takes over the ZooKeeper session `session`, or opens a new one if it is `NONE`, then sends the
+/// requests and closes the session. Returns the replies, or `None` if the session is no longer
+/// open.
 pub fn use_and_close_session(
     server: SocketAddr,
     session: SessionId,

@@ -355,7 +355,7 @@ fn data_directory(given: Option<&Path>) -> Result<PathBuf, String> {
     for number in 0.. {
         let directory = parent.join(format!("rehearsal-{}-{number}", std::process::id()));
         match builder.create(&directory) {
-            // Left over from an earlier process with the same pid.
+            // The directory is left over from an earlier process with the same pid.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             result => return result.map(|()| directory).map_err(failed),
         }
@@ -369,7 +369,7 @@ fn lock_directory(directory: &Path) -> Result<File, String> {
     let path = directory.join(".lock");
     let file = File::create(&path).map_err(|error| cannot_write(&path, &error))?;
     match file.try_lock() {
-        // Some file systems have no locks.
+        // Some file systems do not support locks, so continue without one.
         Ok(()) | Err(TryLockError::Error(_)) => Ok(file),
         Err(TryLockError::WouldBlock) => Err(format!(
             "the directory `{}` is in use by another `rehearsal up` process",

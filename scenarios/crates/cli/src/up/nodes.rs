@@ -24,7 +24,7 @@ pub struct AddressArgs {
     /// Port of the first broker. The other brokers use consecutive ports
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     kafka_port: Option<u16>,
-    /// Address that the brokers bind to, or ZooKeeper if there are no brokers. Use 0.0.0.0 for
+    /// Bind address for the brokers (or for ZooKeeper, if there are no brokers). Use 0.0.0.0 for
     /// clients on other machines or in containers
     #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST)]
     host: Ipv4Addr,
@@ -239,7 +239,8 @@ impl NodeBuilder<'_> {
     fn listener(&mut self, host: Ipv4Addr, advertised: &str) -> Result<Listener, String> {
         let addresses = self.next_addresses(host, self.settings.brokers.len())?;
         if !machine::address::is_loopback(advertised) {
-            // The brokers themselves may not be able to resolve the name.
+            // Map the advertised host name to a local address, because the brokers may not be able
+            // to resolve it.
             for address in &addresses {
                 self.live.map_address(advertised, address.port(), local(*address));
             }
@@ -321,7 +322,7 @@ fn zookeeper_config(
         ("dataDir", "/data"),
         ("clientPortAddress", &client_address.ip().to_string()),
         ("clientPort", &client_address.port().to_string()),
-        // All clients have the same address.
+        // Disable the per-address connection limit, because all clients have the same address.
         ("maxClientCnxns", "0"),
         ("4lw.commands.whitelist", "*"),
         ("extendedTypesEnabled", "true"),

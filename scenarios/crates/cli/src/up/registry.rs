@@ -57,7 +57,7 @@ pub fn write_private_file(path: &Path, text: &str) -> io::Result<File> {
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     let mut file = options.read(true).write(true).create(true).truncate(true).open(&unfinished)?;
     file.write_all(text.as_bytes())?;
-    // Some file systems have no locks.
+    // Ignore errors, because some file systems do not support locks.
     let _ = file.try_lock_shared();
     fs::rename(unfinished, path).map(|()| file)
 }

@@ -167,7 +167,7 @@ struct ScramCredential {
 struct ScramServer {
     users: Users,
     mechanism: ScramMechanism,
-    /// Set between the client-first and client-final messages.
+    /// Present only between the client-first and client-final messages.
     challenge: Option<ScramChallenge>,
     is_complete: bool,
 }

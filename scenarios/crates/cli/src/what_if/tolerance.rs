@@ -30,7 +30,7 @@ pub struct ToleranceArgs {
     /// machine", "any zone", "any disk", "any controller", or specific nodes. Can be repeated
     #[arg(long, value_name = "FAILURE")]
     must_survive: Vec<String>,
-    /// Exit with 1 if stopping these nodes now would make anything unavailable that currently works
+    /// Exit with 1 if stopping these nodes now would cause a new outage
     #[arg(long, value_name = "NODES", conflicts_with = "how")]
     may_restart: Option<String>,
     /// Fail the requirement if an outage lasts longer than this

@@ -41,7 +41,7 @@ fn combined_shards_match_an_unsharded_sweep() {
     let whole = rehearsal(&["sweep", &file, "--seeds", "1..9"]);
     assert_has(
         &whole.out,
-        &["PASS  0 of 9 runs failed (failure rate below 28 % at 95 % confidence)"],
+        &["PASS  0 of 9 runs failed (failure rate below 29 % at 95 % confidence)"],
     );
     let parts = [("1/2", database("a")), ("2/2", database("b"))];
     for (part, database) in &parts {
@@ -109,7 +109,7 @@ fn a_failure_is_saved_replayed_explained_and_shrunk() {
     assert_has(&explained.err, &["The run was first shrunk from"]);
     assert_has(
         &explained.out,
-        &["Cause of the failure (consistent-znode-reads)", "cause       not caused by a step"],
+        &["Cause of the failure (consistent-znode-reads)", "cause       none of the steps"],
     );
 
     let reduced = rehearsal(&["shrink", &saved, "--save", &shrunk, "--json"]);

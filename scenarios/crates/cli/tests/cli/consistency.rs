@@ -206,7 +206,7 @@ fn a_log_shows_progress_and_sigterm_gives_a_partial_report() {
         let mut log = BufReader::new(child.stderr.take().expect("stderr is piped"));
         let mut first_line = String::new();
         log.read_line(&mut first_line).expect("the log is text");
-        // Like `timeout`, send the signal twice.
+        // Send the signal twice, as the `timeout` command does.
         let id = child.id().to_string();
         let killed = Command::new("kill").args(["-TERM", &id, &id]).status();
         assert!(killed.expect("kill is installed").success());

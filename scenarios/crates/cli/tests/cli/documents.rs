@@ -161,7 +161,7 @@ fn other_commands_and_their_options_exist() {
             let help = operation_help.as_ref().or(helps.get(name));
             let options =
                 words.take_while(|word| *word != "--").filter(|word| word.starts_with("--"));
-            // Only builds with the feature `fleet` have this option.
+            // `--fleet` exists only in builds with the `fleet` feature.
             let mut options =
                 options.filter(|option| cfg!(feature = "fleet") || *option != "--fleet");
             let has =

@@ -1,4 +1,5 @@
-//! Restarting `rehearsal up` on the data of a killed or stopped process, and `rehearsal ctl`.
+//! Tests `rehearsal ctl`, and restarting `rehearsal up` on data left by a killed or stopped
+//! process.
 
 mod attacks;
 mod security;

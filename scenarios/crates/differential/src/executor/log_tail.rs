@@ -25,8 +25,8 @@ impl LogTail {
         self.end
     }
 
-    /// Returns the complete batches written since the last poll. If the last batch read has
-    /// disappeared, returns the whole log again. Each batch therefore replaces everything
+    /// Returns the complete batches written since the last poll. If the most recently read batch
+    /// has disappeared, returns the whole log again. Each batch therefore replaces everything
     /// previously read from its offset onwards.
     pub fn poll(&mut self) -> Vec<EncodedBatch> {
         let segments = self.segments();

@@ -151,7 +151,7 @@ fn warm_up(plan: &Plan, cluster: &Cluster, real: &mut RealCluster) -> Result<(),
         }
     }
     for (classes, arguments) in commands {
-        // No node has this name, so the result is ignored.
+        // Use a name that no node has, so that the tool's result is ignored.
         let source = format!("warming up {}", classes[0]);
         real.run_tool(&source, classes, &arguments);
         real.await_event(&source, |_| true)?;
@@ -226,7 +226,7 @@ impl Executor<'_> {
                 }
                 Fault::Latency { from, to, low, high } => {
                     // Round down to ms: loopback already has the default latency, and timers are
-                    // not more precise.
+                    // only accurate to a millisecond.
                     let millis = (low + high).as_millis() / 2;
                     self.latencies.insert((from, to), Duration::from_millis(millis));
                     have_links_changed = true;
@@ -404,7 +404,8 @@ impl Executor<'_> {
                 .insert(format!("{} printed an unexpected line: `{line}`", client.id));
             return;
         };
-        // After a restart, invariants would attribute late events to the new process.
+        // If the client has restarted, invariants would attribute the old process's late events to
+        // the new one.
         let has_successor = is_late && self.real.is_running(&client.id);
         for event in events {
             let is_produced = matches!(event, KafkaClientEvent::Produced { .. });

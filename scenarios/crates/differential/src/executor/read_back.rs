@@ -1,4 +1,5 @@
-//! Reads back a real cluster after the run, using the same client as for a simulated cluster.
+//! Reads back a real cluster's data after the run, using the same client as for a simulated
+//! cluster.
 
 use std::io;
 use std::time::Duration;

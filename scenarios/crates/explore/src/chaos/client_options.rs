@@ -55,7 +55,7 @@ pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_generated:
     }
 }
 
-/// Returns a value with a probability of 1/6.
+/// Returns `Some` with a probability of 1/6, and `None` otherwise.
 fn sometimes<T>(rng: &mut Rng, value: impl FnOnce(&mut Rng) -> T) -> Option<T> {
     rng.random_ratio(1, 6).then(|| value(rng))
 }

@@ -36,7 +36,7 @@ pub const MAINTENANCE_FAULTS: [ChaosFault; 6] = [
 pub const COORDINATOR_FAULTS: [ChaosFault; 4] =
     [ChaosFault::ClientFailure, ChaosFault::Partition, ChaosFault::Stop, ChaosFault::ElectLeaders];
 
-/// A step of the random timeline, and the keyword of its fault.
+/// A step in the random timeline, and the keyword for its fault type.
 pub struct GeneratedFault {
     pub kind: &'static str,
     pub step: Step,
@@ -199,9 +199,10 @@ impl<'a> FaultGenerator<'a> {
         (!self.names.brokers.is_empty()).then_some((at, fault))
     }
 
-    /// Deletes and recreates a topic, in half of the seeds while a broker is down. The topic's
-    /// clients are either stopped during that time or restarted at the end. Otherwise they would
-    /// keep using the epochs, sequence numbers and positions of the old topic (KAFKA-12257).
+    /// Deletes and recreates a topic. In half of the seeds, this happens while a broker is down.
+    /// The topic's clients are either stopped during that time or restarted at the end. Otherwise
+    /// they would keep using the epochs, sequence numbers and positions of the old topic
+    /// (KAFKA-12257).
     fn topic_deletion(
         &self,
         topic: &cluster::Topic,
@@ -364,7 +365,7 @@ impl<'a> FaultGenerator<'a> {
                 let cancel = cancel_reassignment(TOPIC).admin_client(true);
                 steps.push((during_outage, "reassign-partitions", cancel.general()));
             }
-            // The restart must not bring back a node that is lost.
+            // The restart must not bring back a permanently lost node.
             1 if lost.is_empty() => {
                 let failover = stop(Selector::role(Role::Controller)).lasting(part(10));
                 steps.push((during_outage, "stop", failover));
@@ -482,7 +483,7 @@ impl<'a> FaultGenerator<'a> {
             let mut rng = self.rng(number, "at");
             let anywhere = FIRST_FAULT_AT + Duration::from_millis(rng.below(room.max(1)));
             let soon = Duration::from_millis(rng.between(1, 400));
-            // A burst follows the previous fault closely.
+            // In a burst, a fault closely follows the previous one.
             let at = match times.last() {
                 Some(before) if self.swarm.is_burst && rng.random_ratio(3, 4) => *before + soon,
                 _ => anywhere,
@@ -498,7 +499,7 @@ impl<'a> FaultGenerator<'a> {
         let room = self.healed_at.saturating_sub(at).as_millis().max(1);
         let min = min.as_millis().min(room);
         let max = max.as_millis().min(room);
-        // Each order of magnitude is as likely as the others.
+        // All orders of magnitude are equally likely for the duration.
         let mut rng = self.rng(number, "lasts");
         let mut max = max.max(min);
         while max / 4 > min && rng.random_ratio(1, 2) {
@@ -705,8 +706,8 @@ impl<'a> FaultGenerator<'a> {
                 let broker = lost.iter().find(|node| brokers.contains(node));
                 let broker = broker.filter(|_| self.cluster.is_kraft());
                 let step = broker.map(|broker| unregister_broker(Selector::node(broker)));
-                // A running broker would stay unregistered, so do this only after the broker is
-                // lost.
+                // Unregister only a permanently lost broker, because a running one would not
+                // register again.
                 return Vec::from_iter(step.map(|step| step.at(self.healed_at).general()));
             }
             ChaosFault::DeleteTopic | ChaosFault::Roll => {
@@ -746,8 +747,8 @@ impl<'a> FaultGenerator<'a> {
         let start = reassign_partitions(&topic.name, [ids]).partition(partition);
         if rng.random_ratio(1, 3) && self.cluster.topics.iter().all(|topic| topic.sizes.is_empty())
         {
-            // With a throttle below the leader's traffic to all old and new followers, the
-            // reassignment would never finish.
+            // If the throttle were below the leader's total traffic to its old and new followers,
+            // the reassignment would never finish.
             let throttle = self.bytes_per_second() * followers * rng.between(2, 6);
             let verify = verify_reassignment(&topic.name).at(at + lasts).general();
             if !lost.is_empty() || rng.random_ratio(1, 2) {
@@ -763,7 +764,7 @@ impl<'a> FaultGenerator<'a> {
             let first = [start.throttle(low).at(at).general(), verify];
             return first.into_iter().chain(raises).collect();
         }
-        // The command-line tool would reject a broker that is down.
+        // Use the admin client, because the command-line tool would reject a broker that is down.
         let start = start.admin_client(true).at(at).general();
         let cancel = cancel_reassignment(&topic.name).admin_client(true).at(at + lasts).general();
         if rng.random_ratio(1, 4) { vec![start, cancel] } else { vec![start] }

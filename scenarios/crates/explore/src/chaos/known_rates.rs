@@ -17,7 +17,7 @@ const RATES: &[(KnownIssue, u64)] = &[
     (KnownIssue::MinIsrChangeErasesElr, 12),
 ];
 
-/// The rate of each issue that is not in [`RATES`].
+/// The rate assumed for any issue that is not in [`RATES`].
 const RATE_OF_OTHERS: u64 = 10;
 
 /// Out of `runs` runs, the maximum number in which a known issue may occur: four times its recorded

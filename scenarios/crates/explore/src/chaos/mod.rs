@@ -142,7 +142,8 @@ fn generate(
         return Err(ScenarioError::new("[chaos]", message, "add other fault types to `faults`"));
     }
     if base.application.is_some() && base.chaos.is_none() {
-        // These faults can make Kafka lose acknowledged records, whatever the application does.
+        // Omit power loss and disk replacement, which can make Kafka lose acknowledged records,
+        // whatever the application does.
         section
             .faults
             .retain(|fault| ![ChaosFault::PowerLoss, ChaosFault::ReplaceDisk].contains(fault));
@@ -158,7 +159,7 @@ fn generate(
         _ => names.servers.len(),
     };
     let operation = operation.or(swarm.has_roll.then_some(Operation::Restart));
-    // Applications and operations need every node to come back.
+    // Applications under test and maintenance operations need every node to come back.
     let lost = if base.application.is_some() || operation.is_some() {
         Vec::new()
     } else {
@@ -228,7 +229,7 @@ fn generate(
     Ok(add_expectations(scenario, base, &swarm, recovery))
 }
 
-/// Returns what the scenario lacks for a fault type to have any effect.
+/// If a fault type can have no effect in this scenario, returns the missing precondition.
 fn missing_precondition(
     fault: ChaosFault,
     base: &Scenario,
@@ -476,7 +477,7 @@ impl Swarm {
         if has(ChaosFault::UncleanElection) {
             rules.push(LossCause::UncleanElection);
         }
-        // Kafka does not sync records before it acknowledges them.
+        // Kafka does not fsync records before it acknowledges them.
         if is_damaged || has(ChaosFault::PowerLoss) {
             rules.push(LossCause::LostDiskData);
         }

@@ -58,7 +58,8 @@ pub(super) fn steps(
     if last != FINALIZE {
         stages.extend(runbook.rollback_steps(&last, formatted_broker).into_iter().flatten());
     }
-    // If a safeguard blocks forever because replicas are out of sync, `recovers` reports them.
+    // If a safeguard blocks forever because replicas are out of sync, the `recovers` expectation
+    // reports those replicas.
     let is_stuck =
         Condition::done("deadline").and(NumericExpr::UnderReplicatedPartitions.exceeds(0));
     let has_ended = Condition::done(&stages[stages.len() - 1].id).or(is_stuck);

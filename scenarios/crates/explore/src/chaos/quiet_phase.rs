@@ -8,9 +8,10 @@ use scenario::build::{Client, Producer, client, consume};
 use scenario::client::{ClientEntry, ClientWorkload, KnownServers, ProducerWorkload};
 use scenario::{Scenario, ScenarioNames};
 
-/// Enough for Kafka's default timeouts, after TCP has backed off during the faults.
+/// The minimum time allowed for recovery. It covers Kafka's default timeouts, even after TCP has
+/// backed off during the faults.
 const RECOVERY_TIME_MIN: Duration = Duration::from_secs(90);
-/// The margin that is added to a longer timeout.
+/// The margin added to a configured timeout when deriving the recovery time limit.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(45);
 
 /// The server settings, in ms, that determine how long recovery can take.
@@ -93,7 +94,8 @@ pub(super) fn supervised_clients(
     let is_exit = |kind: &ActionKind| matches!(kind, ActionKind::Kill | ActionKind::Stop);
     for step in scenario.steps.iter().filter(|step| is_exit(&step.action.kind)) {
         for name in names.static_nodes(&step.action.targets).into_iter().flatten() {
-            // Healing a later fault restarts the client.
+            // A temporary fault restarts the client when it heals, even if an earlier step removed
+            // the client.
             if step.undo_after.is_some() {
                 removed.remove(&name);
             } else {

@@ -13,7 +13,7 @@ use scenario::{Scenario, ScenarioError};
 
 use super::{is_long_run, stream};
 
-/// Adds the settings and topics that a workload needs to a cluster, and returns the workload's
+/// Extends a cluster with the settings and topics that a workload needs, and returns the workload's
 /// clients. The clients may use the given topic.
 type AddWorkload = fn(build::Cluster, &str, &Protocols, &mut Rng) -> (build::Cluster, Vec<Client>);
 
@@ -102,7 +102,7 @@ pub(super) fn default_scenario(
     if topics.is_empty() && brokers > 0 {
         let replicas = brokers.min(3) as u64;
         for name in ["orders", "payments"].into_iter().take(1 + rng.below(4) as usize / 3) {
-            // Sometimes not every broker has a replica.
+            // In some seeds, use at most two replicas, so that not every broker has one.
             let replicas = if rng.random_ratio(1, 4) { replicas.min(2) } else { replicas };
             let mut topic = topic(name)
                 .partitions(rng.between(1, 3) as i32)
@@ -300,7 +300,7 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
             strict = strict.in_flight(1);
         }
         if rng.random_ratio(1, 3) {
-            // Lingering produces requests with records for several partitions.
+            // A non-zero `linger.ms` results in requests with records for several partitions.
             strict = strict.linger(millis(rng.between(50, 500)));
         }
         if rng.random_ratio(1, 3) {
@@ -329,7 +329,7 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
             clients.push(late.start(secs(rng.between(10, 40))));
         }
         if rng.random_ratio(1, 2) {
-            // Reads everything again, from whichever replica leads after the faults.
+            // This consumer reads everything again, from whichever replica leads after the faults.
             let again = client(&format!("final-consumer-{number}")).does(consume(topic));
             clients.push(again.start(secs(41)));
         }
@@ -583,7 +583,8 @@ fn zookeeper_clients(seed: u64) -> Vec<Client> {
     all.truncate(rng.below(6) as usize);
     let rng = &mut stream(seed, "zookeeper-sessions");
     if rng.random_ratio(1, 3) {
-        // Shorter than syncLimit: a session can expire while its client is connected.
+        // With a timeout shorter than `syncLimit`, a session can expire while its client is
+        // connected.
         all = all.into_iter().map(|client| client.session_timeout(secs(3))).collect();
     }
     if rng.random_ratio(1, 4) {

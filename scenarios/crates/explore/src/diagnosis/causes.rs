@@ -10,9 +10,10 @@ use super::reruns::{OUTAGE_MIN, Rerun, Reruns};
 /// A scenario step that was executed early enough to be a cause.
 struct Candidate<'a> {
     id: &'a str,
-    /// The index of the step's last execution before the effect or, if there is none, of its first.
+    /// The index of the step's last execution before the outage or violation. If there is none, the
+    /// index of its first execution.
     executed: usize,
-    /// Whether that execution happened before the effect started.
+    /// Whether `executed` precedes the start of the outage or violation.
     is_before: bool,
     is_repair: bool,
 }
@@ -38,8 +39,8 @@ pub(super) fn find(subject: Subject, reruns: &mut Reruns<'_>) -> Cause {
         }
     }
     if !found.is_empty() {
-        // List first the latest step without which the problem does not start, and then the other
-        // steps, ordered by how much they prolong the problem.
+        // The direct cause comes first: the latest step without which the problem does not start.
+        // The other steps follow, ordered by how much they prolong the problem.
         let direct = found.iter().position(|(is_direct, _)| *is_direct);
         let first = direct.map(|index| found.remove(index));
         found.sort_by_key(|(_, step)| step.left);
@@ -99,8 +100,8 @@ fn remaining_outage(subject: Subject, rerun: &Rerun, run: &Run) -> Option<Durati
     is_shorter.then_some(left.max(Duration::from_micros(1)))
 }
 
-/// Returns the steps before the effect, latest first, followed by the steps during it. A step that
-/// ends a fault may be needed to expose a failure, but faults are listed first.
+/// Returns the steps before the outage or violation, latest first, followed by the steps during it.
+/// A step that ends a fault may be needed to expose a failure, but faults are listed first.
 fn candidates<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Candidate<'a>> {
     let run = reruns.run;
     let (begins, ends) = match subject {

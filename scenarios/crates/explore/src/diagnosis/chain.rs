@@ -1,4 +1,4 @@
-//! Chooses the events that lead from the causes of a diagnosis to its effect.
+//! Chooses the events that lead from the causing steps to the diagnosed outage or violation.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use report::run_data;
 use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
 
-/// The maximum number of events that are searched, and that are reported.
+/// The maximum number of events to search. At most `REPORTED_MAX` of them are reported.
 const SEARCHED_MAX: usize = 40;
 const REPORTED_MAX: usize = 7;
 
@@ -67,7 +67,7 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
     chain
 }
 
-/// The events that ended an outage or, if there are none, the key events from its start.
+/// The events that ended an outage or, if there are none, the first key events during it.
 fn during(outage: &Outage, end: Option<&TimelineEntry>, run: &Run) -> Vec<usize> {
     let since = outage.from.micros().saturating_sub(OUTAGE_MIN.as_micros());
     if let Some(end) = end.filter(|end| end.step > 0) {

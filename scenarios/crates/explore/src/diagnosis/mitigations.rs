@@ -1,6 +1,6 @@
-//! Proposes changes that address the blockers of an outage, and reports those that improve the run
-//! without making it worse with other seeds or without faults. The same changes are used to verify
-//! which settings determine the outage.
+//! Proposes changes that address what blocked clients during an outage. A change is reported if it
+//! improves the run and does no harm with other seeds or in a fault-free run. The same changes are
+//! used to verify which settings determine the outage.
 
 use cluster::{Cluster, Origin, Property};
 use invariants::blockers::Blocker;
@@ -165,7 +165,7 @@ fn is_robust(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Opti
     if !change.changes_fault() {
         let (before, after) = compare("without faults", &|plan| {
             plan.left_out = plan.steps.iter().map(|step| step.id.clone()).collect();
-            // No step is left to end the run early.
+            // Cap the duration, because no step is left to end the run early.
             plan.duration = plan.duration.min(end);
         })?;
         if !has_no_longer_outages(&before, &after)
@@ -189,8 +189,8 @@ fn is_robust(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Opti
     Some(true)
 }
 
-/// Removes and returns the settings whose change has no effect on the outage. A setting is kept if
-/// no change to it can be tested.
+/// Removes and returns the settings that make no difference to the outage when changed. A setting
+/// is kept if no change to it can be tested.
 pub(super) fn retain_deciding(
     deciding_blockers: &mut Vec<DecidingBlocker>,
     subject: Subject,
@@ -217,7 +217,11 @@ pub(super) fn retain_deciding(
         refuted.iter().map(|deciding_blocker| deciding_blocker.rule.setting.clone()).collect();
     refuted.sort_by_key(|deciding_blocker| deciding_blocker.lasted);
     if let (true, Some(mut longest)) = (deciding_blockers.is_empty(), refuted.pop()) {
-        let effect = format!("changing {} has no effect on the outage", longest.rule.setting);
+        let setting = match longest.rule.setting.split_once('=') {
+            Some((key, value)) if !value.contains('=') => format!("{key} (currently {value})"),
+            _ => longest.rule.setting.clone(),
+        };
+        let effect = format!("changing {setting} has no effect on the outage");
         longest.rule = rules::fact("no single setting is responsible", effect);
         deciding_blockers.push(longest);
     }
@@ -312,7 +316,7 @@ fn proposals(
             let spared = steps.iter().map(|step| spare_a_voter(step, plan));
             spared.chain([more_voters(plan, cluster)]).collect()
         }
-        // Without a blocker, only the `bootstrap.servers` rule has an origin.
+        // If no blocker was found but the rule has an origin, the rule must be `bootstrap.servers`.
         Blocker::None if deciding_blocker.rule.origin.is_some() => {
             vec![Some(Change::AllBootstrapServers)]
         }

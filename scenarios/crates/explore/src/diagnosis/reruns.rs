@@ -12,7 +12,7 @@ use runner::RunObserver;
 use runner::invariant_list::EXPECT;
 use scenario::plan::Plan;
 
-/// Shorter waits do not count as outages.
+/// Waits shorter than this do not count as outages.
 pub(super) const OUTAGE_MIN: Duration =
     Duration::from_micros(history::waits::OUTAGE_MIN.as_micros());
 
@@ -25,7 +25,7 @@ const RERUNS: std::ops::RangeInclusive<u64> = 3..=200;
 /// The number of re-runs for a scenario with an application, where each takes seconds.
 const APPLICATION_RERUNS: u64 = 6;
 
-/// Enough to verify one mitigation.
+/// The minimum number of re-runs reserved for verification, which is enough for one mitigation.
 const VERIFICATIONS_MIN: u64 = 8;
 
 pub(super) struct Reruns<'a> {
@@ -33,7 +33,8 @@ pub(super) struct Reruns<'a> {
     pub plan: &'a Plan,
     pub cluster: &'a Cluster,
     left: u64,
-    /// A separate budget, so that the search for causes cannot starve verification.
+    /// The re-runs left for verification. This budget is separate, so that the search for causes
+    /// cannot starve verification.
     verifications_left: u64,
     done: SortedMap<String, Rc<Rerun>>,
 }

@@ -146,7 +146,7 @@ pub fn search(
     }))
 }
 
-/// A run with the scenario that replays it.
+/// A run, together with the scenario that replays it.
 #[derive(Clone)]
 struct Trial {
     run: Run,
@@ -158,8 +158,8 @@ impl Trial {
         self.run.application.as_deref().expect("the scenario has an application")
     }
 
-    /// Whether the only violation is an early commit. A crash at the right moment would turn that
-    /// into a loss, which is a more convincing result.
+    /// Whether the only violation is an offset committed too early. A crash at the right moment
+    /// would turn that into a lost record, which is a more convincing result.
     fn is_only_at_risk(&self) -> bool {
         matches!(&self.run.violations[..], [only] if only.invariant == AT_RISK.name)
     }
@@ -373,8 +373,8 @@ impl Searcher<'_> {
             if trial.is_only_at_risk() {
                 end.fetch_min(index.max(worst_crashes), Relaxed);
             } else if trial.run.verdict == Verdict::Fail {
-                // If runs are reproducible, so is the result: it is the first injection point that
-                // fails.
+                // If runs are reproducible, always report the first failing injection point in the
+                // list, so that the result is reproducible too.
                 end.fetch_min(if trial.run.is_reproducible() { index } else { 0 }, Relaxed);
             }
             let outcome = trial.outcome(&points[index]);

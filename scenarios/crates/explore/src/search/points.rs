@@ -118,8 +118,9 @@ impl<'a> Points<'a> {
         Duration::from_millis(session.into()) + Duration::from_secs(8)
     }
 
-    /// Kills the first instance until its session expires. A restarted process would have to wait
-    /// for the old session anyway, and simulating time without a running process costs nothing.
+    /// Kills the first instance and keeps it down until its session expires. A restarted process
+    /// would have to wait for the old session anyway, and simulating time without a running process
+    /// costs nothing.
     fn kill_program(&self) -> Step {
         kill(self.first_node()).lasting(self.beyond_session())
     }

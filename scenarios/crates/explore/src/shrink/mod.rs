@@ -35,7 +35,7 @@ pub struct ShrunkScenario {
     pub scenario: Scenario,
     /// The violation that the minimal scenario reproduces.
     pub violation: Violation,
-    /// The number of steps, before and after.
+    /// The number of steps before and after shrinking.
     pub steps: (usize, usize),
     /// The number of runs that shrinking took.
     pub runs: u64,
@@ -220,7 +220,7 @@ impl Shrinker<'_> {
     fn try_candidate(&mut self, mut candidate: Scenario) -> bool {
         let Some(run) = self.run(&mut candidate) else { return false };
         let (wanted, _) = &self.last;
-        // A different reason would be a different failure.
+        // A violation with a different reason counts as a different failure.
         let same = run.main_violation().filter(|violation| {
             !run.violations.is_empty() && violation.identity() == wanted.identity()
         });

@@ -46,7 +46,7 @@ impl BatchInfo {
         (self.base_offset, self.count, self.crc) == (other.base_offset, other.count, other.crc)
     }
 
-    /// Whether the two batches differ. An unknown batch matches everything.
+    /// Whether the two batches differ. A batch with unknown contents matches any batch.
     pub fn contradicts(&self, other: &Self) -> bool {
         let known = self.epoch != LeaderEpoch::UNKNOWN && other.epoch != LeaderEpoch::UNKNOWN;
         known && self != other
@@ -206,7 +206,7 @@ impl Batches {
         self.batches.split_off(index)
     }
 
-    /// Truncates the log to this offset, or extends it with an unknown batch.
+    /// Makes the log end at `end`, by truncating it or by appending a batch with unknown contents.
     pub fn extend_to(&mut self, end: Offset) {
         if end <= self.end {
             self.truncate(end);

@@ -54,8 +54,8 @@ pub struct ObservedBroker {
     pub was_shutdown_clean: bool,
     /// `log.dirs`
     pub log_dir: String,
-    /// The highest `metadata.version` that the broker's release supports. Set once a step changes
-    /// the release.
+    /// The highest `metadata.version` that the broker's release supports. Set once a scenario step
+    /// changes the release.
     pub metadata_version_max: Option<i16>,
     /// The damage to the broker's disk since it last loaded its logs.
     pub disk_damage: DiskDamage,

@@ -179,7 +179,7 @@ pub struct PendingBatch {
     pub first_sent_at: Option<Instant>,
     /// When the batch was last sent, and to which broker; `None` while it waits for a retry.
     pub last_sent: Option<(Instant, BrokerId)>,
-    /// The number of batches in that broker's log at the time of sending.
+    /// The number of batches in the receiving broker's log when this batch was sent.
     pub receiver_batches_before: usize,
 }
 
@@ -811,7 +811,8 @@ impl ObservedKafkaClient {
         self.consuming_mut(key, now.at).empty_at = now.at;
     }
 
-    /// The consumer does not fetch while its application is busy.
+    /// Postpones the next expected fetch, because a consumer does not fetch while its application
+    /// is busy.
     pub(super) fn fetch_deferred(&mut self, key: PartitionKey, busy_for: Duration, now: Moment) {
         self.fetch_succeeded(key, now);
         self.consuming_mut(key, now.at).fetch_due_at += busy_for;

@@ -172,8 +172,8 @@ impl ClusterLimits {
         self.session_timeout + self.tick_time.saturating_mul(2) + Duration::from_secs(5)
     }
 
-    /// A fault of at most this duration does not expire any session, so it delays the cluster only
-    /// for its own duration.
+    /// The longest that a fault can last without expiring any session. Such a fault delays the
+    /// cluster only while it lasts.
     pub fn brief_fault_time(&self) -> Duration {
         self.session_timeout.divided_by(4)
     }

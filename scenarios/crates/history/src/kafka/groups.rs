@@ -37,8 +37,8 @@ struct ObservedGroup {
 }
 
 impl ObservedGroups {
-    /// The time of the oldest second-to-last offset commit among the group's partitions. Any
-    /// earlier loss of the group's state no longer matters.
+    /// The time since which the group has committed offsets at least twice for each of its
+    /// partitions. Any earlier loss of the group's state no longer matters.
     pub fn rewritten_at(&self, group: &str) -> Instant {
         let own = self.commit_times.iter().filter(|((id, _), _)| **id == *group);
         own.map(|(_, [before_last, _])| *before_last).min().unwrap_or_default()

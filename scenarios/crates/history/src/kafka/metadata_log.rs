@@ -119,8 +119,8 @@ impl KafkaState {
                         let ends_transaction = matches!(record, MetadataRecord::EndTransaction(_));
                         self.changes
                             .push(StateChange::RecordCommitted(Offset(offset), record.into()));
-                        // The last batch of the metadata copy may also contain the first changes
-                        // made after the copy.
+                        // In a migration, the last batch of the metadata copied from ZooKeeper may
+                        // also contain the first changes made after the copy.
                         if ends_transaction && self.migration.is_some() {
                             self.apply_delta(&std::mem::take(&mut delta), Offset(offset));
                             self.maybe_hand_to_kraft();

@@ -50,9 +50,9 @@ pub struct ObservedMigration {
     pub hybrid_deletions: SortedSet<Arc<str>>,
     /// The number of times that all controller disks were wiped while ZooKeeper owned the metadata.
     pub replaced_quorums: u64,
-    /// The partitions whose epoch jumped in a rollback.
+    /// The partitions whose epoch jumped in a rollback to ZooKeeper.
     pub jumped_partitions: SortedSet<TopicPartition>,
-    /// The brokers that have not restarted since that rollback.
+    /// The brokers that have not restarted since the rollback to ZooKeeper.
     pub brokers_of_rollback: SortedSet<NodeId>,
 }
 
@@ -144,7 +144,7 @@ impl ObservedMigration {
         self.znodes.insert(path.into(), (data, version));
     }
 
-    /// The first difference between the znodes and the image.
+    /// The first difference between the znodes and the KRaft metadata image.
     pub fn difference(&self, image: &MetadataImage) -> Option<Message> {
         let names = self.znodes.keys().filter_map(|path| path.strip_prefix("/brokers/topics/"));
         for name in names.filter(|name| !name.contains('/') && !image.topics.contains_key(*name)) {

@@ -121,7 +121,8 @@ pub struct KafkaState {
     /// Replicas of topics that were deleted in KRaft mode, each mapped to the retired partition
     /// that now holds it.
     pub retired_replicas: SortedMap<(BrokerKey, PartitionKey), PartitionKey>,
-    /// The retired partitions of those topics, keyed by topic id and partition number.
+    /// The retired partitions of topics that were deleted in KRaft mode, keyed by topic id and
+    /// partition number.
     retired_partitions: SortedMap<(Uuid, i32), PartitionKey>,
     pub clients: Vec<ObservedKafkaClient>,
     pub readers: Vec<Reader>,
@@ -160,8 +161,8 @@ pub struct KafkaState {
     racks: SortedMap<BrokerId, Option<Arc<str>>>,
     /// Unclean elections that an operator requested and that have not been confirmed yet.
     unclean_requests: Vec<(ClientKey, Arc<Command>)>,
-    /// The history of metadata owners, with the time each took over. ZooKeeper is the owner before
-    /// the first entry.
+    /// The systems that have owned the metadata, each with the time at which it took over.
+    /// ZooKeeper is the owner before the first entry.
     owners: Vec<(Instant, MetadataOwner)>,
     losses: Vec<LostRecords>,
     node_roles: Vec<NodeRole>,
@@ -544,8 +545,8 @@ impl KafkaState {
         }
     }
 
-    /// Called when replica roles or the stored partition state change. Finds the leader that both
-    /// agree on, which must have all committed records.
+    /// Called when replica roles or the stored partition state change. Finds the leader on which
+    /// the roles and the stored state agree, which must have all committed records.
     fn update_confirmed_leader(&mut self, key: PartitionKey) {
         self.topology_version += 1;
         let partition = self.partition(key);
@@ -678,8 +679,8 @@ impl KafkaState {
         self.clients[index].process_started(&assigned, now);
     }
 
-    /// Records that a client is about to exit with an error. This does not count as an outage if
-    /// its successor fenced it.
+    /// Records that a client is about to exit with an error. The exit does not count as an outage
+    /// if the client was fenced by its successor.
     pub fn client_crashes(&mut self, node: NodeId, now: Instant) {
         let NodeRole::Client(key) = self.role_of(node) else { return };
         if self.client(key).topic.is_some() && !self.has_successor(node) {
@@ -782,8 +783,8 @@ impl KafkaState {
                 self.clients[index].has_abandoned_request = true;
             }
             KafkaClientEvent::AdminCommandFinished { id, result } => {
-                // A tool that takes longer may have retried its request, so a duplicate can still
-                // arrive.
+                // A tool that takes longer than `SINGLE_ATTEMPT_TIME` may have retried its request,
+                // so a duplicate can still arrive.
                 let is_single_attempt = !self.clients[index].has_abandoned_request
                     && now.at <= self.clients[index].started_at + guarantees::SINGLE_ATTEMPT_TIME;
                 self.clients[index].call_ended(now);

@@ -52,8 +52,8 @@ pub struct ObservedPartition {
     /// by a confirmed leader.
     taints: Vec<Taint>,
     confirmed_loss_events: usize,
-    /// Whether a replica's disk has corrupted data. Other replicas may have replicated the
-    /// corruption.
+    /// Whether data on a replica's disk has been corrupted. Other replicas may have fetched the
+    /// corrupt data.
     pub may_be_corrupt: bool,
     /// The end offset of the records that were on the corrupted disk.
     pub corrupt_before: Offset,
@@ -129,7 +129,7 @@ pub struct ObservedReplica {
     /// The ISR that the replica uses while it is the leader.
     pub isr: Option<Arc<[BrokerId]>>,
     pub isr_keys: Vec<BrokerKey>,
-    /// Whether the partition is blocked until ZooKeeper replies.
+    /// Whether the partition is blocked until ZooKeeper replies to an ISR update.
     pub isr_update_pending: bool,
     /// The offset range that was lost from the disk. Cleared once the replica has caught up again.
     pub lost_range: Option<LostRange>,
@@ -138,8 +138,8 @@ pub struct ObservedReplica {
     pub gaps_before_epochs: Vec<Range<Offset>>,
     /// The batches removed by the last truncation in this incarnation.
     truncated: Vec<BatchInfo>,
-    /// The number of committed batches compared with the replica's log so far, and the log index
-    /// reached.
+    /// How far the replica's log has been compared with the committed batches: the number of
+    /// committed batches compared, and the index reached in the log.
     compared: (usize, usize),
     is_divergence_reported: bool,
 }
@@ -448,8 +448,8 @@ impl ObservedPartition {
         self.batches_lost(lost, false)
     }
 
-    /// Called when a leader acknowledges records. Returns whether that leader has the records. Also
-    /// returns any of them that are already lost, and the leader that lacks those.
+    /// Called when a leader acknowledges records. Returns whether that leader has the records. If
+    /// some of them are already lost, also returns those records and the leader that lacks them.
     pub(super) fn ack_sent(
         &mut self,
         broker: BrokerKey,
@@ -504,7 +504,7 @@ impl ObservedPartition {
         (has_them, other_leader.unwrap_or(broker), self.batches_lost(lost, false))
     }
 
-    /// Whether any leader acknowledged this content at this offset.
+    /// Whether any leader acknowledged a batch with this checksum at this offset.
     pub fn was_acked(&self, base: Offset, crc: u32) -> bool {
         let committed = self.committed.containing(base);
         committed.is_some_and(|batch| {
@@ -513,7 +513,8 @@ impl ObservedPartition {
             || self.lost_batches.contains(&(base, crc))
     }
 
-    /// Whether this acknowledged content is missing on a later leader, and not just deleted.
+    /// Whether this acknowledged batch is missing on a later leader. A batch that was merely
+    /// deleted does not count.
     pub fn was_lost(&self, base: Offset, crc: u32) -> bool {
         base >= self.deleted_before && self.lost_batches.contains(&(base, crc))
     }
@@ -809,7 +810,8 @@ impl ObservedPartition {
         found
     }
 
-    /// Called when a log is truncated. The part beyond its end must be compared again.
+    /// Called when a log is truncated. Everything beyond the new end must be compared with the
+    /// committed batches again.
     fn reset_comparison(&mut self, broker: BrokerKey) {
         let Some(replica) = self.replicas.get_mut(broker.index()) else { return };
         let index = replica.compared.1.min(replica.log.len());
@@ -822,7 +824,8 @@ impl ObservedPartition {
 
 impl ObservedReplica {
     /// Whether the replica has all records that `other` has below `end`. Comparing the last batch
-    /// is enough, because `log-matching` ensures that everything before it is equal as well.
+    /// is enough, because the `log-matching` invariant ensures that everything before it is equal
+    /// as well.
     fn contains(&self, other: &Self, end: Offset) -> bool {
         if end <= self.log_start || end <= other.log_start {
             return true;

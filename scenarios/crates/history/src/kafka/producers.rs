@@ -123,7 +123,7 @@ impl KafkaState {
         copies.max(1)
     }
 
-    /// Records a failed attempt to send a batch, possibly with an error from a broker.
+    /// Records a failed attempt to send a batch, and the broker's error if there is one.
     fn attempt_failed(
         &mut self,
         client: ClientKey,

@@ -340,7 +340,7 @@ impl KafkaState {
         Some(self.find_partition(topic, partition)?.leader_replica()?.log.end())
     }
 
-    // -- readers
+    // -- consumer groups and standalone consumers
 
     pub fn group_metric(&self, group: &str, metric: GroupMetric) -> Option<u64> {
         if metric != GroupMetric::Skipped {
@@ -392,7 +392,8 @@ impl KafkaState {
         missing
     }
 
-    /// Whether a started reader has yet to discover an added partition that contains records.
+    /// Whether a reader that has already started has yet to discover a newly added partition that
+    /// contains records.
     pub fn has_unnoticed_partition(&self, reader: &Reader) -> bool {
         reader.has_started
             && self.partitions_of(reader).into_iter().any(|key| {

@@ -1,5 +1,5 @@
-//! Record accounting for readers. A reader is a consumer group or a standalone consumer, and each
-//! committed record in its topic counts as read, skipped or unread.
+//! Tracks whether each committed record has been read, skipped or not yet read by a [`Reader`]: a
+//! consumer group or a standalone consumer.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -53,8 +53,8 @@ impl KafkaState {
                     continue;
                 };
                 let change = known.reassignments.get(number).cloned();
-                // Otherwise the replicas were only reordered, or the reassignment completed or was
-                // cancelled.
+                // With no reassignment in progress, a valid change adds no replica: it reorders the
+                // replicas, or completes or cancels a reassignment.
                 if change.is_some() || replicas.iter().all(|id| before.contains(id)) {
                     started.push(StateChange::ReassignmentStarted {
                         at: self

@@ -178,7 +178,8 @@ impl KafkaState {
             }
         }
         let partition = &mut self.partitions[at.partition.index()];
-        // A truncation lowers the high watermark, and more truncations may follow.
+        // Check for divergence only when the high watermark advances. A truncation lowers it, and
+        // more truncations may follow.
         if to > was
             && let Some(from) = partition.new_divergence(at.broker, to)
         {

@@ -87,7 +87,7 @@ pub enum StateChange {
         at: ReplicaKey,
         follower: BrokerId,
     },
-    // A leader uses a new ISR.
+    // A leader started using a new ISR.
     LeaderIsrChanged(ReplicaKey),
     // A leader acknowledged records to a producer, with acks=all if `is_all`.
     AckSent {
@@ -204,7 +204,7 @@ pub enum StateChange {
         id: i64,
     },
     TransactionStored(Box<StoredTransaction>),
-    // A coordinator starts aborting a transaction in this producer epoch on its own initiative.
+    // A coordinator, on its own initiative, starts aborting a transaction in this producer epoch.
     ProducerFenced {
         by: BrokerKey,
         id: Arc<str>,
@@ -389,7 +389,7 @@ pub struct RoleChange {
     /// The previous epoch in this incarnation.
     pub previous_epoch: LeaderEpoch,
     pub high_watermark: Offset,
-    /// Whether the partition exists in ZooKeeper.
+    /// Whether the partition's topic exists in ZooKeeper.
     pub topic_exists: bool,
 }
 

@@ -67,7 +67,8 @@ pub struct ObservedTransaction {
     /// The outcome that the application last requested, and whether that call has returned.
     pub requested: Option<TransactionResult>,
     pub is_confirmed: bool,
-    /// A newer producer with the same transactional id that was stored before that call, if any.
+    /// A newer producer with the same transactional id, if one was stored before the application
+    /// asked to end the transaction.
     pub fenced_by: Option<ProducerIdAndEpoch>,
     /// One of the transaction's batches that a marker committed, and one that a marker aborted.
     pub committed: Option<BatchKey>,
@@ -176,8 +177,8 @@ impl ObservedTransactions {
         later.find_map(|&(_, (_, base, crc))| (log.containing(base)?.crc == crc).then_some(base))
     }
 
-    /// The time since which two producer epochs higher than all previous ones have been stored. Any
-    /// earlier loss of the transactional id's state no longer matters.
+    /// When the previous highest producer epoch was first stored. A higher one has been stored
+    /// since. Any earlier loss of the transactional id's state no longer matters.
     pub fn rewritten_at(&self, id: &str) -> Instant {
         self.highest.get(id).map_or(Instant::ZERO, |(_, [before_last, _])| *before_last)
     }

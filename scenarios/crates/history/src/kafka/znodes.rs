@@ -237,7 +237,7 @@ impl KafkaState {
         match znode {
             KafkaZnode::Controller => self.ephemerals.controller = None,
             KafkaZnode::ControllerEpoch => {}
-            // A broker that has not read the notification by now will never see it.
+            // A broker that has not read the notification before its deletion will never see it.
             KafkaZnode::ConfigChange => {
                 self.topics.values_mut().for_each(|topic| topic.is_config_announced = false);
             }

@@ -255,7 +255,7 @@ impl Invariant for OperationCompletion {
                 if cx.has_exceeded((index, usize::MAX), name, limit, applies) {
                     cx.fail(message!(
                         "deletion-stuck",
-                        "{name} is not deleted, although its brokers have been healthy for \
+                        "{name} has not been deleted, although its brokers have been healthy for \
                              {limit}"
                     ));
                 }
@@ -291,7 +291,7 @@ declare_invariant! {
 pub struct BrokerCleanup {
     /// The epochs in the last control request that each broker applied.
     channels: SortedMap<BrokerKey, ControlEpochs>,
-    /// The topics in the metadata caches, each with the incarnation of its broker.
+    /// The topics in each broker's metadata cache, with that broker's incarnation.
     listed: SortedMap<(BrokerKey, Arc<str>), u64>,
     leftovers: Vec<Leftover>,
     next_id: usize,
@@ -535,7 +535,7 @@ pub struct LeadershipHandover {
 
 /// A leader election that was possible when a shutdown started.
 struct Handover {
-    /// An index into the partitions.
+    /// An index into `KafkaState::partitions`.
     partition: usize,
     state: ZkState,
     from: BrokerKey,

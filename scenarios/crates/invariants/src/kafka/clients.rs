@@ -18,8 +18,8 @@ use crate::invariant::{Invariant, InvariantContext, PermissibleLoss, declare_inv
 use crate::skip::SkipReason;
 
 declare_invariant! {
-    /// Applications store these offsets in databases and other topics. Example bug: the leader
-    /// returns the offset after the batch.
+    /// Applications store the offsets of acknowledged records in databases and other topics.
+    /// Example bug: the leader returns the offset after the batch.
     AckedOffset {
         name: "acknowledged-offset",
         rule: "Acknowledged records are stored at the offset returned to the producer.",
@@ -319,7 +319,7 @@ impl Invariant for RefusalReasons {
     }
 }
 
-/// The producer, the batch number and its position (`orders-0:7`).
+/// The producer, the batch number and the batch's position (`orders-0:7`).
 fn describe<'a>(batch: &ClientBatch, kafka: &'a KafkaState) -> (&'a str, u64, String) {
     let name = &kafka.partition(batch.partition).name;
     (&kafka.client(batch.client).name, batch.number, format!("{name}:{}", batch.base))
@@ -529,7 +529,7 @@ pub struct FetchWait {
     connected_since: SortedMap<ClientKey, Instant>,
 }
 
-/// Shorter timeouts can expire on links that count as healthy.
+/// A request timeout shorter than this can expire even on a link that counts as healthy.
 const FETCH_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
 impl Invariant for FetchWait {

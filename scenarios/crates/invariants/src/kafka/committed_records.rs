@@ -163,7 +163,7 @@ declare_invariant! {
     /// reassignment has replaced it.
     IsrCompleteness {
         name: "isr-has-committed-records",
-        rule: "Every replica in the stored ISR has all records below the high watermark.",
+        rule: "Every replica in the ISR has all records below the high watermark.",
         subscription: Kafka(
             HighWatermarkMoved { as_leader: true, .. }
                 | RoleChanged(..)
@@ -365,7 +365,8 @@ fn check_records(
     }
 }
 
-/// Returns `true`, and records a skip, if a replica is not required to have the committed records.
+/// Returns `true` if a replica is not required to have the committed records, and records that the
+/// invariant skipped it.
 #[cold]
 pub(super) fn skips_replica(
     broker: BrokerKey,
@@ -502,11 +503,11 @@ impl Invariant for CommittedTruncation {
 declare_invariant! {
     /// The leader's in-memory ISR includes every member of the ISR stored in the cluster metadata.
     ///
-    /// Otherwise records are committed although a potential future leader does not have them.
-    /// Example bug: the leader removes a slow follower from its ISR without updating ZooKeeper.
+    /// Otherwise records could be committed that a future leader does not have. Example bug: the
+    /// leader removes a slow follower from its ISR without updating ZooKeeper.
     MaximalIsr {
         name: "leader-waits-for-isr",
-        rule: "A leader waits for every replica in the stored ISR.",
+        rule: "A leader waits for every replica that the cluster metadata lists in the ISR.",
         subscription: Kafka(LeaderIsrChanged(_) | PartitionStateChanged { .. }),
         exempt_during: [LostMetadata],
     }
@@ -514,7 +515,7 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct MaximalIsr {
-    /// The last ISR of each epoch that has ended.
+    /// The final ISR of each past leader epoch.
     last_isrs: SortedMap<(PartitionKey, LeaderEpoch), Vec<BrokerId>>,
 }
 
@@ -552,7 +553,8 @@ impl Invariant for MaximalIsr {
             let name = &kafka.broker(*member).name;
             cx.fail(message!(
                 "isr-shrunk-locally",
-                "{who} has removed {name} from its ISR, but the stored ISR still has it"
+                "{who} has removed {name} from its local ISR without updating the cluster \
+                 metadata"
             ));
         }
     }
@@ -746,7 +748,8 @@ impl Invariant for RetentionTime {
     }
 }
 
-/// Returns `true`, and records a skip, if a broker may still be using the topic's previous config.
+/// Returns `true` if a broker may still be using the topic's previous config, and records that the
+/// invariant was skipped.
 fn skips_new_config(at: ReplicaKey, cx: &mut InvariantContext<'_>) -> bool {
     let kafka = &cx.state.kafka;
     let name = &kafka.partition(at.partition).name;

@@ -309,7 +309,7 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct PartitionGrowth {
-    /// The targets of all reassignments so far.
+    /// The target replica lists of all reassignments so far, keyed by partition.
     targets: SortedMap<TopicPartition, Vec<Arc<[BrokerId]>>>,
 }
 
@@ -450,7 +450,7 @@ fn leftovers(topic: &Arc<str>, kafka: &KafkaState) -> Option<Message> {
     if deleted_topic(topic, kafka)?.config.is_some() {
         return Some(message!(
             "deleted-config-kept",
-            "{topic} is deleted, but /config/topics/{topic} still exists"
+            "{topic} was deleted, but /config/topics/{topic} still exists"
         ));
     }
     let partitions = kafka.partitions.iter().filter(|partition| partition.name.topic == *topic);
@@ -462,7 +462,7 @@ fn leftovers(topic: &Arc<str>, kafka: &KafkaState) -> Option<Message> {
     let name = &replicas.next()?.0.name;
     Some(message!(
         "deleted-topic-has-replica",
-        "{topic} is deleted, but {name} still has a replica"
+        "{topic} was deleted, but {name} still has a replica"
     ))
 }
 

@@ -6,7 +6,7 @@ use locales::message;
 
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 
-/// Whether a follower is in the stored ISR, as known to the leader `at`.
+/// Whether a follower is in the committed ISR, as known to the leader `at`.
 fn is_in_sync(follower: BrokerId, at: ReplicaKey, kafka: &KafkaState) -> Option<bool> {
     Some(kafka.replica(at)?.isr.as_deref()?.contains(&follower))
 }

@@ -59,7 +59,7 @@ pub struct GroupProgress {
 #[derive(Default)]
 struct CommitBounds {
     last_accepted: Offset,
-    /// The lowest offset that a new coordinator may have.
+    /// The lowest committed offset that a new coordinator may legitimately have.
     lowest: Option<Offset>,
 }
 
@@ -144,8 +144,9 @@ impl Invariant for GroupProgress {
                             );
                             cx.report(Detection::new(message).about(state));
                         }
-                        // A restarted process is a new member. It receives the epoch of the last
-                        // assignment until `group.consumer.assignment.interval.ms` has elapsed.
+                        // A restarted process is a new member. It receives the group's previous
+                        // assignment epoch until `group.consumer.assignment.interval.ms` has
+                        // elapsed.
                         (true, false)
                             if (member.has_consumer_protocol || !member.is_static)
                                 && *started_at != member.started_at => {}
@@ -271,8 +272,8 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct CoordinatorLeads {
-    /// The time of the last role change. A coordinator might not have been notified of it yet at
-    /// that instant.
+    /// When a replica last changed its role or a broker last applied a control request. At that
+    /// instant, the group coordinator may not have been notified yet.
     roles_changed_at: Instant,
 }
 
@@ -558,7 +559,8 @@ declare_invariant! {
     /// Otherwise newly added partitions are never consumed. Example bug: the assignment is computed
     /// only once.
     ///
-    /// A group is skipped after a fault on one of its static members: a restarted group leader does
+    /// This invariant is not evaluated for a group after one of its static members has failed,
+    /// because a restarted group leader does
     /// not watch for new partitions (KAFKA-13435) and, since KIP-814, misses partitions that were
     /// added while it was down. With the consumer protocol, the coordinator assigns the partitions
     /// instead.
@@ -768,7 +770,7 @@ impl Invariant for GroupGaps {
                 let name = &kafka.partition(partition).name;
                 let message = message!(
                     "group-skipped",
-                    "group {group} has skipped the committed offsets {from} to {to} of {name}",
+                    "group {group} skipped committed records at offsets {from} to {to} of {name}",
                     group = group.name,
                     from = offsets.start,
                     to = offsets.end

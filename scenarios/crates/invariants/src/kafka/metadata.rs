@@ -36,16 +36,17 @@ pub struct MetadataPropagation {
     changed_at: Instant,
     /// `None` while all caches are known to be up to date.
     next_comparison_at: Option<Instant>,
-    /// The partition state that a cache is missing and since when, keyed by broker and partition.
-    /// The time is [`Instant::NEVER`] once the violation has been reported.
+    /// The partition state that a broker's metadata cache is missing and when it was first missing,
+    /// keyed by broker and partition. The time is [`Instant::NEVER`] once the violation has been
+    /// reported.
     outdated: SortedMap<(BrokerKey, usize), (ZkState, Instant)>,
 }
 
 /// A leader and its ISR.
 type CachedLeader = (BrokerId, Arc<[BrokerId]>);
 
-/// Covers 5 s without an ISR change plus 2.5 s until the next propagation check, even on a slow
-/// clock.
+/// The time allowed for propagating an ISR change. The leader waits for 5 s without further changes
+/// and checks every 2.5 s; the rest allows for a slow clock.
 const PROPAGATION_TIME: Duration = Duration::from_secs(15);
 
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(2);

@@ -15,7 +15,7 @@ use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::skip::SkipReason;
 
 declare_invariant! {
-    /// A partition's leader is in its stored ISR, which contains only assigned replicas. The ISR is
+    /// A partition's leader is in its ISR, which contains only assigned replicas. The ISR is
     /// never empty, unless eligible leader replicas are enabled.
     ///
     /// Example bugs: the last replica is removed from the ISR; a broker outside the ISR is made
@@ -319,7 +319,7 @@ impl Invariant for StaleLeader {
             StateChange::RoleChanged(at, role) if role.is_leader => {
                 cx.mark_evaluated_if(role.epoch > LeaderEpoch(0));
                 if let Some(message) = second_leader(at, &cx.state.kafka) {
-                    // This violation does not depend on any record.
+                    // This violation involves no records, so its offset range is empty.
                     let offsets = Offset::ZERO..Offset::ZERO;
                     let nothing = Subject::Records { partition: at.partition, offsets };
                     cx.report(Detection::new(message).about([nothing]));

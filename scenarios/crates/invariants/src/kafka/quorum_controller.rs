@@ -50,7 +50,7 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct ActiveIsrMembers {
-    /// Brokers that have been fenced since before a migration copied the metadata. The migration
+    /// Brokers that were fenced when a migration copied the metadata, and still are. The migration
     /// copies every ISR unchanged.
     fenced_in_copy: Vec<BrokerId>,
 }
@@ -312,7 +312,7 @@ impl Invariant for CommittedResponses {
             let who = &controller.name;
             cx.fail(message!(
                 "response-before-commit",
-                "{who} responds to {api} before its record at {offset} is committed"
+                "{who} responds to {api} before its record at offset {offset} is committed"
             ));
         }
     }
@@ -405,7 +405,8 @@ impl LastingEligibility {
             return None;
         }
         cx.mark_evaluated();
-        // A registration follows the changes that it causes, in the same batch.
+        // A broker's registration record follows the partition changes that it causes, in the same
+        // batch.
         let registers = |id: BrokerId| {
             let process =
                 |image: &MetadataImage| image.brokers.get(&id).map(|broker| broker.incarnation_id);

@@ -61,7 +61,7 @@ impl Invariant for ReplicaAgreement {
         let corrupt =
             corrupt.is_some_and(|batch| kafka.may_have_corrupt_epoch(at.partition, batch));
         // A leader cannot determine the end offset of an epoch that retention has deleted. The
-        // follower deletes these records after its next fetch.
+        // follower deletes that epoch's records after its next fetch.
         let first_kept = replica.log.containing(partition.deleted_before);
         let leader = partition.leader_replica();
         let agrees = |batch| {
@@ -210,8 +210,8 @@ fn epoch_cache_mismatch(
     let kafka = &cx.state.kafka;
     let cache = &opened.recovered.epochs;
     let ascends = cache.is_sorted_by(|entry, next| entry.0 < next.0 && entry.1 < next.1);
-    // After a crash, the log start offset may move back. The cache no longer contains the epochs in
-    // that range.
+    // After a crash, the log start offset may move back. The leader epoch cache no longer covers
+    // the records that reappear.
     let deleted_before = kafka.partition(at.partition).deleted_before;
     let mut epochs =
         opened.epochs.iter().enumerate().filter(|(_, (_, start))| *start >= deleted_before);
@@ -514,8 +514,8 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct FlushBeforeAck {
-    /// Suspected violations. Disk state is observed after a simulation step, which may also have
-    /// appended the next batch.
+    /// Violations that are not confirmed yet. The disk is inspected only after a simulation step,
+    /// and that step may already have appended the next batch.
     suspected: Vec<(ReplicaKey, Instant, Message)>,
 }
 

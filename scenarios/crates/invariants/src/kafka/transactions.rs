@@ -1,5 +1,5 @@
-//! Transaction guarantees (KIP-98). They depend on the logs, so each violation lists the records
-//! and the coordinator state that it depends on.
+//! Transaction guarantees (KIP-98). They hold only if the logs are intact, so each violation lists
+//! the records and the coordinator state that it depends on.
 
 use std::sync::Arc;
 

@@ -21,8 +21,8 @@ pub(super) struct ControllerCauses {
     cancelled: SortedMap<TopicPartition, Vec<BrokerId>>,
     /// The brokers whose startup a controller detected most recently.
     started: Vec<BrokerId>,
-    /// Reassignments that the controller with this epoch did not resume when their partitions got
-    /// an initial ISR.
+    /// Reassignments that were not resumed when their partitions got an initial ISR, each with the
+    /// controller epoch at the time.
     not_resumed: SortedMap<TopicPartition, ControllerEpoch>,
     /// The leader epoch in which an ISR write was stored but then reported as a conflict. Cleared
     /// when the leader updates its ISR.
@@ -31,7 +31,7 @@ pub(super) struct ControllerCauses {
     /// restart.
     removed_leaders: SortedMap<(TopicPartition, BrokerId), RemovedLeader>,
     partition_increases: Vec<PartitionIncrease>,
-    /// The topic configs, by topic and key, for which a broker read a stale value.
+    /// The (topic, config key) pairs for which a broker read a stale value.
     outdated_configs: SortedSet<(Arc<str>, String)>,
     /// Partitions whose last reassignment kept a replica list from the reassignment that it
     /// replaced.
@@ -48,7 +48,7 @@ struct RemovedLeader {
 
 type Channel = (ControllerEpoch, Option<BrokerEpoch>);
 
-/// An unconditional write of an assignment.
+/// An unconditional write of a topic's replica assignment, made to add partitions.
 #[derive(Debug)]
 struct PartitionIncrease {
     topic: Arc<str>,

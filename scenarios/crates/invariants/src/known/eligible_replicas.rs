@@ -52,8 +52,9 @@ impl EligibleReplicaCauses {
     }
 
     /// Called when a leader starts to use a new ISR; `min_isr` is the leader's
-    /// `min.insync.replicas`. Records a cause if the ISR meets the leader's minimum but not the
-    /// controller's, because the leader has not yet received a config change.
+    /// `min.insync.replicas`. If the leader has not yet received a config change, the ISR may meet
+    /// its minimum but not the controller's. The ELR members are then marked as possibly lacking
+    /// committed records.
     pub fn isr_updated(&mut self, name: &TopicPartition, min_isr: usize, kafka: &KafkaState) {
         let Some(partition) = kafka.find_partition(&name.topic, name.partition) else { return };
         if let Some(leader) = partition.confirmed_leader

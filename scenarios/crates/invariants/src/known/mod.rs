@@ -113,7 +113,7 @@ impl KnownCauses {
     #[inline(always)]
     pub fn on_event(&mut self, node: NodeId, event: &NodeEvent, history: &History) {
         match event {
-            // Fast path: these account for nearly all events.
+            // Fast path: nearly all events are of these types.
             NodeEvent::Broker(
                 BrokerEvent::Appended { .. }
                 | BrokerEvent::HighWatermarkUpdated { .. }
@@ -256,8 +256,8 @@ impl KnownCauses {
     }
 
     /// Returns the known issue whose data corruption explains a violation involving these subjects
-    /// (nodes, partitions or records). A consumer reads its partitions independently, so every
-    /// partition that it is waiting for must be corrupted.
+    /// (nodes, partitions or records). A consumer reads its partitions independently, so the issue
+    /// explains a stalled consumer only if every partition that it is waiting for is corrupted.
     pub fn consequence_of(
         &self,
         anomaly: Option<&Anomaly>,
@@ -281,8 +281,8 @@ impl KnownCauses {
         self.corruption_of(subjects)
     }
 
-    /// Returns the known issue that corrupted data that these subjects depend on. Every subject
-    /// depends on the metadata.
+    /// Returns the known issue, if any, that corrupted data on which these subjects (nodes,
+    /// partitions or records) depend. Every subject depends on the metadata.
     fn corruption_of(&self, subjects: &[Subject]) -> Option<KnownIssue> {
         let mut corruptions = self.corruptions.iter();
         let found = corruptions.find(|(_, place)| {
@@ -291,7 +291,7 @@ impl KnownCauses {
         found.map(|(cause, _)| *cause)
     }
 
-    /// Whether a client's metadata has the actual leader of a partition.
+    /// Whether a client's metadata names a partition's actual leader.
     pub fn knows_leader(&self, client: NodeId, partition: &ObservedPartition) -> bool {
         let leader = partition.state.as_ref().map(|state| state.leader);
         self.connections.believed_leader(client, &partition.name) == leader
@@ -416,7 +416,8 @@ impl CauseSearch<'_> {
         })
     }
 
-    /// If known issues explain all of the client's waits, returns the first of those issues.
+    /// If known issues explain everything that the client is waiting for, returns the first of
+    /// those issues.
     fn every_wait(&self, client: NodeId) -> Option<KnownIssue> {
         let kafka = &self.history.kafka;
         let mut first = None;

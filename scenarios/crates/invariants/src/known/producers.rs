@@ -1,5 +1,5 @@
-//! Known issues with idempotent producers. Each cause is attached to the batches that were pending
-//! when the issue was triggered.
+//! Known issues with idempotent producers. Each issue is attributed to the batches that were
+//! pending when it was triggered.
 
 use broker::event::BrokerEvent;
 use history::KafkaState;
@@ -19,7 +19,7 @@ pub(super) struct ProducerCauses {
     snapshots: SortedMap<(PartitionKey, NodeId), Offset>,
     /// Batches that are in a log, but whose retries the broker will not recognise as duplicates.
     forgotten: SortedMap<ClientBatchId, KnownIssue>,
-    /// Batches that a leader lacked when it accepted a later one.
+    /// Batches that were missing from a leader's log when it accepted a later batch.
     overtaken: SortedSet<ClientBatchId>,
 }
 
@@ -84,9 +84,9 @@ impl ProducerCauses {
         }
     }
 
-    /// Records a cause if a leader rejects the retry of a batch that precedes its producer
-    /// snapshot, or of a batch that was overtaken. The producer then assigns new sequence numbers
-    /// to all batches that it has sent.
+    /// Detects when a leader rejects a retried batch that precedes the leader's producer snapshot,
+    /// or that a later batch overtook. The producer then assigns new sequence numbers to all its
+    /// in-flight batches, so they are all marked as affected by the known issue.
     pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) {
         let StateChange::BatchRefused { client, by, batch, error, .. } = change else { return };
         if *error != ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {

@@ -43,8 +43,8 @@ pub(super) fn is_ahead(node: NodeId, history: &History, world: &dyn WorldQuery) 
             .any(|(other, replica)| replica.epoch >= broker.epoch && is_lost(other))
 }
 
-/// Returns `true` if a partition has running leader candidates and all of them are ahead of the
-/// quorum.
+/// Returns `true` if a partition has running leader candidates and all of them are in a later epoch
+/// than the quorum leader (see [`is_ahead`]).
 fn has_only_candidates_ahead(
     name: &TopicPartition,
     history: &History,
@@ -56,8 +56,8 @@ fn has_only_candidates_ahead(
     are_all_ahead(candidates, history, world)
 }
 
-/// Returns `true` if at least one of these brokers is running and all running ones are ahead of the
-/// quorum.
+/// Returns `true` if at least one of these brokers is running and all running ones are in a later
+/// epoch than the quorum leader (see [`is_ahead`]).
 fn are_all_ahead(
     brokers: impl Iterator<Item = NodeId>,
     history: &History,

@@ -23,8 +23,8 @@ pub(super) struct ReplicaCauses {
     /// from the broker's previous incarnation.
     controllers: SortedMap<NodeId, ControllerEpoch>,
     previous_controllers: SortedMap<NodeId, ControllerEpoch>,
-    /// Epochs whose leader lost the records from this offset onwards and then continued in the same
-    /// epoch.
+    /// Epochs whose leader lost records and then continued in the same epoch, each with the first
+    /// lost offset.
     reused_epochs: SortedMap<(TopicPartition, LeaderEpoch), Offset>,
     min_isrs: SortedMap<Replica, usize>,
     /// Each leader's epoch and high watermark when lowering `min.insync.replicas` made its ISR
@@ -33,9 +33,10 @@ pub(super) struct ReplicaCauses {
     /// Each leader's epoch, high watermark and log end offset when it last waited for a follower
     /// outside the ISR.
     awaited: SortedMap<Replica, (LeaderEpoch, Offset, Offset)>,
-    /// Followers whose fetches from an earlier epoch were accepted by the leader of this epoch.
+    /// Followers whose fetches from an earlier epoch were accepted, each with the epoch of the
+    /// leader that accepted them.
     outdated_fetches: SortedMap<Replica, LeaderEpoch>,
-    /// The epoch and log end offset of followers that kept an empty epoch.
+    /// The epoch and log end offset of each follower that kept a leader epoch with no records.
     empty_epochs: SortedMap<Replica, (LeaderEpoch, Offset)>,
     /// Each partition's leader epoch when a broker rejected a control request addressed to its own
     /// registration, and that broker's incarnation.
@@ -153,8 +154,9 @@ impl ReplicaCauses {
         }
     }
 
-    /// Records a cause if a new controller lets a leader that has lost records continue in the same
-    /// epoch. Also records the ranges in which the leader does not know where an epoch starts.
+    /// Marks the epoch as reused if a new controller lets a leader that has lost records continue
+    /// in it. Also records the offset ranges in which compaction hid the start of an epoch from the
+    /// leader.
     fn became_leader(&mut self, at: Replica, epoch: LeaderEpoch, kafka: &KafkaState) {
         let (name, node) = at.clone();
         let incarnation = incarnation(node, kafka);
@@ -287,7 +289,7 @@ impl ReplicaCauses {
         self.min_isrs.get(&(name.clone(), node)).copied()
     }
 
-    /// Returns `true` if a follower is in the stored ISR only because of a write that its leader
+    /// Returns `true` if a follower is in the committed ISR only because of a write that its leader
     /// has abandoned.
     fn has_joined_unnoticed(
         &self,

@@ -18,17 +18,18 @@ type Participant = (i64, PartitionKey);
 
 #[derive(Debug, Default)]
 pub(super) struct TransactionCauses {
-    /// The participants of transactions that coordinators have stored but not completed.
+    /// The (producer id, partition) pairs of transactions that coordinators have stored but not
+    /// completed.
     unfinished: SortedSet<Participant>,
-    /// The unfinished participants that a coordinator has only loaded, from a log tail that may not
-    /// be committed.
+    /// The entries of `unfinished` that a coordinator knows only from loading a log tail, which may
+    /// not be committed.
     only_loaded: SortedSet<Participant>,
     /// The participants that were unfinished when `__transaction_state` lost records, or that one
     /// coordinator loaded from an uncommitted log tail and the next did not find. An entry is
     /// removed when a coordinator again has the participant in an ongoing transaction.
     forgotten: SortedSet<Participant>,
-    /// The forgotten participants whose transaction a coordinator completed without writing a
-    /// marker to them.
+    /// The entries of `forgotten` whose transaction a coordinator completed without writing a
+    /// marker to the partition.
     left_open: SortedSet<Participant>,
     /// The EndTxn requests that producers have abandoned and that may still be in flight.
     abandoned_ends: Vec<(ProducerIdAndEpoch, TransactionResult)>,
@@ -50,7 +51,8 @@ impl TransactionCauses {
         self.producers.get(transactional_id).copied()
     }
 
-    /// Whether the producer of a transactional id has an epoch that was used before a loss.
+    /// Whether a transactional id's producer epoch had already been used before
+    /// `__transaction_state` lost records.
     pub fn has_reused_epoch(&self, transactional_id: &Arc<str>) -> bool {
         let before = self.producers_before_loss.get(transactional_id);
         let both = self.producer_of(transactional_id).zip(before);

@@ -23,7 +23,8 @@ struct ServerCauses {
     unsynced_snapshot: Zxid,
     /// The snapshot from which the server last recovered.
     recovered_snapshot: Zxid,
-    /// The epochs that the server entered before their history was on its disk.
+    /// The epochs that the server entered before it had written the epoch's initial history to
+    /// disk.
     early_epochs: SortedSet<Epoch>,
     /// The last zxid up to which the server's log is synced.
     synced_to: Zxid,

@@ -99,7 +99,7 @@ impl RaftInvariant for DurableElectionState {
         }
         let RaftEvent::Transitioned { role, .. } = kind else { return None };
         cx.mark_evaluated();
-        // Once the leader of an epoch is known, a vote in it may be dropped.
+        // A replica may forget its vote once it knows the epoch's leader.
         let has_found_leader = replica.voted.is_none() && replica.leader != before.leader;
         let is_candidate = matches!(role, RaftRole::Prospective | RaftRole::Candidate);
         if is_candidate && !replica.is_one_of(&replica.voters) {
@@ -122,7 +122,7 @@ impl RaftInvariant for DurableElectionState {
             }
             message!(
                 "raft-vote-lost",
-                "has lost its vote for {voted} in epoch {epoch}",
+                "has lost its vote for node {voted} in epoch {epoch}",
                 epoch = replica.epoch
             )
         };

@@ -347,8 +347,8 @@ pub struct StateMachineSafety {
     /// The image after replaying the first `replayed` records.
     image: MetadataImage,
     replayed: usize,
-    /// The end offset of the last image that was used. A controller activation immediately follows
-    /// the use of its image.
+    /// The end offset of the last image that was used. When a controller is activated, this is the
+    /// image that it starts from.
     last_end: Offset,
 }
 

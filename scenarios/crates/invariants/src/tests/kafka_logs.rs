@@ -50,7 +50,7 @@ fn checkpoints_are_never_ahead_of_the_log() {
             checkpoint(&mut kafka, 1, kind, offset);
         }
         kafka.expect(&[]);
-        // The same wrong offset is reported once.
+        // A wrong offset is reported only once, even if it repeats.
         for offset in [3, 3, 4] {
             checkpoint(&mut kafka, 1, kind, offset);
         }

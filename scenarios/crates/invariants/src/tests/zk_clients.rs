@@ -88,7 +88,7 @@ impl Clients {
         self.0.zk_client_event(client, event);
     }
 
-    /// The server commits and applies a transaction of this client.
+    /// Makes the server commit and apply a transaction from this client.
     fn commit(&mut self, client: u32, zxid: Zxid, txn: Txn) {
         let session = SessionId(i64::from(client));
         let header = TxnHeader { session, cxid: 0, zxid, time_ms: 0 };
@@ -164,7 +164,7 @@ fn reads_may_be_stale_but_must_be_consistent() {
     let mut zk = Clients::with_watch();
     zk.call(2, 1, get("/a"), z(1), data(0, z(1)));
     zk.0.expect(&[]);
-    // Version 1 is correct, because it was set with zxid 2.
+    // The reply should have version 1, because `/a` was set at zxid 2.
     zk.call(2, 2, get("/a"), z(2), data(0, z(1)));
     zk.0.expect(&["consistent-znode-reads", "watch-fires-once"]);
     zk.call(2, 3, get("/a"), z(1), data(0, z(1)));

@@ -569,7 +569,7 @@ impl Invariant for MultiAtomicity {
     }
 }
 
-/// The number of operations in a multi that did not fail.
+/// The number of successful operations in a multi.
 fn applied_parts(txn: &Txn) -> usize {
     let Txn::Multi(parts) = txn else { return 0 };
     parts.iter().filter(|part| !matches!(part, Txn::Error { .. })).count()

@@ -198,7 +198,8 @@ declare_invariant! {
 pub struct SyncBeforeAck {
     /// The snapshot that each server recovered from, and the snapshots that it has taken since.
     snapshots: Vec<(NodeId, Zxid, Option<Arc<str>>)>,
-    /// The last recovered transaction. After a SNAP, the log files up to it may be unknown.
+    /// The last transaction that each server recovered. After a SNAP, it may not be known which log
+    /// files hold the transactions up to that one.
     recovered: SortedMap<NodeId, Zxid>,
 }
 
@@ -294,7 +295,8 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct HistoryRecovery {
-    /// The truncation point of each log, until a transaction is appended.
+    /// The zxid to which each server truncated its log. Cleared when the server appends a
+    /// transaction.
     truncated_to: SortedMap<NodeId, Zxid>,
     /// The last synced zxid of each server. A power loss may tear later entries without shortening
     /// the file.

@@ -158,14 +158,14 @@ impl LeaderSessions {
     }
 }
 
-/// Allows for heartbeat latency over healthy links, and for faults that occur between two invariant
-/// ticks.
+/// The tolerance for heartbeat latency over healthy links, and for faults that occur between two
+/// invariant ticks.
 const HEARTBEAT_DELAY: Duration = Duration::from_secs(4);
 /// The maximum duration that a single heartbeat adds to `heard_after_exit`.
 const HEARTBEAT_SPAN: Duration = Duration::from_secs(1);
 /// How long after the session timeout a dead client's heartbeats may still arrive over slow links.
 const LATE_HEARTBEATS: Duration = Duration::from_secs(10);
-/// Allows for leader pauses that occur between two invariant ticks.
+/// The tolerance for leader pauses that occur between two invariant ticks.
 const EXPIRY_SLACK: Duration = Duration::from_secs(1);
 
 impl Invariant for SessionExpiry {

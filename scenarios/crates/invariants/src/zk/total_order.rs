@@ -50,7 +50,8 @@ pub(super) struct FuzzySnapshot {
 }
 
 impl FuzzySnapshot {
-    /// Whether the tree after this event matches its last transaction.
+    /// Whether, after this event, the data tree reflects exactly the transactions up to the last
+    /// one applied.
     pub(super) fn is_exact_after(&mut self, event: &QuorumPeerEvent) -> bool {
         match event {
             QuorumPeerEvent::Applied { record, .. } => {

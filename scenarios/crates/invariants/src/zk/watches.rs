@@ -51,7 +51,7 @@ struct SessionWatches {
     may_fire_twice: Vec<Arc<str>>,
 }
 
-/// The two watch tables of a server.
+/// A ZooKeeper server's two watch tables.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum WatchTable {
     /// Watches set by getData and exists.

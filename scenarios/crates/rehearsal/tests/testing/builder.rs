@@ -4,7 +4,7 @@ use rehearsal::Scenario;
 use rehearsal::build::*;
 use scenario::plan;
 
-/// The plan of a scenario on its own cluster, for comparison.
+/// Returns a scenario's plan on its own cluster, so that two scenarios can be compared.
 fn plan_of(scenario: &scenario::Scenario, seed: u64) -> plan::Plan {
     let cluster = scenario.build_cluster(None).expect("the scenario defines its cluster");
     plan::make_plan(scenario, &cluster, seed)
@@ -131,7 +131,7 @@ fn errors_name_the_invalid_step_client_or_topic() {
         (valid().step(kill("kafka-9").id("down").at(secs(1))), "step `down`: no node `kafka-9`"),
         (valid().step(kill("leader(").at(secs(1))), "expected a partition"),
         (valid().step(kill("kafka-1")), "step `step-1`: this step has no trigger"),
-        (valid().step(kill("kafka-1").at(secs(30))), "step `step-1` can fall after the end"),
+        (valid().step(kill("kafka-1").at(secs(30))), "step `step-1` may be due after the end"),
         (valid().step(wipe("kafka-1").at(secs(1)).lasting(secs(1))), "cannot be undone"),
         (valid().expect(finally("acked(nobody-else) > 0")), "no client `nobody-else`"),
         (valid().expect(known_issue("no-such-issue")), "no known issue named `no-such-issue`"),
@@ -143,7 +143,7 @@ fn errors_name_the_invalid_step_client_or_topic() {
             "invalid value `when-offered` for `truncation`",
         ),
         (shop(produce("order")), "client `shop`: no topic `order`"),
-        (shop(produce("orders").transactional().acks(Acks::Leader)), "an idempotent producer"),
+        (shop(produce("orders").transactional().acks(Acks::Leader)), "a transactional producer"),
     ] {
         let error = builder.build().map(drop).expect_err(expected).to_string();
         assert!(error.contains(expected), "{error}");

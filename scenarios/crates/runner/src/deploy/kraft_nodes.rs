@@ -16,11 +16,11 @@ pub(super) type SharedFormat = Rc<RefCell<StorageFormat>>;
 pub(crate) struct KRaftNodes {
     /// Each node's format, and its address if it is a controller.
     nodes: SortedMap<NodeId, (SharedFormat, Option<String>)>,
-    /// The hosts and ports of the controllers of the observed quorum.
+    /// The host and port of each controller in the observed quorum.
     observed_quorum: Vec<(HostId, u16)>,
-    /// The longest `broker.session.timeout.ms` of the controllers.
+    /// The longest `broker.session.timeout.ms` on any controller.
     pub session_timeout: Duration,
-    /// The shortest `group.consumer.session.timeout.ms` of the brokers.
+    /// The shortest `group.consumer.session.timeout.ms` on any broker.
     pub consumer_session_timeout: Option<Duration>,
 }
 

@@ -59,17 +59,17 @@ pub struct Deployment {
     pub nodes: SortedMap<String, NodeId>,
     /// The history, to be updated with the events of the nodes.
     pub history: History,
-    /// The causes of client waits.
+    /// What each waiting client was blocked by.
     pub blockers: BlockerLog,
-    /// ZooKeeper servers, in the order of the cluster.
+    /// ZooKeeper servers, in the order in which the cluster lists them.
     pub servers: Vec<NodeId>,
-    /// Dedicated KRaft controllers, in the order of the cluster.
+    /// Dedicated KRaft controllers, in the order in which the cluster lists them.
     pub controllers: Vec<NodeId>,
-    /// Brokers, in the order of the cluster.
+    /// Brokers, in the order in which the cluster lists them.
     pub brokers: Vec<NodeId>,
-    /// Clients, in the order of the plan.
+    /// Clients, in the order in which the plan lists them.
     pub clients: Vec<NodeId>,
-    /// Guest programs of a test, in the order in which they were added.
+    /// The test's guest programs, in the order in which they were added.
     pub guests: Vec<NodeId>,
     /// The application's instances. `feeder` produces its input, and `site` is the state that its
     /// processes share.
@@ -79,11 +79,11 @@ pub struct Deployment {
     request_rules: Rc<RefCell<Rules>>,
     /// Admin tools that create the scenario's topics, in the order of the topics.
     pub topic_creators: Vec<NodeId>,
-    /// Admin tools of steps, by the step's index in the plan.
+    /// The admin tools that steps run, each with its step's index in the plan.
     pub step_admins: Vec<(usize, NodeId)>,
     /// The nodes that run in a container and whose server can start.
     pub containers: SortedMap<NodeId, Container>,
-    /// The version of the first broker. It determines the defaults and messages of clients.
+    /// The first broker's version, which determines the clients' defaults and messages.
     pub release: &'static KafkaRelease,
     /// The Kafka version and mode at the start; `None` if the cluster has only ZooKeeper.
     pub kafka_variant: Option<KafkaVariant>,
@@ -118,7 +118,7 @@ pub struct Deployment {
     /// The Kafka cluster that is observed, and the addresses of brokers in other clusters.
     observed_cluster: Option<ClusterRoot>,
     other_cluster_brokers: SortedSet<String>,
-    /// `None` if the nodes are simulated.
+    /// The exit status of each real process, or `None` if the nodes are simulated.
     pub(crate) real_exits: Option<SortedMap<NodeId, RealExit>>,
 }
 
@@ -710,7 +710,7 @@ impl Deployment {
         self.add_admin(name, &admin)
     }
 
-    /// Adds the admin tool of a step, if the step uses one.
+    /// Adds a step's admin tool, if it uses one.
     pub fn add_step_admin(&mut self, index: usize, step: &plan::Step) {
         let name = match step.repetition {
             1 => step.id.clone(),

@@ -29,7 +29,7 @@ pub enum Node {
     ZooKeeperClient(Box<WorkloadClient>),
     /// A Kafka broker.
     Broker(Box<KafkaProcess>),
-    /// The ZooKeeper shell of a step that edits a znode.
+    /// The ZooKeeper shell that a step uses to edit a znode.
     ZooKeeperShell(Box<ZooKeeperShell>),
     /// A producer, a consumer or an admin tool.
     KafkaClient(Box<kafka_client::Client>),

@@ -17,9 +17,11 @@ use world::{NodeId, Output, Step};
 use crate::deploy::{Deployment, Node};
 use meaning::{Decoder, Meaning, Side};
 
-/// A deadline that moves by less than this belongs to the same countdown.
+/// If a timeout's deadline moves by less than this, the timeout is not considered to have
+/// restarted.
 const RESTART_MIN: Duration = Duration::from_millis(20);
-/// Shorter lag countdowns are dropped, because every follower lags briefly after each append.
+/// Follower lag is recorded only if it lasts longer than this, because every follower lags briefly
+/// after each append.
 const LAG_MIN: Duration = Duration::from_secs(1);
 
 /// The part of a run whose traffic is recorded.

@@ -175,8 +175,8 @@ impl Producer {
     }
 
     fn into_output(mut self) -> Box<ProducerWorkload> {
-        // An output producer has no interval. An explicitly set interval is kept so that validation
-        // rejects it.
+        // A consumer's output producer has no send interval of its own. Keep an explicitly set
+        // interval, so that validation rejects it.
         if self.0.every == INTERVAL {
             self.0.every = Duration::ZERO;
         }

@@ -16,7 +16,7 @@ use crate::table_reader::{TableReader, look_up};
 use crate::time::{DurationRange, TimeSpan};
 use crate::topic::MIN_INSYNC;
 
-/// The key that lists injected bugs in a mechanisms table.
+/// The key that lists injected bugs in a table such as `kafka-mechanisms`.
 const INJECTED: &str = "injected-bugs";
 
 /// `[cluster]`; see [`cluster()`].

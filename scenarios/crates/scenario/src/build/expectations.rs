@@ -190,7 +190,7 @@ impl From<Throughout> for Expectation {
     }
 }
 
-/// The expectation of [`recovers`].
+/// The expectation that [`recovers`] creates.
 #[derive(Clone, Debug)]
 pub struct Recovery {
     nodes: Nodes,

@@ -145,7 +145,7 @@ impl From<Scenario> for Builder {
 impl TryFrom<Builder> for Scenario {
     type Error = ScenarioError;
 
-    /// Reports the errors in the arguments of the builder. The scenario as a whole still has to be
+    /// Reports any errors in the builder's arguments. The scenario as a whole still has to be
     /// checked.
     fn try_from(builder: Builder) -> Result<Self, ScenarioError> {
         if builder.errors.is_empty() { Ok(builder.scenario) } else { Err(builder.errors.into()) }

@@ -34,11 +34,11 @@ pub mod kind {
     #[derive(Clone, Copy, Debug)]
     pub enum Roll {}
 
-    /// A command of an admin tool.
+    /// An admin tool command.
     #[derive(Clone, Copy, Debug)]
     pub enum Admin {}
 
-    /// The start or the cancellation of a reassignment.
+    /// A step that starts or cancels a reassignment.
     #[derive(Clone, Copy, Debug)]
     pub enum Reassignment {}
 
@@ -111,7 +111,8 @@ impl<Kind> Step<Kind> {
         times(count: u64) => time.times = Some(count);
         /// How long to wait for the coverage point.
         within(span: impl Into<TimeSpan>) => time.within = Some(span.into().0);
-        /// The delay after the condition, the coverage point or the request.
+        /// How long to wait before firing, once the condition, coverage point or request triggers
+        /// the step.
         after(span: impl Into<TimeSpan>) => time.after = Some(span.into().0);
         /// Undoes the step after this time (`for`). A request fault stays active for this time.
         lasting(span: impl Into<TimeSpan>) => undo_after = Some(span.into().0);
@@ -138,7 +139,7 @@ impl<Kind> Step<Kind> {
         Step { id, time, action, undo_after, is_best_effort, errors, kind: PhantomData }
     }
 
-    /// `number` is the position of the step, from 1.
+    /// `number` is the step's position in the timeline, counting from 1.
     pub(super) fn finish(mut self, number: usize, errors: &mut Errors) -> Option<StepEntry> {
         if !self.errors.is_empty() {
             errors.append(&mut self.errors);
@@ -354,7 +355,7 @@ pub struct Request {
     nth: u64,
 }
 
-/// The first request of this API from any client.
+/// Matches the first request that any client sends to this API.
 pub fn request(api: Api) -> Request {
     Request { api, sender: None, topic: None, nth: 1 }
 }

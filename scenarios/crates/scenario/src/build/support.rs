@@ -4,7 +4,7 @@ use cluster::diagnostic::Diagnostic;
 
 use crate::file_context::{FileContext, Located};
 
-/// The errors in the arguments of a builder. They are kept until the scenario is built.
+/// The errors in a builder's arguments. They are kept until the scenario is built.
 pub(super) type Errors = Vec<Diagnostic>;
 
 /// Returns the result of `check`, and adds what it reports to `errors`.

@@ -19,7 +19,7 @@ use crate::selector::Selector;
 use crate::table_reader::TableReader;
 use crate::time::TimeSpan;
 
-/// Generates the functions of the verbs that only need their nodes.
+/// Generates a function for each verb whose only argument is its target nodes.
 macro_rules! node_verbs {
     ($($(#[$description:meta])* $name:ident = $kind:expr;)*) => {$(
         $(#[$description])*
@@ -422,7 +422,7 @@ pub fn raise_controller_epoch() -> Step {
     shell(ShellCommand::RaiseControllerEpoch)
 }
 
-/// A step without an effect, which only names a point in time.
+/// A no-op step that only gives a name to a point in time.
 pub fn nothing() -> Step {
     Step::new(ActionKind::Nothing, Selector::NOBODY)
 }

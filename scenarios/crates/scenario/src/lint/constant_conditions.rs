@@ -16,8 +16,8 @@ enum StaticTruth {
     Unknown,
 }
 
-/// The known value of a condition, and the comparisons that determine it: the index of each in
-/// source order, with the reason.
+/// A condition's value as known before the run, and the comparisons that determine it. Each
+/// comparison is given by its index in source order, together with a reason.
 struct StaticResult {
     truth: StaticTruth,
     reasons: Vec<(usize, String)>,

@@ -135,8 +135,8 @@ impl LintContext<'_> {
         }
     }
 
-    /// Whether one of these nodes may exit because of its files or settings. Only a run can show
-    /// that.
+    /// Whether one of these nodes may exit because of its files or settings. Only running the
+    /// scenario can show whether it does.
     fn may_exit_by_itself(&self, nodes: &SortedSet<String>) -> bool {
         let section = &self.scenario.cluster_section;
         let lists = match &section.source {

@@ -227,8 +227,8 @@ fn quotas(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     Some(Located { value: NotSimulated::ClientQuotas { settings }, span })
 }
 
-/// Finds producers that would use adaptive partitioning to avoid a slow broker. Clients have the
-/// version of the first broker.
+/// Finds producers that would use adaptive partitioning to avoid a slow broker. Clients run the
+/// same Kafka version as the first broker.
 fn adaptive_partitioning(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     if !lint.cluster.brokers.first()?.release.clients.has_adaptive_partitioning {
         return None;

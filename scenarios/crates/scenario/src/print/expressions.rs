@@ -103,7 +103,8 @@ fn is_plain_name(name: &str) -> bool {
         && !keywords.any(|keyword| keyword == name)
 }
 
-/// The name of a zone is already written `zone(a)`.
+/// Writes `host(name)`. A zone is written unchanged, because its name already has the form
+/// `zone(a)`.
 fn write_host(name: &str, f: &mut Formatter<'_>) -> fmt::Result {
     if is_zone(name) { f.write_str(name) } else { write!(f, "host({name})") }
 }

@@ -109,7 +109,8 @@ fn expectations(expect: &Expectations) -> Table {
     table.unless_empty("allowed-losses", Value::list(losses.chain(metadata)));
     table.optional("recovers", expect.recovery.as_ref().map(recovery));
     if expect.are_given && table.is_empty() {
-        // An empty list forbids all outages. Without any key, outages would only be reported.
+        // An empty list forbids all outages. If `[expect]` had no keys, outages would be reported
+        // but would not fail the run.
         table.set("outage", Value::List(Vec::new()));
     }
     table.flag("no-data-loss", expect.denies_data_loss);

@@ -16,7 +16,7 @@ use crate::step::{StepEntry, StepTime, default_id};
 use crate::table_reader::keyword_of;
 use crate::time::TimePoint;
 
-/// `number` is the position of the step, from 1.
+/// `number` is the step's position in the timeline, counting from 1.
 pub fn table(step: &StepEntry, number: usize) -> Table {
     let mut table = Table::default();
     table.unless_default("id", &step.id.value, &default_id(number));

@@ -1,6 +1,6 @@
 //! Tests of diagnostics. Each section of `mistakes.txt` contains an invalid scenario and the
-//! expected diagnostics. The wrong example of every rule must trigger that rule, and the right
-//! example must be valid.
+//! expected diagnostics. Each diagnostic code has an incorrect example, which must trigger it, and
+//! a corrected example, which must be valid.
 use std::path::Path;
 
 use cluster::diagnostic::codes::{Rule, all_rules};
@@ -120,7 +120,7 @@ pub fn complete_scenario(example: &str) -> String {
     text
 }
 
-/// All rules of the scenario language.
+/// The rules behind all of the scenario language's diagnostic codes.
 pub fn scenario_rules() -> impl Iterator<Item = Rule> {
     all_rules().filter(|rule| rule.code.starts_with(['E', 'W']))
 }
