@@ -40,7 +40,7 @@ async function livePage() {
   const { url, stop } = await serve(["ui"]);
   const click = (name) => page.getByRole("button", { name }).first().click();
   await page.goto(url);
-  for (const [done, node] of [/^controller-\d: (leads|active|is)/, /leads orders-0/].entries()) {
+  for (const [done, node] of [/^controller-\d: leader/, /leads orders-0/].entries()) {
     for (let tens = 0; tens < 3; tens++) await click("Ten seconds later");
     await click(node);
     await click(/^Kill$/);
