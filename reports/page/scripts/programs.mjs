@@ -45,10 +45,12 @@ export const site = resolve(root, process.env.SITE ?? "target/site");
 
 /** Serves the static site from a folder of its own, like the plainest of file servers. */
 export async function serveSite() {
-  const types = { ".html": "text/html", ".js": "text/javascript" };
+  const types = { ".html": "text/html", ".js": "text/javascript", ".css": "text/css" };
   const server = createServer((request, response) => {
-    const name = request.url.replace(/^\/some\/folder\//, "") || "index.html";
-    if (!readdirSync(site).includes(name)) return response.writeHead(404).end();
+    const { pathname } = new URL(request.url, "http://localhost");
+    const name = pathname.replace(/\/$/, "/index.html").replace(/^\/some\/folder\//, "");
+    const files = readdirSync(site, { recursive: true });
+    if (!files.includes(name)) return response.writeHead(404).end();
     response.setHeader("Content-Type", types[extname(name)] ?? "application/octet-stream");
     response.end(readFileSync(resolve(site, name)));
   });
