@@ -1,5 +1,5 @@
-//! A request to the admin manager, which consists of one operation per resource (such as a topic)
-//! and a function that builds the response.
+//! A request to the admin manager. Each request consists of one operation per resource (such as a
+//! topic) and a function that builds the response.
 use std::sync::Arc;
 
 use kafka_wire::id::BrokerId;

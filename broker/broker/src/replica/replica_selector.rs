@@ -5,8 +5,8 @@ use kafka_wire::id::{BrokerId, Offset};
 use super::isr::LeaderState;
 use crate::metadata_cache::MetadataCache;
 
-/// The in-sync follower in the consumer's rack that has the fetch offset and the longest log.
-/// `None` if there is none, or if the leader is in that rack.
+/// Of the in-sync followers in the consumer's rack whose logs contain the fetch offset, the one
+/// with the highest log end offset. `None` if there is none, or if the leader is in that rack.
 pub(super) fn preferred_read_replica(
     rack: &str,
     fetch_offset: Offset,

@@ -116,7 +116,7 @@ pub unsafe fn select(call: SystemCall, deadline: i64) -> i64 {
     // Each attempt overwrites the sets.
     let bytes = (int(count) + 7) / 8;
     let sets = [read, write, except].map(|set| {
-        // SAFETY: A set is null, or has a bit for each of `count` descriptors.
+        // SAFETY: Each set pointer is null or points to at least `count` bits.
         let set = unsafe { UserBytes::new(set, bytes) };
         let mut original = [0_u8; 128];
         set.read(&mut original);

@@ -122,7 +122,7 @@ pub unsafe fn wait4(call: SystemCall) -> i64 {
     // SAFETY: The last argument is null or a `struct rusage`.
     unsafe { UserPtr::new(usage) }.write(ResourceUsage::default());
     let pid = request(RequestKind::RealPid, int(pid));
-    // SAFETY: The id and the options are integers, and the usage may be null.
+    // SAFETY: The id and the options are integers, and the `rusage` pointer may be null.
     let call = unsafe { call.with(0, pid).with(2, options | WNOHANG).with(3, 0) };
     wait_for_child(options, || call.run())
 }
@@ -135,7 +135,7 @@ pub unsafe fn waitid(call: SystemCall) -> i64 {
     let pid = request(RequestKind::RealPid, int(pid));
     let mut info = [0_i32; 32];
     let child = wait_for_child(options, || {
-        // SAFETY: `info` has the size of a `siginfo_t`, and the usage is null.
+        // SAFETY: `info` is the size of a `siginfo_t`, and the `rusage` pointer is null.
         match unsafe { syscall(SYS_WAITID, [kind, pid, output(&mut info), options | WNOHANG]) } {
             0 => info[PID_INDEX].into(),
             error => error,

@@ -22,11 +22,11 @@ pub fn members(set: u64) -> impl Iterator<Item = i64> {
 pub unsafe fn sigaction(call: SystemCall) -> i64 {
     let [signal, new, old, ..] = call.arguments();
     if int(signal) == SIGSYS {
-        // SAFETY: The old action is null or a `SignalAction`.
+        // SAFETY: The pointer to the old action is null or points to a valid `SignalAction`.
         unsafe { UserPtr::new(old) }.write(SignalAction::default());
         return 0;
     }
-    // SAFETY: The new action is null or a `SignalAction`.
+    // SAFETY: The pointer to the new action is null or points to a valid `SignalAction`.
     let Some(mut action) = unsafe { UserPtr::<SignalAction>::new(new) }.read() else {
         return call.run();
     };
