@@ -25,6 +25,7 @@ jobs:
           node-version: 22
       - run: rustup update stable && rustup target add wasm32-unknown-unknown
       - run: cargo install --locked mdbook@0.5.2
+      - run: npm ci --prefix reports/page
       - run: node reports/page/scripts/site.mjs
       - uses: actions/upload-pages-artifact@v3
         with:

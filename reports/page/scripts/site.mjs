@@ -7,6 +7,7 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
+import zopfli from "@gfx/zopfli";
 
 import { simulate } from "../src/simulator.js";
 
@@ -50,7 +51,8 @@ const contents = { lessons, library: library.map(({ text }) => text), simulator 
 
 const files = {
   "index.html": (await ask({ site: contents })).page,
-  [simulator]: gzipSync(wasm, { level: 9 }),
+  // Zopfli takes up to a minute, and its gzip output is 4 % smaller than that of zlib.
+  [simulator]: await zopfli.gzipAsync(wasm, { numiterations: 1 }),
   "pictures.gzip": gzipSync(JSON.stringify(pictures), { level: 9 }),
 };
 const offline = readFileSync(join(import.meta.dirname, "offline.js"), "utf8");
