@@ -189,6 +189,16 @@ impl Cluster {
         controller.or(self.brokers.first())
     }
 
+    /// The replication factor of a topic that is created without one. In KRaft mode,
+    /// `kafka-topics --create` gets the controller's default and automatic creation gets the
+    /// broker's. If they differ, returns the lower.
+    pub fn default_replication_factor(&self) -> i16 {
+        let key = "default.replication.factor";
+        let nodes = self.deciding_node(key).into_iter().chain(self.brokers.first());
+        let factor = |node: &Broker| node.property(key)?.value.trim().parse().ok();
+        nodes.map(|node| factor(node).unwrap_or(1)).min().unwrap_or(1)
+    }
+
     /// The topic's override for `key`, falling back to the broker setting with the same name.
     fn topic_setting<'c>(&'c self, topic: &'c Topic, key: &str) -> Option<&'c str> {
         let default = || Some(&self.deciding_node(key)?.property(key)?.value);

@@ -440,18 +440,18 @@ pub fn choose_topics(
     let mut configs =
         cluster.brokers.iter().map(|broker| broker.config(Mechanisms::of(broker.release)));
     let config = configs.find_map(Result::ok).map(|(config, _)| config);
-    let default =
-        config.map_or((1, 1), |config| (config.num_partitions, config.replication_factor));
-    let replication_factor = spec.replication_factor.unwrap_or(default.1);
+    let default_partitions = config.map_or(1, |config| config.num_partitions);
+    let replication_factor =
+        spec.replication_factor.unwrap_or_else(|| cluster.default_replication_factor());
     // Replica placement is random. Unless the question selects nodes by partition, every broker
     // needs a replica, or its failure could look harmless.
     let brokers = cluster.brokers.len() as i32;
     let of_partition = format!("({}-", spec.name);
     let follows_partition = question.lose.iter().any(|selector| selector.contains(&of_partition));
     let partitions = if follows_partition || i32::from(replication_factor) >= brokers {
-        default.0
+        default_partitions
     } else {
-        default.0.max(brokers)
+        default_partitions.max(brokers)
     };
     let min_in_sync = spec.min_in_sync;
     let topic = Topic {

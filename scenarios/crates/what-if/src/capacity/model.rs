@@ -213,12 +213,10 @@ impl LoadModel {
 
 /// An unnamed topic that uses every broker equally.
 fn default_topic(cluster: &Cluster, brokers: usize) -> Topic {
-    let key = "default.replication.factor";
-    let factor = cluster.deciding_node(key).and_then(|node| node.property(key));
     Topic {
         name: String::new(),
         partitions: (brokers * brokers.saturating_sub(1).max(1)) as i32,
-        replication_factor: factor.and_then(|line| line.value.trim().parse().ok()).unwrap_or(1),
+        replication_factor: cluster.default_replication_factor(),
         assignment: SortedMap::new(),
         sizes: SortedMap::new(),
         config: SortedMap::new(),

@@ -193,8 +193,15 @@ impl Placer {
         }
         let spread = if self.has_zones { "zones" } else { "machines" };
         match wanted {
-            Some(wanted) if wanted > factor => changes
-                .push(format!("raise {} to {wanted}", factor_key(&first.name, first.is_assumed))),
+            Some(wanted) if wanted > factor => {
+                let key = factor_key(&first.name, first.is_assumed);
+                let nodes = if key == DEFAULT_FACTOR && !cluster.controllers.is_empty() {
+                    " on brokers and controllers"
+                } else {
+                    ""
+                };
+                changes.push(format!("raise {key} to {wanted}{nodes}"));
+            }
             Some(_) if !fix.moves.is_empty() => {
                 changes.push(format!("spread the replicas across {spread}"))
             }
@@ -215,6 +222,8 @@ impl Placer {
     }
 }
 
+const DEFAULT_FACTOR: &str = "default.replication.factor";
+
 /// The setting that controls the replication factor. For a topic that does not exist yet, this is a
 /// broker setting.
 fn factor_key(topic: &str, is_assumed: bool) -> &'static str {
@@ -222,6 +231,6 @@ fn factor_key(topic: &str, is_assumed: bool) -> &'static str {
         _ if !is_assumed => "the replication factor",
         CONSUMER_OFFSETS => "offsets.topic.replication.factor",
         TRANSACTION_STATE => "transaction.state.log.replication.factor",
-        _ => "default.replication.factor",
+        _ => DEFAULT_FACTOR,
     }
 }
