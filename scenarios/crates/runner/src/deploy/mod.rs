@@ -26,6 +26,7 @@ use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command, ConsumerConfi
 use kafka_proxy::{Proxy, Rule, Rules};
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kafka_wire::release::KafkaRelease;
+use machine::address::{is_loopback, split_host_port};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::action::ActionKind;
 use scenario::admin::{AdminAction, AdminToolCommand};
@@ -771,7 +772,23 @@ impl Deployment {
             }
             _ => return,
         };
+        self.reach_loopback_controllers(self.world.host_of(node));
         self.step_admins.push((index, node));
+    }
+
+    /// Lets a tool reach controllers that listen only on `localhost`. An operator would run the
+    /// tool on their machine.
+    fn reach_loopback_controllers(&mut self, tool_host: HostId) {
+        for controller in &self.history.kafka.controllers {
+            let address = self.files_of(controller.node).and_then(|node| node.controller_address());
+            if let Some((host, port)) = address.as_deref().and_then(split_host_port)
+                && is_loopback(host)
+                && self.published_ports.iter().all(|(published, _)| published.host_port != port)
+            {
+                let machine = self.world.host_of(controller.node);
+                self.world.forward_to_loopback(tool_host, port, machine);
+            }
+        }
     }
 
     /// Sets the next command for a rolling restart's admin tool, and returns the fault that starts
