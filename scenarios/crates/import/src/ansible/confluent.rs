@@ -116,7 +116,11 @@ fn version(
     is_kraft: bool,
     file: &Range<usize>,
 ) -> Version {
-    let release = scope.get("confluent_package_version").map(|value| value.to_string());
+    let text_of = |name: &str| scope.get(name).map(|value| value.to_string());
+    let archived = text_of("confluent_archive_file_source")
+        .filter(|_| text_of("installation_method").is_some_and(|method| method == "archive"))
+        .and_then(|url| Some(url.strip_suffix(".tar.gz")?.rsplit_once('-')?.1.to_owned()));
+    let release = text_of("confluent_package_version").or(archived);
     if let Some(release) = release.filter(|release| Version::parse(release).is_some()) {
         return Image::parse(&format!("confluentinc/cp-server:{release}")).kafka_version();
     }

@@ -146,6 +146,7 @@ fn hosts_with(
             ("ansible_host", host.into()),
             ("ansible_hostname", short.into()),
             ("ansible_managed", "Ansible managed".into()),
+            ("ansible_ssh_host", "{{ ansible_host }}".into()),
             ("group_names", inventory.groups_of(host).into_iter().collect()),
             ("groups", groups.clone()),
             ("inventory_hostname", host.into()),
