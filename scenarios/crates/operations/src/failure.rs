@@ -145,6 +145,8 @@ impl Failure {
             Self::Controller => {
                 let controller = Selector::role(Role::Controller);
                 let is_up = controller.clone().is(NodeState::Up);
+                // The only candidate for controller may be the node that the stage has stopped.
+                let moment = if stage.rolled.is_empty() { moment } else { moment.or(is_done) };
                 let kill = delayed(build::kill(controller).id(FAILURE).when(moment.and(is_up)));
                 (vec![kill], 60, "the active controller is down for a minute".to_owned())
             }

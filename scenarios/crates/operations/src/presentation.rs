@@ -21,8 +21,8 @@ const LEGEND_INTRODUCTION: &str =
 /// The failure that each column of the table injects.
 const COLUMN_LEGEND: [(&str, &str); 7] = [
     ("none", "no failure"),
-    ("broker", "a broker is down for 1 minute"),
-    ("controller", "the active controller is down for 1 minute"),
+    ("broker", "a broker is down for 1 minute, or until the operation restarts it"),
+    ("controller", "the active controller is down for 1 minute, or until it is restarted"),
     ("zookeeper", "ZooKeeper loses its quorum for 5 minutes"),
     ("quorum", "the KRaft controllers lose their quorum for 5 minutes"),
     ("disk", "a broker loses its disk"),
@@ -61,9 +61,10 @@ impl Cell {
 }
 
 impl ToolResult {
-    /// Describes how the result depends on the catch-up time.
-    fn conditions(&self) -> Option<String> {
-        let seconds = self.safe_up_to_seconds?;
+    /// Describes how the result depends on the catch-up time. With `has_impacts`, no catch-up time
+    /// makes the operation safe.
+    fn conditions(&self, has_impacts: bool) -> Option<String> {
+        let seconds = self.safe_up_to_seconds.filter(|_| !has_impacts)?;
         Some(if self.depends_on_catch_up {
             format!("safe if brokers catch up within {seconds} s")
         } else {
@@ -78,7 +79,8 @@ impl ToolResult {
             (true, true) => "NOT SAFE, but only because of the outages above",
             (true, false) => "safe",
         };
-        let conditions = self.conditions().map(|text| format!(" ({text})")).unwrap_or_default();
+        let conditions =
+            self.conditions(has_impacts).map(|text| format!(" ({text})")).unwrap_or_default();
         let words =
             format!("`{}`: {safe}: {}{conditions}", self.tool.name(), self.outcome.summary());
         linked(words, &self.outcome)
@@ -171,7 +173,8 @@ impl OperationReport {
             ("fault-free run", linked(result.outcome.summary(), &result.outcome)),
         ];
         let given = self.catch_up_ms.map(|ms| format!("{} per broker", format_length(ms * 1_000)));
-        let catch_up: Vec<String> = given.into_iter().chain(result.conditions()).collect();
+        let conditions = result.conditions(!self.states.impacts.is_empty());
+        let catch_up: Vec<String> = given.into_iter().chain(conditions).collect();
         if !catch_up.is_empty() {
             lines.push(("catch-up time", catch_up.join("; ").into()));
         }

@@ -121,11 +121,12 @@ impl Writer<'_> {
         let mut all = Vec::new();
         match (self.tool, self.platform()) {
             (Tool::CpAnsibleRolling, _) => {
-                let playbook = if is_change { "all" } else { "restart" };
+                let (playbook, strategy) =
+                    if is_change { ("all", "deployment") } else { ("restart", "restart") };
                 let role = if are_brokers { "broker" } else { "controller" };
                 return vec![Instruction::Shell(format!(
                     "ansible-playbook -i \"$INVENTORY\" confluent.platform.{playbook} \\\n  \
-                     --tags kafka_{role} -e deployment_strategy=rolling"
+                     --tags kafka_{role} -e {strategy}_strategy=rolling"
                 ))];
             }
             (Tool::Msk, _) if is_change => {

@@ -200,6 +200,63 @@ fn inventory(quorum: &str, variable: &str) -> what_if::SourceCluster {
 }
 
 #[test]
+fn a_default_topic_gets_the_replication_factor_of_the_controllers() {
+    let hosts =
+        "all: { vars: { kafka_broker_custom_properties: { default.replication.factor: 3 } } }
+kafka_controller: { hosts: { q1: } }
+kafka_broker: { hosts: { k1: , k2: , k3: } }";
+    let report = plan(&source(&[("hosts.yml", hosts)]), &Request::Restart);
+    assert_says(&report, Verdict::Fail, &["an outage for a topic with the default settings"]);
+    assert!(!all_text(&report).contains("safe if"), "{}", all_text(&report));
+}
+
+#[test]
+#[ignore = "full suite"]
+fn the_quorum_gate_reaches_controllers_on_localhost() {
+    let file = |id: u32| {
+        format!(
+            "node.id={id}\nprocess.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n\
+             controller.quorum.voters=1@localhost:19093,2@localhost:29093,3@localhost:39093\n\
+             listeners=PLAINTEXT://localhost:{id}9092,CONTROLLER://localhost:{id}9093\n\
+             log.dirs=/data/{id}"
+        )
+    };
+    let files =
+        [("a.properties", &*file(1)), ("b.properties", &file(2)), ("c.properties", &file(3))];
+    let report = plan(&source(&[&files[..], &[TOPICS]].concat()), &Request::Restart);
+    assert_says(&report, Verdict::Pass, &[]);
+}
+
+#[test]
+#[ignore = "full suite"]
+fn the_failure_of_the_only_controller_is_injected_after_its_restart() {
+    let properties = "broker.id=1\nlisteners=PLAINTEXT://k1:9092\nzookeeper.connect=zk:2181";
+    let options = PlanOptions { injects_failures: true, ..options() };
+    let cluster = source(&[("server.properties", properties)]);
+    let report = crate::rehearse(&cluster, &Request::Restart, &options).expect("it applies");
+    assert!(!all_text(&report).contains("stalls before"), "{}", all_text(&report));
+}
+
+#[test]
+#[ignore = "full suite"]
+fn tolerance_that_the_cluster_never_had_is_not_reported_as_lost() {
+    let single = "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1";
+    let cluster = source(&[("compose.yml", &compose("7.9.0", single))]);
+    let text = all_text(&plan(&cluster, &Request::Migrate { controllers: 3 }));
+    assert!(text.contains("the loss of any disk has a worse impact than before"), "{text}");
+    assert!(!text.contains("no longer survives"), "{text}");
+}
+
+#[test]
+fn a_template_can_use_the_old_name_of_ansible_host() {
+    let template = "broker.id=1\nlisteners=PLAINTEXT://{{ ansible_ssh_host }}:9093\n\
+                    zookeeper.connect=z1:2181";
+    let hosts = ("hosts.ini", "[kafka]\nk1 ansible_host=192.0.2.1");
+    let cluster = source(&[hosts, ("server.properties.j2", template)]).cluster;
+    assert_eq!(cluster.platform.addresses["k1"], "192.0.2.1:9093");
+}
+
+#[test]
 fn inventory_variables_can_defeat_the_rolling_restart_of_cp_ansible() {
     let change = set("num.io.threads", "16");
     for (variable, value, request, is_blocker) in [

@@ -150,20 +150,27 @@ impl ToleranceMatrix {
             if is_worst_case && let Some(certain) = lost.last() {
                 worse.retain(|name| certain.subjects.iter().all(|known| known != name));
             }
-            let Some(failure) = column.which(|loss| loss.impacts(&|name| worse.contains(name)))
+            // A partition that this type of failure already affected has no tolerance to lose.
+            let newly_affected = &column.all_affected() - &former.all_affected();
+            let mut named = worse.clone();
+            named.retain(|name| newly_affected.iter().any(|(subject, _)| subject == name));
+            let had_tolerance = !named.is_empty();
+            if !had_tolerance {
+                named.clone_from(&worse);
+            }
+            let Some(failure) = column.which(|loss| loss.impacts(&|name| named.contains(name)))
             else {
                 continue;
             };
-            let titles: Vec<&str> = worse.iter().map(|name| after.subject(name).title()).collect();
-            let mut description = format!(
-                "the cluster no longer survives the loss of {failure} (affected: {})",
-                first_names(&titles, 3)
-            );
-            if column.class.size == 0 {
-                let subjects = first_names(&titles, 3);
-                description =
-                    format!("there is an outage even without a failure (affected: {subjects})");
-            } else if is_worst_case {
+            let titles: Vec<&str> = named.iter().map(|name| after.subject(name).title()).collect();
+            let subjects = first_names(&titles, 3);
+            let problem = match (column.class.size, had_tolerance) {
+                (0, _) => "there is an outage even without a failure".to_owned(),
+                (_, true) => format!("the cluster no longer survives the loss of {failure}"),
+                (_, false) => format!("the loss of {failure} has a worse impact than before"),
+            };
+            let mut description = format!("{problem} (affected: {subjects})");
+            if is_worst_case && column.class.size > 0 {
                 description += ", if the nodes without a known zone are in the failed zone";
             }
             let subjects = worse.into_iter().map(str::to_owned).collect();
@@ -174,6 +181,11 @@ impl ToleranceMatrix {
 }
 
 impl Column {
+    /// The subjects and partitions on which any failure in the column has any impact.
+    fn all_affected(&self) -> BTreeSet<(&str, Option<i32>)> {
+        ImpactLevel::ALL.into_iter().flat_map(|impact| self.affected_partitions(impact)).collect()
+    }
+
     /// The subjects and partitions on which any failure in the column has this impact.
     fn affected_partitions(&self, impact: ImpactLevel) -> BTreeSet<(&str, Option<i32>)> {
         let mut affected = BTreeSet::new();
