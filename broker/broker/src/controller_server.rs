@@ -25,7 +25,7 @@ use kraft::controller::{
 };
 use kraft::metadata::{MetadataImage, MetadataRecord, ZkMigrationState};
 use kraft::raft::{KafkaRaftClient, RaftOutput, is_raft_request};
-use machine::{Countdowns, Input, Instant, ListenError, Peer, defect};
+use machine::{Countdowns, Input, Instant, ListenError, Metric, Peer, Scrape, defect};
 
 use crate::config::{Endpoint, KafkaConfig};
 use crate::event::{BrokerContext, BrokerEvent, Reassignment};
@@ -123,6 +123,27 @@ impl ControllerServer {
         if let Some(leadership) = &self.leadership {
             leadership.controller.cluster_control.list_countdowns(countdowns);
         }
+    }
+
+    /// Every controller, active or not, reports the counts in its own `image`
+    /// (`ControllerMetadataMetricsPublisher`). Without a quorum, they do not change.
+    pub fn scrape(&self, image: &MetadataImage, scrape: &mut Scrape) {
+        let fenced = image.brokers.values().filter(|broker| broker.fenced).count();
+        let (mut offline, mut imbalanced) = (0, 0);
+        for (_, partition) in image.partitions() {
+            offline += usize::from(!partition.leader.is_some());
+            imbalanced += usize::from(partition.replicas.first() != Some(&partition.leader));
+        }
+        scrape.add(Metric::ActiveControllerCount, self.leadership.is_some());
+        scrape.add(Metric::OfflinePartitionsCount, offline);
+        scrape.add(Metric::ActiveBrokerCount, image.brokers.len() - fenced);
+        scrape.add(Metric::FencedBrokerCount, fenced);
+        scrape.add(Metric::PreferredReplicaImbalanceCount, imbalanced);
+    }
+
+    /// Adds the error counts of the controller's listeners.
+    pub fn scrape_requests(&self, scrape: &mut Scrape) {
+        self.socket_server.scrape(scrape);
     }
 
     pub fn wake_at(&self) -> Option<Instant> {

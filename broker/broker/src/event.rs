@@ -9,7 +9,7 @@ use kafka_wire::id::{
 };
 use kraft::controller::{BrokerIds as Ids, ControllerEvent};
 use locales::{Message, Phrase, message, phrase, verbatim};
-use machine::{Context, DiskError, Level};
+use machine::{Component, Context, DiskError, Level};
 use serde::Serialize;
 use zookeeper::event::ClientCnxnEvent;
 
@@ -623,6 +623,82 @@ pub enum CheckpointKind {
 }
 
 impl machine::Event for BrokerEvent {
+    fn component(&self) -> Component {
+        match self {
+            Self::Session { .. } => Component::ZooKeeperClient,
+            Self::Raft { .. } => Component::RaftClient,
+            Self::Controller { .. } => Component::QuorumController,
+            Self::Migration { .. } => Component::MigrationDriver,
+            Self::StartupFailed { .. }
+            | Self::Serving { .. }
+            | Self::ShuttingDown { .. }
+            | Self::ControlledShutdownDone { .. }
+            | Self::ConfigsIgnored { .. }
+            | Self::ConfigRead { .. }
+            | Self::AddsPartitionsUnconditionally { .. } => Component::KafkaBroker,
+            Self::Registered { .. }
+            | Self::RegistrationFailed { .. }
+            | Self::HeartbeatFailed { .. } => Component::BrokerLifecycleManager,
+            Self::HandlersExhausted { .. }
+            | Self::HandlersAvailable { .. }
+            | Self::ClientDisconnected { .. } => Component::SocketServer,
+            Self::ControllerElected { .. }
+            | Self::ControllerResigned { .. }
+            | Self::BrokersChanged { .. }
+            | Self::ReassignmentStarted { .. }
+            | Self::ReassignmentCompleted { .. }
+            | Self::IsrWriteConflicted { .. } => Component::KafkaController,
+            Self::LeaderAndIsrWritten { .. }
+            | Self::NewPartitionAbandoned { .. }
+            | Self::ControlRequestSent { .. }
+            | Self::ControlRequestApplied { .. }
+            | Self::ControlRequestRejected { .. }
+            | Self::MetadataUpdated { .. }
+            | Self::TopicUnlisted { .. }
+            | Self::BecameLeader { .. }
+            | Self::BecameFollower { .. }
+            | Self::ReplicaStopped { .. } => Component::StateChange,
+            Self::HighWatermarkUpdated { .. }
+            | Self::IsrUpdateRequested { .. }
+            | Self::IsrUpdated { .. }
+            | Self::IsrUpdateRejected { .. }
+            | Self::IsrUpdatePending { .. }
+            | Self::IsrUpdateDone { .. }
+            | Self::FollowerOutsideIsrAwaited { .. }
+            | Self::OutdatedFetchAccepted { .. } => Component::Partition,
+            Self::LogDirFailed { .. }
+            | Self::RequestRejected { .. }
+            | Self::ReplicationThrottled { .. }
+            | Self::ReadReplicaSelected { .. }
+            | Self::ProduceAcknowledged { .. } => Component::ReplicaManager,
+            Self::EmptyEpochKept { .. } | Self::OldBytesCopied { .. } => Component::ReplicaFetcher,
+            Self::Appended { .. }
+            | Self::Truncated { .. }
+            | Self::LogStartOffsetUpdated { .. }
+            | Self::ProducerStateLoaded { .. }
+            | Self::ProducersForgotten { .. }
+            | Self::UnknownProducerAccepted { .. }
+            | Self::TransactionalAppend { .. }
+            | Self::RecordsDeleted { .. }
+            | Self::SegmentRolled { .. }
+            | Self::CorruptRecords { .. } => Component::Log,
+            Self::LogsLoaded { .. }
+            | Self::OldBytesRecovered { .. }
+            | Self::LogConfigured { .. }
+            | Self::LogCleaned { .. }
+            | Self::Checkpointed { .. } => Component::LogManager,
+            Self::TooFewBrokersForOffsetsTopic { .. }
+            | Self::GroupsLoaded { .. }
+            | Self::Group { .. }
+            | Self::JoinAnswered { .. } => Component::GroupCoordinator,
+            Self::ProducerIdGenerated { .. }
+            | Self::TooFewBrokersForTransactionTopic { .. }
+            | Self::TransactionStateChanged { .. }
+            | Self::TransactionalIdExpired { .. }
+            | Self::ProducerFenced { .. } => Component::TransactionCoordinator,
+        }
+    }
+
     fn level(&self) -> Level {
         match self {
             Self::Session(event) => event.level(),

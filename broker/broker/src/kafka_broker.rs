@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::BrokerEpoch;
-use machine::{Input, Instant, ListenError, Peer, SortedMap};
+use machine::{Input, Instant, ListenError, Peer, Scrape, SortedMap};
 
 use crate::config::{Endpoint, KafkaConfig};
 use crate::coordinator::{AddPartitionsToTxnManager, GroupCoordinator, TransactionCoordinator};
@@ -168,6 +168,11 @@ impl KafkaBroker {
             self.transaction_coordinator.wake_at(),
             self.add_partitions_manager.wake_at(),
         ])
+    }
+
+    pub fn scrape(&self, scrape: &mut Scrape) {
+        self.replica_manager.scrape(scrape);
+        self.socket_server.scrape(scrape);
     }
 
     /// The broker epoch of the latest registration, or `UNKNOWN`.

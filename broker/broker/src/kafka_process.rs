@@ -4,7 +4,7 @@
 //! requests, before the next input.
 
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition};
-use machine::{Countdowns, Input, Instant, Machine};
+use machine::{Countdowns, Input, Instant, Machine, Scrape};
 use serde::Serialize;
 
 use crate::config::KafkaConfig;
@@ -120,6 +120,12 @@ impl Machine for KafkaProcess {
 
     fn wake_at(&self) -> Option<Instant> {
         self.next_wake
+    }
+
+    fn scrape(&self, scrape: &mut Scrape) {
+        if let Some(server) = &self.server {
+            server.scrape(scrape);
+        }
     }
 
     fn view(&self) -> BrokerView {

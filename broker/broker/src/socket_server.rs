@@ -29,7 +29,10 @@ use kafka_wire::{
 };
 use kraft::raft::{self, is_raft_request};
 use m::api_versions_response::ApiVersion;
-use machine::{Conn, FrameDecoder, FrameTooLong, Input, ListenError, Peer, SortedMap};
+use machine::{
+    Conn, FrameDecoder, FrameTooLong, Input, ListenError, Metric, MetricLabels, Peer, Scrape,
+    SortedMap,
+};
 
 use crate::config::{Endpoint, KafkaConfig, LISTENERS_MAX};
 use crate::event::{BrokerContext, BrokerEvent};
@@ -170,6 +173,8 @@ pub struct SocketServer {
     /// On a controller, requests for the Raft client, which decodes them itself and needs no
     /// handler.
     raft_requests: Option<VecDeque<(RequestId, Bytes)>>,
+    /// How often each error code was returned for each API. Only kept if the node is monitored.
+    error_counts: SortedMap<(Api, i16), i64>,
 }
 
 impl SocketServer {
@@ -196,6 +201,7 @@ impl SocketServer {
             handlers_exhausted: false,
             listener_names: &LISTENER_NAMES,
             raft_requests: None,
+            error_counts: SortedMap::new(),
         }
     }
 
@@ -390,10 +396,28 @@ impl SocketServer {
         if !self.connections.contains_key(&conn) {
             return;
         }
+        if cx.is_monitored() {
+            self.count_errors(response, version);
+        }
         cx.send_with(conn, |frame| {
             kafka_wire::write_response(frame, response, version, correlation_id)
         });
         self.unmute(conn, cx);
+    }
+
+    /// `RequestChannel.updateErrorMetrics`
+    #[cold]
+    fn count_errors(&mut self, response: &Response, version: i16) {
+        let count = &mut |code| *self.error_counts.entry((response.api(), code)).or_default() += 1;
+        response.to_value(version).for_each_error_code(count);
+    }
+
+    pub fn scrape(&self, scrape: &mut Scrape) {
+        for ((api, code), count) in self.error_counts.iter() {
+            let error = self.release.error_name(*code).into_owned();
+            let labels = MetricLabels::Error { request: api.name(), error };
+            scrape.add_labelled(Metric::Errors, labels, *count);
+        }
     }
 
     /// Delays a request's response by the network transfer time of this many bytes.

@@ -8,7 +8,7 @@ use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use kafka_wire::release::KafkaRelease;
 use locales::{Message, message, verbatim};
-use machine::{Duration, Event, Level};
+use machine::{Component, Duration, Event, Level};
 use serde::Serialize;
 
 use crate::Command;
@@ -485,6 +485,35 @@ fn list(partitions: &[TopicPartition]) -> Message {
 }
 
 impl Event for KafkaClientEvent {
+    fn component(&self) -> Component {
+        match self {
+            Self::Offered { .. }
+            | Self::SendBlocked { .. }
+            | Self::Produced { .. }
+            | Self::Sent { .. }
+            | Self::Retrying { .. }
+            | Self::Acknowledged { .. }
+            | Self::DeliveryFailed { .. }
+            | Self::LeaderHintFollowed { .. }
+            | Self::TransactionsInitialized { .. }
+            | Self::TransactionEnding { .. }
+            | Self::TransactionEnded { .. }
+            | Self::EndTxnSent { .. }
+            | Self::EndTxnAbandoned { .. }
+            | Self::TransactionsFailed { .. } => Component::Producer,
+            Self::ConnectionAttemptBegan { .. }
+            | Self::ConnectionAttemptEnded { .. }
+            | Self::MetadataAwaitsConnection { .. }
+            | Self::MetadataReceived { .. }
+            | Self::SendBufferFilled { .. } => Component::NetworkClient,
+            Self::AdminCommandStarted { .. }
+            | Self::AdminRequestAbandoned { .. }
+            | Self::ReadBack { .. }
+            | Self::AdminCommandFinished { .. } => Component::AdminClient,
+            _ => Component::Consumer,
+        }
+    }
+
     fn level(&self) -> Level {
         match self {
             Self::DeliveryFailed { .. }

@@ -11,6 +11,7 @@ use bytes::{Buf, BufMut, Bytes};
 use bytestring::ByteString;
 
 use crate::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
+use crate::value::{Fields, Value};
 use crate::varint::read_unsigned;
 
 /// The maximum number of array elements in a message. It exceeds anything that a cluster sends, but
@@ -52,7 +53,26 @@ pub trait Codec: Sized {
 
     /// Writes the value, omitting fields that do not exist in this version.
     fn write(&self, out: &mut Vec<u8>, encoding: Encoding);
+
+    /// Converts the value to a tree, omitting fields that do not exist in this version.
+    fn to_value(&self, version: i16) -> Value;
 }
+
+/// Appends a field to the tree of a structure. Not inlined, because there are thousands of calls.
+#[inline(never)]
+pub fn add_field(fields: &mut Fields, name: &'static str, value: &impl Codec, version: i16) {
+    fields.0.push((name, value.to_value(version)));
+}
+
+/// The tree of the listed fields of a hand-written structure.
+macro_rules! fields_of {
+    ($structure:expr, $version:expr, $($field:ident)*) => {{
+        let mut fields = $crate::value::Fields::default();
+        $($crate::codec::add_field(&mut fields, stringify!($field), &$structure.$field, $version);)*
+        fields
+    }};
+}
+pub(crate) use fields_of;
 
 /// The unread remainder of a message.
 pub struct Reader {
@@ -283,7 +303,7 @@ entity_types! {
 pub struct Float64(pub i64);
 
 macro_rules! integers {
-    ($($number:ty)*) => {$(
+    ($($number:ty => $to_value:expr,)*) => {$(
         impl Codec for $number {
             fn read(reader: &mut Reader) -> Option<Self> {
                 let value = Self::from_be_bytes(*reader.bytes.first_chunk()?);
@@ -294,13 +314,24 @@ macro_rules! integers {
             fn write(&self, out: &mut Vec<u8>, _: Encoding) {
                 out.extend_from_slice(&self.to_be_bytes());
             }
+
+            fn to_value(&self, _: i16) -> Value {
+                $to_value((*self).into())
+            }
         }
     )*};
 }
-integers!(i8 i16 u16 i32 i64 u128);
+integers! {
+    i8 => Value::Number,
+    i16 => Value::Number,
+    u16 => Value::Number,
+    i32 => Value::Number,
+    i64 => Value::Number,
+    u128 => |bits| Value::Uuid(Uuid(bits)),
+}
 
 macro_rules! wrappers {
-    ($($wrapper:ident($inner:ty))*) => {$(
+    ($($wrapper:ident($inner:ty) $(as $variant:ident)?),*) => {$(
         impl Codec for $wrapper {
             const PREFIX: Prefix = <$inner>::PREFIX;
 
@@ -311,11 +342,22 @@ macro_rules! wrappers {
             fn write(&self, out: &mut Vec<u8>, encoding: Encoding) {
                 self.0.write(out, encoding);
             }
+
+            fn to_value(&self, version: i16) -> Value {
+                wrappers!(@value self.0, version $(, $variant)?)
+            }
         }
     )*};
+    (@value $inner:expr, $version:ident) => { $inner.to_value($version) };
+    (@value $inner:expr, $version:ident, $variant:ident) => {{
+        let _ = $version;
+        Value::$variant($inner.to_string())
+    }};
 }
-wrappers!(BrokerId(i32) BrokerEpoch(i64) LeaderEpoch(i32) Offset(i64) Uuid(u128) Float64(i64));
-wrappers!(GroupId(StrBytes) TopicName(StrBytes) TransactionalId(StrBytes) ProducerId(i64));
+wrappers! {
+    BrokerId(i32), BrokerEpoch(i64), LeaderEpoch(i32), Offset(i64), Uuid(u128), Float64(i64),
+    GroupId(StrBytes), TopicName(StrBytes) as Topic, TransactionalId(StrBytes), ProducerId(i64)
+}
 
 impl Codec for bool {
     fn read(reader: &mut Reader) -> Option<Self> {
@@ -324,6 +366,10 @@ impl Codec for bool {
 
     fn write(&self, out: &mut Vec<u8>, _: Encoding) {
         out.push(u8::from(*self));
+    }
+
+    fn to_value(&self, _: i16) -> Value {
+        Value::Bool(*self)
     }
 }
 
@@ -339,6 +385,10 @@ impl Codec for Bytes {
         write_length(out, self.len(), Self::PREFIX, encoding);
         out.put_slice(self);
     }
+
+    fn to_value(&self, _: i16) -> Value {
+        Value::Bytes(self.clone())
+    }
 }
 
 impl Codec for StrBytes {
@@ -351,6 +401,10 @@ impl Codec for StrBytes {
 
     fn write(&self, out: &mut Vec<u8>, encoding: Encoding) {
         write_string(out, self, encoding);
+    }
+
+    fn to_value(&self, _: i16) -> Value {
+        Value::Text(self.to_string())
     }
 }
 
@@ -366,6 +420,10 @@ impl Codec for String {
 
     fn write(&self, out: &mut Vec<u8>, encoding: Encoding) {
         write_string(out, self, encoding);
+    }
+
+    fn to_value(&self, _: i16) -> Value {
+        Value::Text(self.clone())
     }
 }
 
@@ -387,6 +445,14 @@ impl<T: Codec> Codec for Vec<T> {
         for element in self {
             element.write(out, encoding);
         }
+    }
+
+    fn to_value(&self, version: i16) -> Value {
+        let mut items = Vec::new();
+        for item in self {
+            items.push(item.to_value(version));
+        }
+        Value::List(items)
     }
 }
 
@@ -410,6 +476,11 @@ impl<T: Codec> Codec for Option<T> {
             out.push(1);
         }
         value.write(out, encoding);
+    }
+
+    fn to_value(&self, version: i16) -> Value {
+        let Some(value) = self else { return Value::Null };
+        value.to_value(version)
     }
 }
 
@@ -484,6 +555,15 @@ macro_rules! message_structs {
                         });
                     }
                 });)*
+            }
+
+            fn to_value(&self, version: i16) -> $crate::value::Value {
+                let mut fields = $crate::value::Fields::default();
+                $(if $(matches!(version, $versions) &&)? true {
+                    let name = stringify!($field);
+                    $crate::codec::add_field(&mut fields, name, &self.$field, version);
+                })*
+                $crate::value::Value::Struct(fields)
             }
         }
     )*};

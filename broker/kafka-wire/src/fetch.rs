@@ -10,11 +10,12 @@ use crate::by_topic::{
     MessageReader, Partitions, of_topic, put_by_topic, put_count, put_no_tags, put_numbers,
     put_tagged, put_text,
 };
-use crate::codec::{StrBytes, TopicName};
+use crate::codec::{StrBytes, TopicName, add_field, fields_of};
 use crate::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
 use crate::produce::{
     CurrentLeader, NODE_ENDPOINTS_TAG, NodeEndpoint, put_records, read_node_endpoints,
 };
+use crate::value::Value;
 
 const REPLICA_STATE_TAG: i32 = 1;
 const DIVERGING_EPOCH_TAG: i32 = 0;
@@ -418,5 +419,34 @@ impl FetchResponse {
         if has_hints && !self.node_endpoints.is_empty() {
             put_tagged(frame, count_at, NODE_ENDPOINTS_TAG, &self.node_endpoints);
         }
+    }
+}
+
+impl FetchRequest {
+    /// The fields that a request log shows. In a fetch session, only the partitions whose position
+    /// has changed are listed.
+    pub(crate) fn main_fields(&self, version: i16) -> Value {
+        let fields =
+            fields_of!(self, version, replica_id max_wait_ms isolation_level session_epoch);
+        fields.with_partitions(self.partitions.iter().map(|one| {
+            fields_of!(one, version,
+                topic topic_id partition current_leader_epoch fetch_offset last_fetched_epoch)
+        }))
+    }
+}
+
+impl FetchResponse {
+    /// The fields that a request log shows.
+    pub(crate) fn main_fields(&self, version: i16) -> Value {
+        fields_of!(self, version, error_code).with_partitions(self.partitions.iter().map(|one| {
+            let mut fields = fields_of!(one, version,
+                topic topic_id partition error_code high_watermark last_stable_offset
+                current_leader preferred_read_replica records);
+            if let Some((epoch, end)) = one.diverging_epoch.as_deref() {
+                add_field(&mut fields, "diverging_epoch", epoch, version);
+                add_field(&mut fields, "diverging_end_offset", end, version);
+            }
+            fields
+        }))
     }
 }

@@ -38,6 +38,7 @@ pub mod quorum;
 pub mod record_batch;
 pub mod release;
 pub mod topic_names;
+pub mod value;
 pub mod varint;
 
 use std::borrow::Cow;
@@ -49,6 +50,7 @@ use codec::{Codec, Encoding, Reader};
 use fetch::{FetchRequest, FetchResponse};
 use messages as m;
 use produce::{ProduceRequest, ProduceResponse};
+use value::Value;
 
 pub use api_error::ApiError;
 pub use by_topic::Partitions;
@@ -119,10 +121,20 @@ macro_rules! apis {
 
         impl Request {
             pub const fn api(&self) -> Api { match self { $(Self::$name(_) => Api::$name,)* } }
+
+            /// See [`Codec::to_value`].
+            pub fn to_value(&self, version: i16) -> Value {
+                match self { $(Self::$name(body) => body.to_value(version),)* }
+            }
         }
 
         impl Response {
             pub const fn api(&self) -> Api { match self { $(Self::$name(_) => Api::$name,)* } }
+
+            /// See [`Codec::to_value`].
+            pub fn to_value(&self, version: i16) -> Value {
+                match self { $(Self::$name(body) => body.to_value(version),)* }
+            }
         }
 
         impl Body for Request {
@@ -400,6 +412,10 @@ macro_rules! own_messages {
             #[inline(always)]
             fn write(&self, frame: &mut Vec<u8>, encoding: Encoding) {
                 self.write_version(frame, encoding.version);
+            }
+
+            fn to_value(&self, version: i16) -> Value {
+                self.main_fields(version)
             }
         })*
     };

@@ -7,8 +7,9 @@ use bytes::{BufMut, Bytes};
 use crate::by_topic::{
     MessageReader, Partitions, of_topic, put_by_topic, put_count, put_no_tags, put_tagged, put_text,
 };
-use crate::codec::{Codec, Encoding, StrBytes, TopicName};
+use crate::codec::{Codec, Encoding, StrBytes, TopicName, add_field, fields_of};
 use crate::id::{BrokerId, LeaderEpoch, Offset, Uuid};
+use crate::value::{Fields, Value};
 
 const CURRENT_LEADER_TAG: i32 = 0;
 pub(crate) const NODE_ENDPOINTS_TAG: i32 = 0;
@@ -285,4 +286,30 @@ pub(crate) fn read_node_endpoints<const FLEXIBLE: bool>(
         }
         Some(())
     })
+}
+
+impl ProduceRequest {
+    /// The fields that a request log shows.
+    pub(crate) fn main_fields(&self, version: i16) -> Value {
+        let partitions = self.partitions.iter();
+        let fields = fields_of!(self, version, transactional_id acks timeout_ms);
+        fields.with_partitions(
+            partitions.map(|one| fields_of!(one, version, topic topic_id partition records)),
+        )
+    }
+}
+
+impl ProduceResponse {
+    /// The fields that a request log shows.
+    pub(crate) fn main_fields(&self, version: i16) -> Value {
+        Fields::default().with_partitions(self.partitions.iter().map(|one| {
+            let mut fields =
+                fields_of!(one, version, topic topic_id partition error_code base_offset);
+            if let Some(details) = &one.details {
+                add_field(&mut fields, "error_message", &details.error_message, version);
+                add_field(&mut fields, "current_leader", &details.current_leader, version);
+            }
+            fields
+        }))
+    }
 }

@@ -8,6 +8,7 @@ use crate::codec::{Codec, Encoding, Reader};
 use crate::frame::finish_frame;
 use crate::id::{BrokerId, LeaderEpoch, Offset, Uuid};
 use crate::message_structs;
+use crate::value::Value;
 
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
 const METADATA_TOPIC_ID: Uuid = Uuid(1);
@@ -121,6 +122,10 @@ impl<P: Codec, const BY_ID: bool> Codec for MetadataPartition<P, BY_ID> {
         out.put_slice(ONLY_PARTITION_0);
         partition.write(out, encoding);
         out.push(0);
+    }
+
+    fn to_value(&self, version: i16) -> Value {
+        self.0.to_value(version)
     }
 }
 

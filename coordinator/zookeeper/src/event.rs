@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use locales::{Message, Phrase, message, verbatim};
-use machine::{Context, Event, Level};
+use machine::{Component, Context, Event, Level};
 use serde::Serialize;
 
 use crate::id::{Epoch, ServerId, SessionId, Zxid};
@@ -122,6 +122,25 @@ pub enum QuorumPeerEvent {
 }
 
 impl Event for QuorumPeerEvent {
+    fn component(&self) -> Component {
+        match self {
+            Self::LookingForLeader { .. } | Self::VoteChanged { .. } | Self::Elected { .. } => {
+                Component::LeaderElection
+            }
+            Self::Applied { .. }
+            | Self::SnapshotTaken { .. }
+            | Self::StandaloneStarted { .. }
+            | Self::SessionCreated { .. }
+            | Self::SessionTouched { .. }
+            | Self::SessionRevalidated { .. }
+            | Self::MovedSessionRejected { .. }
+            | Self::SessionExpired { .. }
+            | Self::ExpiredSessionRejected { .. }
+            | Self::ClientRefused { .. } => Component::ZooKeeperServer,
+            _ => Component::QuorumPeer,
+        }
+    }
+
     fn level(&self) -> Level {
         use QuorumPeerEvent::*;
         match self {

@@ -39,6 +39,10 @@ pub trait Environment {
     fn is_external(&self, _conn: Conn) -> bool {
         false
     }
+    /// Defaults to `false`.
+    fn is_monitored(&self) -> bool {
+        false
+    }
     fn close(&mut self, conn: Conn);
     fn abort(&mut self, conn: Conn);
     fn exit(&mut self, code: i32, reason: &str);
@@ -160,6 +164,12 @@ impl<'a, E> Context<'a, E> {
     /// peers. Real servers determine this from authentication or from the listener.
     pub fn is_external(&self, conn: Conn) -> bool {
         self.environment.is_external(conn)
+    }
+
+    /// Whether this node's metrics may be scraped. If not, a machine can skip counters that are
+    /// expensive to maintain. The result must not affect anything else.
+    pub fn is_monitored(&self) -> bool {
+        self.environment.is_monitored()
     }
 
     /// Flushes the queued bytes, then closes the connection. No further input is delivered for

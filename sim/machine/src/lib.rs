@@ -18,6 +18,7 @@ mod event;
 mod frame_decoder;
 mod input;
 mod invariant;
+mod metrics;
 mod rng;
 mod sorted_map;
 pub mod testing;
@@ -30,9 +31,10 @@ pub use context::{Context, Environment, SocketCall};
 pub use countdown::{Countdowns, Tally, Timeout};
 pub use defect::Defect;
 pub use disk::{Disk, DiskAccess, DiskError, Ticket, parent_dir};
-pub use event::{Event, Level};
+pub use event::{Component, Event, Level};
 pub use frame_decoder::{FrameDecoder, FrameTooLong};
 pub use input::{CloseReason, Conn, Input, ListenError, Peer, as_hex};
+pub use metrics::{Metric, MetricKind, MetricLabels, MetricSource, Sample, Scrape};
 pub use rng::{Rng, RngKey};
 pub use sorted_map::{Entry, SortedMap, SortedSet};
 pub use time::{Duration, Instant, WallTime};
@@ -57,6 +59,9 @@ pub trait Machine {
 
     /// The current state.
     fn view(&self) -> Self::View;
+
+    /// Adds the metrics that the real server would report now.
+    fn scrape(&self, _: &mut Scrape) {}
 }
 
 /// Extracts the message from the payload of a caught panic.

@@ -58,6 +58,10 @@ impl NodeContext<'_> {
 }
 
 impl Environment for NodeContext<'_> {
+    fn is_monitored(&self) -> bool {
+        self.state.is_monitored
+    }
+
     #[inline]
     fn now(&self) -> Instant {
         self.node().clock.now(self.state.queue.now())

@@ -52,6 +52,11 @@ impl<M: Machine> World<M> {
         self.state.records_io = false;
     }
 
+    /// Tells the machines that their metrics will be scraped. This does not affect the fingerprint.
+    pub fn enable_monitoring(&mut self) {
+        self.state.is_monitored = true;
+    }
+
     /// Sets the link and disk speeds for hosts and nodes that are added later.
     pub fn set_hardware(&mut self, hardware: Hardware) {
         self.state.hardware = hardware;

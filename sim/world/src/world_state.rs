@@ -31,6 +31,7 @@ pub(crate) struct WorldState {
     pub(crate) outputs: Vec<Output>,
     /// Whether steps record inputs and outputs. If not, they only record exits.
     pub(crate) records_io: bool,
+    pub(crate) is_monitored: bool,
 }
 
 impl WorldState {
@@ -51,6 +52,7 @@ impl WorldState {
             messages: Arena::default(),
             outputs: Vec::new(),
             records_io: true,
+            is_monitored: false,
         }
     }
 

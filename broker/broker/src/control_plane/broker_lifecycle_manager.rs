@@ -30,11 +30,11 @@ const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BrokerState {
-    Starting,
-    Recovery,
-    Running,
-    PendingControlledShutdown,
-    ShuttingDown,
+    Starting = 1,
+    Recovery = 2,
+    Running = 3,
+    PendingControlledShutdown = 6,
+    ShuttingDown = 7,
 }
 
 pub struct BrokerLifecycleManager {

@@ -20,7 +20,7 @@ use kafka_wire::id::{BrokerId, Offset};
 use kraft::mechanism::DirectoryAssignment;
 use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord, ZkMigrationState};
 use kraft::raft::{KafkaRaftClient, RaftEvent, RaftOutput};
-use machine::{Countdowns, DiskError, Input, Instant, Ticket, defect};
+use machine::{Countdowns, DiskError, Input, Instant, Metric, Scrape, Ticket, defect};
 
 use super::ControlPlane;
 use super::alter_partition_manager::AlterPartitionManager;
@@ -43,6 +43,10 @@ pub struct KafkaRaftServer {
     image: MetadataImage,
     /// The offset after the last record in the image.
     next_offset: Offset,
+    /// The timestamp of the last record in the image, in ms since the Unix epoch.
+    last_applied_ms: i64,
+    /// The unclean elections among the records that this process has replayed.
+    unclean_elections: u64,
     controller: Option<ControllerServer>,
     migration_driver: Option<Box<KRaftMigrationDriver>>,
     /// The broker. It is never started on a dedicated controller.
@@ -192,6 +196,34 @@ impl ControlPlane for KafkaRaftServer {
         self.raft.leader_and_epoch().leader
     }
 
+    fn scrape(&self, scrape: &mut Scrape) {
+        let quorum = self.raft.leader_and_epoch();
+        scrape.add(Metric::CurrentLeader, quorum.leader.unwrap_or(BrokerId::NONE).0);
+        scrape.add(Metric::CurrentEpoch, quorum.epoch.0);
+        if let Some(controller) = &self.controller {
+            controller.scrape(&self.image, scrape);
+            scrape.add(Metric::UncleanLeaderElections, self.unclean_elections);
+            if !self.roles.broker {
+                return controller.scrape_requests(scrape);
+            }
+        }
+        let state = match (&self.lifecycle_manager, self.state) {
+            (Some(manager), _) => manager.state(),
+            (None, ProcessStatus::ClosingLogs | ProcessStatus::LeavingQuorum) => {
+                BrokerState::ShuttingDown
+            }
+            (None, _) => BrokerState::Starting,
+        };
+        scrape.add(Metric::BrokerState, state as u8);
+        if self.lifecycle_manager.is_some() {
+            self.broker.scrape(scrape);
+            if self.last_applied_ms > 0 {
+                let now_ms = scrape.wall_time.as_millis();
+                scrape.add(Metric::LastAppliedRecordLag, now_ms - self.last_applied_ms);
+            }
+        }
+    }
+
     fn list_countdowns(&self, countdowns: &mut Countdowns) {
         self.raft.list_countdowns(countdowns);
         self.controller.iter().for_each(|controller| controller.list_countdowns(countdowns));
@@ -206,6 +238,8 @@ impl KafkaRaftServer {
             raft: KafkaRaftClient::new(config.raft_config()),
             image: MetadataImage::default(),
             next_offset: Offset::ZERO,
+            last_applied_ms: 0,
+            unclean_elections: 0,
             migration_driver: None,
             controller: roles.controller.then(|| ControllerServer::new(config)),
             broker: KafkaBroker::new(config, ApiVersionRanges::for_kraft_broker(config.release)),
@@ -318,8 +352,11 @@ impl KafkaRaftServer {
             }
             RaftOutput::Commit(batch) => {
                 for value in &batch.records {
-                    self.image.replay(&MetadataRecord::decode(value)?, delta);
+                    let record = MetadataRecord::decode(value)?;
+                    self.unclean_elections += u64::from(record.is_unclean_election());
+                    self.image.replay(&record, delta);
                 }
+                self.last_applied_ms = batch.timestamp;
                 self.next_offset = Offset(batch.last_offset.0 + 1);
             }
             RaftOutput::LoadSnapshot { id, records } => {

@@ -25,7 +25,7 @@ mod node_to_controller_channel_manager;
 mod zk_server;
 
 use kafka_wire::id::BrokerId;
-use machine::{Countdowns, Input, Instant};
+use machine::{Countdowns, Input, Instant, Scrape};
 
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
@@ -50,6 +50,8 @@ pub trait ControlPlane: Send {
     fn is_registered(&self) -> bool;
     fn is_controller(&self) -> bool;
     fn known_controller(&self) -> Option<BrokerId>;
+    /// Adds the metrics of the whole process, including those of its broker.
+    fn scrape(&self, scrape: &mut Scrape);
     /// Lists the controller's pending timeouts.
     fn list_countdowns(&self, _: &mut Countdowns) {}
 }

@@ -17,7 +17,7 @@ use std::mem::take;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::{BrokerEpoch, BrokerId};
 use kafka_wire::messages as m;
-use machine::{Conn, Input, Instant, SortedMap};
+use machine::{Conn, Input, Instant, Metric, Scrape, SortedMap};
 use zookeeper::client::ConnectString;
 use zookeeper::id::SessionId;
 use zookeeper::wire::client::Response as ZkResponse;
@@ -61,6 +61,7 @@ pub struct ZkServer {
     delayed_elections: Vec<(ElectLeadersOperation, ElectLeadersResults)>,
     /// The ZooKeeper session in which the broker last registered.
     registration_session: SessionId,
+    expired_sessions: u64,
     /// Requests that wait until the configs of their topics are loaded.
     requests_awaiting_configs: Vec<(RequestId, m::LeaderAndIsrRequest, i16)>,
     /// LeaderAndIsr requests that are being applied, with the time at which each takes effect.
@@ -178,6 +179,15 @@ impl ControlPlane for ZkServer {
         self.state.name()
     }
 
+    fn scrape(&self, scrape: &mut Scrape) {
+        scrape.add(Metric::BrokerState, self.state.reported() as u8);
+        scrape.add(Metric::ZooKeeperExpires, self.expired_sessions);
+        if self.state.has_replica_manager() {
+            self.broker.scrape(scrape);
+            self.controller.scrape(scrape);
+        }
+    }
+
     fn is_registered(&self) -> bool {
         self.zk_client.session() == self.registration_session
             && self.broker.epoch() != BrokerEpoch::UNKNOWN
@@ -209,6 +219,7 @@ impl ZkServer {
             forwarding_manager: ForwardingManager::new(config),
             delayed_elections: Vec::new(),
             registration_session: SessionId::NONE,
+            expired_sessions: 0,
             requests_awaiting_configs: Vec::new(),
             leader_and_isr_requests: VecDeque::new(),
             blocked_metadata_updates: Vec::new(),
@@ -269,7 +280,10 @@ impl ZkServer {
                 ZkClientEvent::Connected { new_session } => {
                     self.handle_zk_connected(new_session, cx);
                 }
-                ZkClientEvent::Expired => self.handle_session_expired(cx),
+                ZkClientEvent::Expired => {
+                    self.expired_sessions += 1;
+                    self.handle_session_expired(cx);
+                }
                 ZkClientEvent::Closed => self.handle_session_closed(cx),
                 ZkClientEvent::WatchFired { kind, path } => {
                     if *path == *crate::zk::znode::CONFIG_CHANGES {

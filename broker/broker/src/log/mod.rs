@@ -258,6 +258,11 @@ impl Log {
         self.producer_state_manager.on_high_watermark_updated(to);
     }
 
+    /// See [`ProducerStateManager::oldest_transaction_timestamp`].
+    pub fn oldest_transaction_timestamp(&self) -> Option<i64> {
+        self.producer_state_manager.oldest_transaction_timestamp()
+    }
+
     /// All records before this offset are committed, and so are the markers of their transactions.
     pub fn last_stable_offset(&self) -> Offset {
         match self.producer_state_manager.first_unstable_offset() {

@@ -205,6 +205,12 @@ impl ProducerStateManager {
         described.collect()
     }
 
+    /// The timestamp of the last write of the open transaction that started first.
+    pub fn oldest_transaction_timestamp(&self) -> Option<i64> {
+        let open = self.producers.values().filter(|entry| entry.current_txn_first_offset.is_some());
+        open.min_by_key(|entry| entry.current_txn_first_offset).map(|entry| entry.last_timestamp)
+    }
+
     /// Enforces the KIP-890 requirements on the first batch of a transaction.
     fn check_verification(
         &self,

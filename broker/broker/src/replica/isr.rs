@@ -21,6 +21,8 @@ pub(super) struct LeaderState {
     pub epoch_start_offset: Offset,
     /// The followers, in assignment order.
     pub followers: Vec<FollowerState>,
+    /// The number of replicas, without those that a reassignment is adding.
+    pub replication_factor: usize,
     pub isr_update: Option<IsrUpdate>,
     /// The partition epoch in which an update was last rejected, so that each rejection is reported
     /// once.

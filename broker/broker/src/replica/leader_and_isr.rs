@@ -29,6 +29,8 @@ pub struct LeaderAndIsrPartition {
     pub isr: Vec<BrokerId>,
     pub partition_epoch: i32,
     pub replicas: Vec<BrokerId>,
+    /// The number of replicas, without those that a reassignment is adding.
+    pub replication_factor: usize,
     /// Whether the replica keeps its role if the new leader is not in the metadata cache.
     pub needs_live_leader: bool,
     /// Whether a transaction coordinator reloads its partition when it remains leader in a new
@@ -44,6 +46,7 @@ impl LeaderAndIsrPartition {
             leader_epoch: LeaderEpoch(state.leader_epoch),
             isr: state.isr,
             partition_epoch: state.partition_epoch,
+            replication_factor: state.replicas.len().saturating_sub(state.adding_replicas.len()),
             replicas: state.replicas,
             topic_id,
             needs_live_leader: true,

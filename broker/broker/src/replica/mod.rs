@@ -20,6 +20,7 @@ mod high_watermark;
 mod hosted_partitions;
 mod isr;
 mod leader_and_isr;
+mod metrics;
 mod offset_lookup;
 mod partition;
 mod purgatory;

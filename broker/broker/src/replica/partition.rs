@@ -12,6 +12,7 @@
 //! Methods update the partition and its log and return the effects. [`super::ReplicaManager`]
 //! completes the waiting requests.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -192,6 +193,7 @@ impl Partition {
             isr: decision.isr.clone(),
             epoch_start_offset,
             followers: followers.map(follower).collect(),
+            replication_factor: decision.replication_factor,
             isr_update: None,
             rejected_partition_epoch: None,
         });
@@ -251,6 +253,7 @@ impl Partition {
             |id: &BrokerId| leader.follower(*id).cloned().unwrap_or(FollowerState::new(*id));
         leader.followers =
             decision.replicas.iter().filter(|id| **id != self.config.id).map(follower).collect();
+        leader.replication_factor = decision.replication_factor;
         if leader.isr_update.take().is_some() || leader.isr != decision.isr {
             self.update_isr(decision.isr.clone(), decision.partition_epoch, cx);
         }
@@ -362,6 +365,16 @@ impl Partition {
         let has_all = || self.leader().is_some_and(|leader| in_sync > leader.followers.len());
         in_sync < usize::try_from(self.min_insync_replicas).unwrap_or(usize::MAX)
             && !(self.has_strict_min_isr() && has_all())
+    }
+
+    /// Compares the ISR's size with the effective `min.insync.replicas`; `None` on a follower.
+    pub fn compare_with_min_isr(&self) -> Option<Ordering> {
+        let leader = self.leader()?;
+        let mut minimum = usize::try_from(self.min_insync_replicas).unwrap_or(usize::MAX);
+        if self.has_strict_min_isr() {
+            minimum = minimum.min(leader.followers.len() + 1);
+        }
+        Some(leader.isr.len().cmp(&minimum))
     }
 
     fn has_strict_min_isr(&self) -> bool {

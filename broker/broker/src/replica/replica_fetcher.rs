@@ -75,8 +75,8 @@ pub(super) struct ReplicaFetcher {
     out_of_range: SortedSet<PartitionIndex>,
     delayed: SortedSet<(Instant, PartitionIndex)>,
     /// Partitions whose last fetch did not reach the high watermark, or that have not been fetched
-    /// yet.
-    lagging: SortedSet<PartitionIndex>,
+    /// yet, each with the number of records that it was behind (`FetcherLagStats`).
+    lagging: SortedMap<PartitionIndex, i64>,
     session: FetchSessionHandler,
     /// The remaining partitions of a response that is being processed.
     unprocessed: VecDeque<(PartitionIndex, PartitionData)>,
@@ -183,7 +183,7 @@ impl ReplicaFetcher {
             truncating: SortedSet::new(),
             out_of_range: SortedSet::new(),
             delayed: SortedSet::new(),
-            lagging: SortedSet::new(),
+            lagging: SortedMap::new(),
             session: FetchSessionHandler::default(),
             unprocessed: VecDeque::new(),
             blocked_on: None,
@@ -191,6 +191,11 @@ impl ReplicaFetcher {
     }
 
     // -- partitions
+
+    /// The largest lag that a fetch response has shown. It does not change while fetches fail.
+    pub fn max_lag(&self) -> i64 {
+        self.lagging.values().copied().fold(0, i64::max)
+    }
 
     /// Starts to fetch a partition from its high watermark, after truncating its log.
     pub fn add_partition(&mut self, index: PartitionIndex, fx: &mut FetcherContext<'_, '_>) {
@@ -205,7 +210,7 @@ impl ReplicaFetcher {
             let state = PartitionFetchState { position, phase, delayed_until: None };
             self.partition_states.insert(index, state);
             self.truncating.insert(index);
-            self.lagging.insert(index);
+            self.lagging.insert(index, 0);
             self.session.changed_partitions.insert(index);
             let log = fx.log_manager.log(partition.log);
             defect!(fx.cx, NeverTruncates => self.truncates_on_fetch = false);
@@ -426,7 +431,7 @@ impl ReplicaFetcher {
         }
         let follower = self.config.id;
         let until = self.backoff(fx).max(fx.cx.now() + Duration::from_millis(1));
-        for index in self.lagging.clone() {
+        for index in self.lagging.clone().into_keys() {
             let Some(partition) = fx.partitions.get(index) else { continue };
             let listed = &fx.log_manager.log(partition.log).config().follower_throttled;
             if listed.contains(partition.id.partition, follower)
@@ -956,8 +961,10 @@ impl ReplicaFetcher {
         let leader_start = high_watermark.min(log.log_end_offset()).min(data.log_start_offset);
         log.maybe_increment_log_start_offset(leader_start, fx.cx);
         let end = log.log_end_offset();
-        if next_fetch_offset(log) < high_watermark {
-            self.lagging.insert(index);
+        let next = next_fetch_offset(log);
+        if next < high_watermark {
+            // The offset is negative while the follower replicates pre-existing data.
+            self.lagging.insert(index, high_watermark.0 - next.0.max(0));
         } else if !self.lagging.is_empty() {
             self.lagging.remove(&index);
         }

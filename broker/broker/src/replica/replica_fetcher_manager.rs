@@ -25,6 +25,11 @@ impl ReplicaFetcherManager {
         self.fetchers.values().any(|fetcher| fetcher.conn() == Some(conn))
     }
 
+    /// The largest lag of any fetched partition, in records.
+    pub fn max_lag(&self) -> i64 {
+        self.fetchers.values().map(ReplicaFetcher::max_lag).max().unwrap_or(0)
+    }
+
     /// The next wake-up time, or `NEVER` if there is no deadline.
     pub fn wake_at(&self) -> Instant {
         self.fetchers.values().map(ReplicaFetcher::wake_at).fold(Instant::NEVER, Instant::min)

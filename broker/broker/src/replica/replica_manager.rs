@@ -19,7 +19,8 @@ use kafka_wire::messages as m;
 use kafka_wire::produce::{CurrentLeader, ProduceRequest};
 use kafka_wire::{Partitions, Response, error};
 use machine::{
-    Conn, Countdowns, DiskAccess, DiskError, Duration, Input, Instant, SortedMap, Ticket, defect,
+    Conn, Countdowns, DiskAccess, DiskError, Duration, Input, Instant, Metric, MetricLabels,
+    Scrape, SortedMap, Ticket, defect,
 };
 
 use super::delayed_delete_records::DelayedDeleteRecords;
@@ -32,6 +33,7 @@ use super::leader_and_isr::{
     ControlRequest, ControlRequestFence, ControlRequestHeader, LeaderAndIsrPartition,
     PartitionCommand,
 };
+use super::metrics::{self, IsrChangeCounts};
 use super::offset_lookup::{OffsetLookup, OffsetQuery};
 use super::partition::{IsrUpdateStep, Partition, PartitionView};
 use super::purgatory::{BlockedRequests, Purgatory};
@@ -70,6 +72,7 @@ pub struct ReplicaManager {
     control_requests: VecDeque<ControlRequest>,
     control_request_blocked_on: Option<Ticket>,
     last_isr_proposal: u64,
+    isr_changes: IsrChangeCounts,
     /// Partitions that are blocked until their ISR is written, and when to report it; `NEVER` if
     /// already reported.
     blocked_partitions: SortedMap<PartitionIndex, Instant>,
@@ -147,8 +150,8 @@ impl ReplicaManager {
             },
             control_requests: VecDeque::new(),
             control_request_blocked_on: None,
-
             last_isr_proposal: 0,
+            isr_changes: IsrChangeCounts::default(),
             blocked_partitions: SortedMap::new(),
             partition_unblocked: false,
             isr_shrink_position: None,
@@ -202,6 +205,14 @@ impl ReplicaManager {
                 leader.list_countdowns(log_end, self.config.replica_lag_max, countdowns);
             }
         }
+    }
+
+    pub fn scrape(&self, scrape: &mut Scrape) {
+        metrics::scrape_partitions(&self.partitions, &self.log_manager, &self.config, scrape);
+        self.isr_changes.scrape(scrape);
+        let lag = self.fetcher_manager.max_lag();
+        scrape.add_labelled(Metric::MaxLag, MetricLabels::ReplicaFetcher, lag);
+        scrape.add(Metric::OfflineLogDirectoryCount, self.log_dir_offline);
     }
 
     /// The time of the next wake-up.
@@ -553,6 +564,9 @@ impl ReplicaManager {
             if result == IsrUpdateResult::Abandoned && self.last_shrunk_partition == Some(index) {
                 // In Kafka, the exception ends the current run of the ISR shrink task.
                 self.isr_shrink_position = None;
+            }
+            if matches!(result, IsrUpdateResult::Committed { .. }) {
+                self.isr_changes.count(proposal);
             }
             let step = partition.complete_isr_update(result, ctx.cx);
             self.continue_isr_update(index, step, ctx);

@@ -128,6 +128,33 @@ impl ControllerContext {
         self.replicas_on_offline_dirs.get(&broker).is_some_and(|failed| failed.contains(partition))
     }
 
+    /// The number of partitions that are offline, and of those without their preferred leader.
+    /// Topics that are being deleted do not count.
+    pub fn offline_and_imbalanced_counts(&self) -> (usize, usize) {
+        let mut counts = (0, 0);
+        for (name, partition) in self.partitions.iter() {
+            let (Some(preferred), Some(LeaderIsrAndVersion { state, .. })) =
+                (partition.assignment.first(), &partition.leadership)
+            else {
+                continue;
+            };
+            if self.is_queued_for_deletion(&name.topic) {
+                continue;
+            }
+            // `ControllerContext.hasPreferredLeader`: a replica that is being added cannot lead
+            // until it is in the ISR.
+            let reassignment = self.partitions_being_reassigned.get(name);
+            let is_imbalanced = if reassignment.is_some_and(|it| it.adding.contains(preferred)) {
+                state.isr.contains(preferred)
+            } else {
+                state.leader != *preferred
+            };
+            counts.0 += usize::from(partition.state == PartitionState::Offline);
+            counts.1 += usize::from(is_imbalanced);
+        }
+        counts
+    }
+
     /// Returns `ZERO` if the topic has no id.
     pub fn topic_id(&self, topic: &str) -> Uuid {
         self.topic_ids.get(topic).copied().unwrap_or_default()

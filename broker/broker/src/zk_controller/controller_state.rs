@@ -29,6 +29,7 @@ pub struct ControllerState {
     pub awaited_event: Option<ControllerEvent>,
     /// Outputs for the broker, which handles them after the input.
     pub outputs: Vec<ControllerOutput>,
+    pub unclean_elections: u64,
     /// Whether this broker is the controller, as far as it knows. If not, all fields below are
     /// empty.
     pub is_active: bool,
@@ -52,6 +53,7 @@ impl ControllerState {
             is_unclean_by_default: config.topic_defaults.unclean_leader_election,
             awaited_event: None,
             outputs: Vec::new(),
+            unclean_elections: 0,
             is_active: false,
             controller_moved: false,
             context: ControllerContext::default(),

@@ -28,7 +28,7 @@ use std::collections::VecDeque;
 use kafka_wire::id::BrokerId;
 use kafka_wire::{Request, Response, error};
 use locales::phrase;
-use machine::{Conn, Input, Instant, defect};
+use machine::{Conn, Input, Instant, Metric, Scrape, defect};
 use zookeeper::wire::client::Response as ZkResponse;
 
 use crate::config::KafkaConfig;
@@ -78,6 +78,20 @@ impl Controller {
     /// Whether this broker is the controller, as far as it knows.
     pub fn is_active(&self) -> bool {
         self.state.is_active
+    }
+
+    /// `KafkaController.updateMetrics`. The gauges are 0 unless this broker is the controller.
+    pub fn scrape(&self, scrape: &mut Scrape) {
+        let ControllerState { config, context, is_active, unclean_elections, .. } = &self.state;
+        let (offline, imbalanced) = context.offline_and_imbalanced_counts();
+        scrape.add(Metric::ActiveControllerCount, *is_active);
+        scrape.add(Metric::OfflinePartitionsCount, offline);
+        scrape.add(Metric::PreferredReplicaImbalanceCount, imbalanced);
+        scrape.add(Metric::UncleanLeaderElections, *unclean_elections);
+        if config.release.broker.reports_broker_counts {
+            scrape.add(Metric::ActiveBrokerCount, context.live_brokers.len());
+            scrape.add(Metric::FencedBrokerCount, 0);
+        }
     }
 
     /// Checks that this broker is the controller and that the request carries its sender's current

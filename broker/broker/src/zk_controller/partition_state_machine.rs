@@ -317,6 +317,7 @@ pub fn state_written(
         isr: state.isr.as_slice().into(),
         reason,
     });
+    controller.unclean_elections += u64::from(reason == StateChangeReason::Unclean);
     controller.context.put_leadership(partition, state.clone(), version);
 }
 

@@ -18,6 +18,10 @@ pub struct BrokerBehaviour {
     /// Metadata contains the leader epoch of a partition whose leader is not available.
     pub reports_epoch_without_leader: bool,
     pub has_topic_ids: bool,
+    /// The metric `PartitionsWithLateTransactionsCount` exists (KIP-664).
+    pub reports_late_transactions: bool,
+    /// The metrics `ActiveBrokerCount` and `FencedBrokerCount` exist (KIP-748).
+    pub reports_broker_counts: bool,
     /// Two advertised listeners may have the same port.
     pub allows_shared_advertised_port: bool,
     /// `quota.producer.default` and `quota.consumer.default` have an effect.

@@ -278,6 +278,14 @@ impl BrokerRegistration {
     }
 }
 
+impl MetadataRecord {
+    /// Whether the record elects a leader that may lack committed records. Such a leader starts in
+    /// the state [`RECOVERING`] (KIP-704); one from the ISR or the ELR does not.
+    pub fn is_unclean_election(&self) -> bool {
+        matches!(self, Self::PartitionChange(change) if change.leader_recovery_state == RECOVERING)
+    }
+}
+
 impl PartitionRegistration {
     pub fn is_reassigning(&self) -> bool {
         !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()

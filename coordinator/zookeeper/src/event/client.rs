@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use locales::{Message, Phrase, message, verbatim};
-use machine::{Event, Level};
+use machine::{Component, Event, Level};
 use serde::Serialize;
 
 use crate::error_code;
@@ -165,6 +165,10 @@ pub enum ClientCnxnEvent {
 }
 
 impl Event for ClientCnxnEvent {
+    fn component(&self) -> Component {
+        Component::ZooKeeperClient
+    }
+
     fn level(&self) -> Level {
         match self {
             Self::Connected { .. }

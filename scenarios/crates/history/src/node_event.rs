@@ -1,13 +1,13 @@
 //! A single event type for all kinds of node.
 
-use broker::event::BrokerEvent;
+use broker::event::{BrokerEvent, GroupEvent};
 use kafka_client::event::KafkaClientEvent;
 use kafka_proxy::RuleFired;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::release::KafkaRelease;
 use kraft::controller::ControllerEvent;
 use locales::{Message, verbatim};
-use machine::{Event, Level};
+use machine::{Component, Event, Level};
 use serde::Serialize;
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 
@@ -41,10 +41,13 @@ impl NodeEvent {
         }
     }
 
-    /// The partition that a timeline event refers to.
+    /// The partition that the event refers to.
     pub fn partition(&self) -> Option<&TopicPartition> {
         use BrokerEvent::*;
-        use KafkaClientEvent::{CorruptBatch, DeliveryFailed, PositionSet};
+        use KafkaClientEvent::{
+            Acknowledged, Consumed, CorruptBatch, DeliveryFailed, FetchFailed, FetchedNothing,
+            LeaderHintFollowed, Offered, PositionSet, Produced, Retrying, Sent,
+        };
         match self {
             Self::Broker(
                 Controller(ControllerEvent::ElrChanged { partition, .. })
@@ -68,12 +71,31 @@ impl NodeEvent {
                 | LogCleaned { partition, .. }
                 | RecordsDeleted { partition, .. }
                 | SegmentRolled { partition, .. }
-                | CorruptRecords { partition, .. },
+                | CorruptRecords { partition, .. }
+                | Appended { partition, .. }
+                | HighWatermarkUpdated { partition, .. }
+                | ProduceAcknowledged { partition, .. }
+                | TransactionalAppend { partition, .. }
+                | FollowerOutsideIsrAwaited { partition, .. }
+                | OutdatedFetchAccepted { partition, .. }
+                | ReplicationThrottled { partition, .. }
+                | ProducerStateLoaded { partition, .. }
+                | LogConfigured { partition, .. }
+                | Group(_, GroupEvent::OffsetCommitted(partition, _)),
             )
             | Self::KafkaClient(
                 DeliveryFailed { partition, .. }
                 | PositionSet { partition, .. }
-                | CorruptBatch { partition, .. },
+                | CorruptBatch { partition, .. }
+                | Offered { partition, .. }
+                | Produced { partition, .. }
+                | Sent { partition, .. }
+                | Retrying { partition, .. }
+                | Acknowledged { partition, .. }
+                | Consumed { partition, .. }
+                | FetchFailed { partition, .. }
+                | FetchedNothing { partition, .. }
+                | LeaderHintFollowed { partition, .. },
             ) => Some(partition),
             _ => None,
         }
@@ -93,6 +115,17 @@ impl std::fmt::Display for NodeEvent {
 }
 
 impl Event for NodeEvent {
+    fn component(&self) -> Component {
+        match self {
+            Self::ZooKeeper(event) => event.component(),
+            Self::ZooKeeperClient(event) => event.component(),
+            Self::Broker(event) => event.component(),
+            Self::KafkaClient(event) => event.component(),
+            Self::Guest(_) => Component::Application,
+            Self::Proxy(_) | Self::Real(_) => Component::Simulator,
+        }
+    }
+
     fn level(&self) -> Level {
         match self {
             Self::ZooKeeper(event) => event.level(),

@@ -172,6 +172,10 @@ impl BrokerMetadataPublisher {
                 isr: state.isr.clone(),
                 partition_epoch: state.partition_epoch,
                 replicas: state.replicas.clone(),
+                replication_factor: state
+                    .replicas
+                    .len()
+                    .saturating_sub(state.adding_replicas.len()),
                 needs_live_leader: false,
                 reloads_transactions: true,
             };

@@ -21,6 +21,7 @@ use super::startup_znodes::{
     find_controller, generate_cluster_id, get_or_generate_cluster_id, register_broker,
 };
 use super::{ZkServer, new_zk_client};
+use crate::control_plane::broker_lifecycle_manager::BrokerState as ReportedState;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::bind_failure;
 use crate::mechanism::ProducerIdAllocation;
@@ -70,6 +71,32 @@ impl BrokerState {
             Self::PendingControlledShutdown(shutdown) => shutdown.wake_at(),
             _ => None,
         }
+    }
+
+    /// The value of the metric `BrokerState`.
+    pub fn reported(&self) -> ReportedState {
+        match self {
+            Self::LoadingLogs
+            | Self::Registering
+            | Self::StartingCoordinators { .. }
+            | Self::AllocatingProducerIds
+            | Self::ProcessingConfigChanges => ReportedState::Recovery,
+            Self::Serving => ReportedState::Running,
+            Self::PendingControlledShutdown(_) | Self::PendingShutdownByHeartbeats => {
+                ReportedState::PendingControlledShutdown
+            }
+            Self::ClosingLogs(_) | Self::ClosingSession(_) | Self::Exited => {
+                ReportedState::ShuttingDown
+            }
+            _ => ReportedState::Starting,
+        }
+    }
+
+    /// Kafka creates the replica manager and the controller, with their metrics, once it has loaded
+    /// its logs. It removes the metrics when it shuts down.
+    pub fn has_replica_manager(&self) -> bool {
+        !matches!(self, Self::LoadingLogs)
+            && !matches!(self.reported(), ReportedState::Starting | ReportedState::ShuttingDown)
     }
 
     pub fn name(&self) -> &'static str {

@@ -294,6 +294,11 @@ impl ObservedKafkaClient {
         self.reader.is_some()
     }
 
+    /// Whether the client is consuming this partition, as far as it knows.
+    pub fn is_assigned(&self, partition: PartitionKey) -> bool {
+        self.consuming.contains_key(&partition)
+    }
+
     pub fn positions(&self) -> impl Iterator<Item = (PartitionKey, Offset)> {
         self.positions.iter().map(|(partition, offset)| (*partition, *offset))
     }

@@ -84,6 +84,13 @@ impl ObservedGroups {
         })
     }
 
+    /// Every group's committed offset for each partition.
+    pub fn committed_offsets(&self) -> impl Iterator<Item = (&Arc<str>, &TopicPartition, Offset)> {
+        self.groups.iter().flat_map(|(id, group)| {
+            group.committed.iter().map(move |(partition, offset)| (id, partition, *offset))
+        })
+    }
+
     pub fn is_rebalancing(&self, group: &str) -> bool {
         self.groups.get(group).is_some_and(|group| group.is_rebalancing)
     }

@@ -351,6 +351,15 @@ impl KafkaState {
         Some(readers.map(|reader| self.skipped_records(reader)).sum())
     }
 
+    /// The number of committed offsets beyond the highest positions that the reader has reached.
+    pub fn reader_lag(&self, reader: &Reader) -> i64 {
+        let lag = |key: PartitionKey| {
+            let reached = reader.partition(key).map_or(0, |partition| partition.reached.0);
+            (self.partition(key).committed.end().0 - reached).max(0)
+        };
+        self.partitions_of(reader).into_iter().map(lag).sum()
+    }
+
     pub fn reader_counts(&self, reader: &Reader) -> ReaderCounts {
         let mut counts =
             ReaderCounts { skipped: self.skipped_records(reader), ..ReaderCounts::default() };
