@@ -25,7 +25,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use machine::{Machine, panic_message};
+use machine::{Machine, Sample, panic_message};
 use socket2::{Domain, Socket, Type};
 use tokio::runtime::Builder;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -35,7 +35,7 @@ use tokio::task::LocalSet;
 use address_map::AddressMap;
 use faults::FaultReceiver;
 pub use faults::NodeFaults;
-use node::{ProcessConfig, ProcessSignal};
+use node::{ProcessConfig, ProcessSignal, SampleSender};
 pub use origin::{InternalOrigin, connect_internally};
 use signals::SignalWatcher;
 
@@ -138,6 +138,7 @@ struct Node {
     faults: watch::Sender<NodeFaults>,
     run_process: Arc<dyn Fn(ProcessConfig) -> ExitCause + Send + Sync>,
     running: Option<(UnboundedSender<ProcessSignal>, JoinHandle<()>)>,
+    scrapes: Option<UnboundedSender<SampleSender>>,
 }
 
 impl LiveCluster {
@@ -218,7 +219,7 @@ impl LiveCluster {
         });
         let name = spec.name.clone();
         let faults = watch::Sender::default();
-        let node = Node { incarnation: 0, spec, faults, run_process, running: None };
+        let node = Node { incarnation: 0, spec, faults, run_process, running: None, scrapes: None };
         self.nodes.insert(name.clone(), node);
         self.boot(&name, Duration::ZERO)
     }
@@ -285,6 +286,15 @@ impl LiveCluster {
         }
     }
 
+    /// Asks a node for its metrics, without waiting for them. Returns `None` if it is down or
+    /// paused.
+    pub fn request_metrics(&self, name: &str) -> Option<Receiver<Vec<Sample>>> {
+        let scrapes =
+            self.nodes.get(name)?.scrapes.as_ref().filter(|_| !self.faults(name).is_paused)?;
+        let (sender, samples) = channel();
+        scrapes.send(sender).ok().map(|()| samples)
+    }
+
     /// Whether a node's process is running.
     pub fn is_running(&self, name: &str) -> bool {
         let running = self.nodes.get(name).and_then(|node| node.running.as_ref());
@@ -344,7 +354,10 @@ impl LiveCluster {
         node.incarnation += 1;
         node.faults.send_modify(|faults| faults.is_paused = false);
         let (signals, received) = unbounded_channel();
+        let (scrape_sender, scrapes) = unbounded_channel();
+        node.scrapes = Some(scrape_sender);
         let config = ProcessConfig {
+            scrapes,
             name: name.into(),
             hosts: [std::slice::from_ref(&node.spec.name), &node.spec.aliases].concat(),
             root: node.spec.root.clone(),

@@ -14,8 +14,8 @@ use std::time::{self, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use machine::{
-    Conn, Context, Disk, Environment, Event, Input, Instant, Level, ListenError, Machine, Peer,
-    Rng, RngKey, WallTime,
+    Conn, Context, Disk, Environment, Event, Input, Instant, ListenError, Machine, Peer, Rng,
+    RngKey, Sample, Scrape, WallTime,
 };
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{self, Receiver, Sender, UnboundedReceiver};
@@ -49,8 +49,12 @@ pub(super) struct ProcessConfig {
     pub(super) epoch: time::Instant,
     pub(super) addresses: Arc<AddressMap>,
     pub(super) signals: UnboundedReceiver<ProcessSignal>,
+    pub(super) scrapes: UnboundedReceiver<SampleSender>,
     pub(super) faults: FaultReceiver,
 }
+
+/// Where a process sends its metrics.
+pub(super) type SampleSender = std::sync::mpsc::Sender<Vec<Sample>>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ProcessSignal {
@@ -66,6 +70,7 @@ enum LoopEvent {
     Input(Input),
     Accepted(&'static str, io::Result<(TcpStream, SocketAddr)>),
     AcceptResumed,
+    Scrape(SampleSender),
 }
 
 /// Runs a process until it exits. Requires a tokio runtime with a `LocalSet`.
@@ -116,6 +121,13 @@ pub(super) async fn run_process<M: Machine>(
                 None
             }
             LoopEvent::AcceptResumed => None,
+            LoopEvent::Scrape(samples) => {
+                let mut scrape = Scrape::new(environment.wall_time(), true);
+                machine.scrape(&mut scrape);
+                // The scrape may have timed out.
+                let _ = samples.send(scrape.samples);
+                None
+            }
         };
         if let Some(input) = input {
             environment.deliver(&mut machine, input);
@@ -190,6 +202,7 @@ impl LiveEnvironment {
             signal = self.process.signals.recv() => {
                 LoopEvent::Signal(signal.unwrap_or(ProcessSignal::Kill))
             }
+            Some(samples) = self.process.scrapes.recv() => LoopEvent::Scrape(samples),
             Some(input) = inbox.recv() => LoopEvent::Input(input),
             accepted = accept(&self.listeners), if paused_until.is_none() => accepted,
             () = sleep_until(paused_until), if paused_until.is_some() => {
@@ -202,10 +215,15 @@ impl LiveEnvironment {
 
     fn deliver<M: Machine>(&mut self, machine: &mut M, input: Input) {
         let node = &*Arc::clone(&self.process.name);
-        let mut emit = |event: M::Event| match event.level() {
-            Level::Warning => tracing::warn!(node, "{event}"),
-            Level::Info | Level::Notice => tracing::info!(node, "{event}"),
-            Level::Debug => tracing::debug!(node, "{event}"),
+        let mut emit = |event: M::Event| {
+            logging::emit(&logging::Record {
+                at: None,
+                level: logging::level_of(event.level()),
+                node,
+                partition: None,
+                component: event.component(),
+                message: &event,
+            });
         };
         self.files.begin_input(&input);
         machine.handle(input, &mut Context::new(self, &mut emit));
@@ -340,6 +358,10 @@ impl Environment for LiveEnvironment {
         if let Some(stream) = self.streams.get(&conn) {
             stream.set_reading(is_reading);
         }
+    }
+
+    fn is_monitored(&self) -> bool {
+        true
     }
 
     fn is_external(&self, conn: Conn) -> bool {

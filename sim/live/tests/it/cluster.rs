@@ -162,6 +162,6 @@ fn events_are_logged() {
     log.with_ansi(false).without_time().with_writer(file).init();
     start("events", Behaviour::Stops).stop("node", TIMEOUT);
     let text = std::fs::read_to_string(path).expect("log lines are text");
-    assert!(text.contains(r#" INFO live::node: is ready node="node""#), "{text}");
-    assert!(text.contains(r#"DEBUG live::node: has details node="node""#), "{text}");
+    assert!(text.contains(r#" INFO rehearsal: is ready node="node""#), "{text}");
+    assert!(text.contains(r#"DEBUG rehearsal: has details node="node""#), "{text}");
 }
