@@ -8,6 +8,7 @@ pub mod html;
 pub mod impact;
 pub mod kafka_variants;
 #[warn(missing_docs)]
+pub mod monitoring;
 pub mod search;
 pub mod summary;
 pub mod sweep;

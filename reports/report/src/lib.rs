@@ -18,12 +18,14 @@ pub mod impact;
 pub mod inspect;
 #[warn(missing_docs)]
 pub mod known;
+pub mod metrics;
 #[warn(missing_docs)]
 pub mod not_simulated;
 #[warn(missing_docs)]
 pub mod origin;
 mod outage;
 pub mod recording;
+pub mod requests;
 #[warn(missing_docs)]
 pub mod run;
 pub mod run_data;

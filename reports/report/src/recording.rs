@@ -328,6 +328,8 @@ pub struct Events {
     rules: Vec<Message>,
     /// The partition of each event, as an index into `names`, or -1 for none.
     partition: Vec<i64>,
+    /// The logger of each event, as an index into `names`, or -1 for the simulator's own events.
+    logger: Vec<i64>,
     /// The direct causes of each event, as distances back from that event's index.
     causes: Vec<Vec<usize>>,
 }
@@ -350,6 +352,8 @@ impl Events {
             events.rule.push(rule.unwrap_or(-1));
             let partition = line.partition.as_ref().map(|name| index_of(&mut events.names, name));
             events.partition.push(partition.map_or(-1, |index| index as i64));
+            let logger = line.logger.map(|name| index_of(&mut events.names, &name.to_owned()));
+            events.logger.push(logger.map_or(-1, |index| index as i64));
             let before = causes.into_iter().filter_map(|cause| index.checked_sub(cause));
             events.causes.push(before.filter(|distance| *distance > 0).collect());
         }

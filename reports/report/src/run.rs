@@ -11,9 +11,11 @@ use crate::diagnosis::{Diagnosis, Subject};
 use crate::failure_id::{FailureId, FailureReason};
 use crate::impact::Impact;
 use crate::known::{KnownIssueInfo, ViolationKind};
+use crate::metrics::Metrics;
 use crate::not_simulated::NotSimulated;
 pub use crate::outage::{Outage, Symptom, Work};
 use crate::recording::Recording;
+use crate::requests::RequestLog;
 use crate::style::Style;
 use crate::time::{optional_seconds, seconds};
 use crate::timeline::Timeline;
@@ -125,6 +127,12 @@ pub struct Run {
     /// The data for the HTML report, if it was recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) recording: Option<Box<Recording>>,
+    #[serde(skip)]
+    pub(crate) metrics: Option<Box<Metrics>>,
+    #[serde(skip)]
+    pub(crate) requests: Option<Box<RequestLog>>,
+    #[serde(skip)]
+    pub(crate) mitigated_runs: Vec<(String, Run)>,
 }
 
 /// A violated invariant or an unmet expectation.
@@ -527,7 +535,7 @@ impl Expectation {
 }
 
 /// Text in rows and columns.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Table {
     /// The headings.
     pub columns: Vec<String>,
@@ -591,6 +599,9 @@ impl Run {
             shrink: None,
             confirm: None,
             recording: None,
+            metrics: None,
+            requests: None,
+            mitigated_runs: Vec::new(),
         }
     }
 

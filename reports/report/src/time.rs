@@ -39,10 +39,7 @@ pub fn seconds<S: Serializer>(time: &impl Micros, to: S) -> Result<S::Ok, S::Err
     to.serialize_f64(as_seconds(*time))
 }
 
-pub(crate) fn optional_seconds<S: Serializer>(
-    time: &Option<Duration>,
-    to: S,
-) -> Result<S::Ok, S::Error> {
+pub fn optional_seconds<S: Serializer>(time: &Option<Duration>, to: S) -> Result<S::Ok, S::Error> {
     time.map(as_seconds).serialize(to)
 }
 

@@ -31,13 +31,25 @@ pub struct TimelineEntry {
     pub partition: Option<String>,
     /// The target nodes of a scenario step.
     pub targets: Vec<String>,
+    /// The Kafka or ZooKeeper logger of a node's event; `None` for the simulator's own entries.
+    pub logger: Option<&'static str>,
 }
 
 impl TimelineEntry {
-    /// An entry with no simulation step, rule, partition or targets.
+    /// An entry with no simulation step, rule, partition, targets or logger.
     pub fn new(at: u64, kind: TimelineKind, node: &str, message: Message) -> Self {
         let node = node.to_owned();
-        Self { at, kind, node, message, step: 0, rule: None, partition: None, targets: Vec::new() }
+        Self {
+            at,
+            kind,
+            node,
+            message,
+            step: 0,
+            rule: None,
+            partition: None,
+            targets: Vec::new(),
+            logger: None,
+        }
     }
 
     pub fn is_event(&self) -> bool {

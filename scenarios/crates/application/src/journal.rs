@@ -30,6 +30,10 @@ pub struct Journal {
     pub last_result_at: Option<Instant>,
     pub last_new_result_at: Instant,
 
+    /// The number of distinct results that were acknowledged or reported as done.
+    pub completed_results: u64,
+    /// The offset after the last batch that the application received from each input partition.
+    pub fetched_until: BTreeMap<i32, Offset>,
     pub(crate) results: BTreeMap<String, ResultRecord>,
     /// The keys of `results`, in the order in which the application first sent or reported them.
     pub(crate) ids_in_order: Vec<String>,
@@ -159,6 +163,7 @@ impl Journal {
         self.last_result_at = Some(now);
         if !self.is_completed(id) {
             self.result_mut(id).completed_at = Some(now);
+            self.completed_results += 1;
             self.last_new_result_at = now;
         }
     }

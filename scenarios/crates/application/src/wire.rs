@@ -213,6 +213,9 @@ impl WireReader {
                         for (header, _) in batches {
                             let batch = (data.partition, header.base_offset);
                             journal.readers.entry(batch).or_default().push(self.process);
+                            journal
+                                .fetched_until
+                                .insert(data.partition, Offset(header.last_offset().0 + 1));
                         }
                     }
                 }

@@ -12,7 +12,7 @@ use history::{
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use kraft::raft::RaftRole;
 use locales::{Message, message};
-use machine::{Instant, SortedMap, WallTime};
+use machine::{Instant, Metric, SortedMap, WallTime};
 use scenario::action::ActionKind;
 use scenario::cluster_query::{
     ClusterQuery, GroupMetric, KafkaQuery, MigrationMetric, MigrationPhase, ProducerMetric,
@@ -23,6 +23,7 @@ use world::{NodeId, World};
 use zookeeper::client::SessionState;
 
 use crate::deploy::{Deployment, Node};
+use crate::scraper;
 
 /// All executions of each step, by step id.
 pub type StepFirings = SortedMap<String, Vec<StepFiring>>;
@@ -357,6 +358,15 @@ impl ClusterQuery for ClusterView<'_> {
     fn metadata_offsets(&self, name: &str) -> Option<(u64, u64)> {
         let replica = self.raft_replica(name)?;
         Some((replica.high_watermark.map_or(0, number), number(replica.log_end)))
+    }
+
+    fn metric_values(&self, metric: Metric, nodes: Option<&[String]>) -> Vec<i64> {
+        let Deployment { servers, controllers, brokers, world, .. } = self.deployment;
+        let all = servers.iter().chain(controllers).chain(brokers).copied();
+        let is_selected = |node: &NodeId| {
+            nodes.is_none_or(|names| names.iter().any(|name| name == world.name_of(*node)))
+        };
+        scraper::current_values(metric, all.filter(is_selected), self.deployment)
     }
 
     fn victims(&self, step: &str) -> Vec<String> {

@@ -5,6 +5,7 @@
 //! view.
 
 use kafka_wire::id::TopicPartition;
+use machine::Metric;
 use serde::{Deserialize, Serialize};
 use zookeeper::client::SessionState;
 
@@ -162,6 +163,11 @@ pub trait ClusterQuery: KafkaQuery {
 
     /// The high watermark and log end offset of this KRaft node's metadata log.
     fn metadata_offsets(&self, node: &str) -> Option<(u64, u64)>;
+
+    /// The current value of a metric on each of these nodes that reports it, or on all nodes.
+    fn metric_values(&self, _metric: Metric, _nodes: Option<&[String]>) -> Vec<i64> {
+        Vec::new()
+    }
 
     /// The nodes to which this step was last applied; empty if it has not fired.
     fn victims(&self, step: &str) -> Vec<String>;

@@ -15,6 +15,7 @@
 //!             [ as seen by broker ]
 //!           | ( metadata.high-watermark | metadata.log-end ) [ as seen by node ]
 //!           | offline-partitions | under-replicated-partitions | reassigning-partitions
+//!           | ( sum | min | max )(KafkaMetric) [ as seen by nodes ]
 //!           | zk-write-lag | zk-brokers | kraft-epoch
 //!           | ( lag | generation | members | redelivered | skipped | rejected-commits )(group)
 //! ```
@@ -29,6 +30,7 @@
 //! reason counts as not evaluated.
 
 use kafka_wire::id::TopicPartition;
+use machine::{Metric, MetricSource};
 use serde::{Deserialize, Serialize};
 use zookeeper::client::SessionState;
 
@@ -129,6 +131,35 @@ pub enum NumericExpr {
     UnderReplicatedPartitions,
     /// The number of partitions with a reassignment in progress.
     ReassigningPartitions,
+    /// One of Kafka's own metrics, aggregated over the running nodes that report it.
+    NodeMetric {
+        aggregation: Aggregation,
+        metric: Metric,
+        seen_by: Option<Box<Selector>>,
+    },
+}
+
+/// How the values of several nodes are combined.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Aggregation {
+    Sum,
+    Min,
+    Max,
+}
+
+impl Aggregation {
+    pub(crate) const ALL: [(&str, Self); 3] =
+        [("sum", Self::Sum), ("min", Self::Min), ("max", Self::Max)];
+}
+
+/// The metrics that a condition can use: Kafka's own, except the error counts, which need labels,
+/// and the metadata lag, which grows between the events at which conditions are evaluated.
+pub fn condition_metrics() -> impl Iterator<Item = Metric> {
+    Metric::ALL.iter().copied().filter(|metric| {
+        matches!(metric.source(), MetricSource::MBean(_) | MetricSource::Attribute(_))
+            && !matches!(metric, Metric::Errors | Metric::LastAppliedRecordLag)
+    })
 }
 
 /// Per-client counters.
@@ -430,6 +461,17 @@ impl NumericExpr {
                 let seen = |node: &String| metric.value(partition, Some(node), cluster);
                 return observers.iter().filter_map(seen).max();
             }
+            Self::NodeMetric { aggregation, metric, seen_by } => {
+                let nodes = seen_by.as_ref().map(|nodes| nodes.resolve(cluster));
+                let values = cluster.metric_values(*metric, nodes.as_deref()).into_iter();
+                let combine = match aggregation {
+                    Aggregation::Sum => i64::saturating_add,
+                    Aggregation::Min => i64::min,
+                    Aggregation::Max => i64::max,
+                };
+                // An unknown leader is reported as -1, which counts as no value.
+                return values.reduce(combine)?.try_into().ok();
+            }
             Self::OfflinePartitions => cluster.offline_partition_count(),
             Self::UnderReplicatedPartitions => cluster.under_replicated_partition_count(),
             Self::ReassigningPartitions => {
@@ -444,6 +486,7 @@ impl NumericExpr {
         match self {
             Self::Epoch { seen_by: Some(selector), .. }
             | Self::MetadataOffset { seen_by: Some(selector), .. }
+            | Self::NodeMetric { seen_by: Some(selector), .. }
             | Self::PartitionMetric { seen_by: Some(selector), .. } => visit(selector),
             Self::Size(selector) | Self::ClientTotal(_, selector) => visit(selector),
             Self::Count(selector, predicate) => {
@@ -591,6 +634,7 @@ fn report_unknown_function(lexer: &mut Lexer<'_>) -> SyntaxError {
         .chain(ClientMetric::ALL.map(|(name, _)| name))
         .chain(GroupMetric::ALL.map(|(name, _)| name))
         .chain(PartitionMetric::ALL.map(|(name, _)| name))
+        .chain(Aggregation::ALL.map(|(name, _)| name))
         .chain(selector::SELECTOR_FUNCTIONS);
     let message = format!("unknown metric or selector `{}(…)`", name.value);
     lexer.cx.error("E0205", &name.span, message).suggest(&name, functions);
@@ -767,6 +811,24 @@ fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
         let predicate = parse_predicate(lexer)?;
         lexer.expect(")", CODE)?;
         return Ok(Some(NumericExpr::Count(selector, predicate)));
+    }
+    for (name, aggregation) in Aggregation::ALL {
+        if lexer.take_call(name) {
+            let metrics = Vec::from_iter(condition_metrics().map(|metric| (metric.name(), metric)));
+            let metric = parse_keyword(&metrics, "a Kafka metric", lexer)?;
+            lexer.expect(")", CODE)?;
+            let seen_by = selector::parse_seen_by(lexer)?;
+            return Ok(Some(NumericExpr::NodeMetric { aggregation, metric, seen_by }));
+        }
+    }
+    if Metric::named(word).is_some()
+        && ["<", "<=", "=", "==", "!=", ">=", ">"].contains(&lexer.peek_second())
+    {
+        let name = lexer.take_word("a metric", CODE)?;
+        let message = format!("`{word}` has one value per node");
+        let help = format!("write `sum({word})`, `min({word})` or `max({word})`");
+        lexer.cx.error(CODE, &name.span, message).help(help);
+        return Err(SyntaxError);
     }
     if lexer.take_call("lost") {
         return Ok(Some(NumericExpr::Lost(lexer.take_topic(CODE)?)));

@@ -399,6 +399,9 @@ impl<'s> Collector<'s> {
                 self.add(ReferenceKind::KRaftWord, word);
                 self.seen_by(ReferenceKind::Node, seen_by.as_deref());
             }
+            NumericExpr::NodeMetric { seen_by, .. } => {
+                self.seen_by(ReferenceKind::Node, seen_by.as_deref())
+            }
             NumericExpr::Size(nodes) => self.selector(nodes),
             NumericExpr::Count(nodes, predicate) => {
                 self.selector(nodes);

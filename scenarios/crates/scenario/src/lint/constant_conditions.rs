@@ -273,6 +273,7 @@ fn exists(number: &NumericExpr) -> bool {
             | NumericExpr::GroupMetric(..)
             | NumericExpr::ControllerEpoch
             | NumericExpr::MetadataOffset { .. }
+            | NumericExpr::NodeMetric { .. }
             | NumericExpr::Epoch { .. }
     )
 }

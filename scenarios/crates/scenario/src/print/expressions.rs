@@ -7,8 +7,8 @@ use zookeeper::client::SessionState;
 
 use crate::cluster_query::{GroupMetric, MigrationMetric, MigrationPhase};
 use crate::condition::{
-    CLUSTER_NUMBERS, ClientMetric, ComparisonOperator, Condition, NumericExpr, PartitionMetric,
-    Predicate,
+    Aggregation, CLUSTER_NUMBERS, ClientMetric, ComparisonOperator, Condition, NumericExpr,
+    PartitionMetric, Predicate,
 };
 use crate::lexer::is_word;
 use crate::names::RESERVED;
@@ -237,6 +237,10 @@ impl Display for NumericExpr {
             Self::Count(nodes, predicate) => write!(f, "count({nodes} is {predicate})"),
             Self::ClientTotal(metric, clients) => {
                 write!(f, "{}({clients})", keyword_of(&ClientMetric::ALL, metric))
+            }
+            Self::NodeMetric { aggregation, metric, seen_by } => {
+                let function = keyword_of(&Aggregation::ALL, aggregation);
+                write!(f, "{function}({}){}", metric.name(), SeenBy(seen_by.as_deref()))
             }
             Self::Lost(topic) => write!(f, "lost({topic})"),
             Self::GroupMetric(metric, group) => {
