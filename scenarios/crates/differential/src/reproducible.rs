@@ -374,7 +374,9 @@ fn number_problem(number: &NumericExpr, is_final: bool) -> Option<&'static str> 
         GroupMetric(self::GroupMetric::Redelivered, _) => None,
         GroupMetric(..) => Some("coordinator state cannot be observed externally"),
         PartitionMetric { metric: self::PartitionMetric::LeaderEpoch, seen_by: None, .. } => None,
-        PartitionMetric { .. } | Epoch { .. } | MetadataOffset { .. } => Some(INTERNAL_STATE),
+        PartitionMetric { .. } | Epoch { .. } | MetadataOffset { .. } | NodeMetric { .. } => {
+            Some(INTERNAL_STATE)
+        }
     }
 }
 

@@ -44,7 +44,7 @@ mod terraform;
 mod tool_output;
 mod topics;
 mod weaknesses;
-mod yaml;
+pub mod yaml;
 mod yaml_syntax;
 
 use std::io::Read;

@@ -18,7 +18,7 @@ const NODES_MAX: usize = 50_000;
 const DEPTH_MAX: usize = 64;
 
 #[derive(Debug)]
-pub(super) struct YamlNode {
+pub struct YamlNode {
     pub value: YamlValue,
     pub span: Range<usize>,
     /// Whether the node is written in flow style, with brackets or braces.
@@ -30,7 +30,7 @@ pub(super) struct YamlNode {
 }
 
 #[derive(Debug)]
-pub(super) enum YamlValue {
+pub enum YamlValue {
     /// `plain` is true if the scalar is unquoted, in which case it may also be a number, a boolean
     /// or null.
     Scalar {
@@ -42,16 +42,16 @@ pub(super) enum YamlValue {
     Map(Vec<Entry>),
 }
 
-pub(super) type Entry = (YamlKey, Rc<YamlNode>);
+pub type Entry = (YamlKey, Rc<YamlNode>);
 
 #[derive(Clone, Debug)]
-pub(super) struct YamlKey {
+pub struct YamlKey {
     pub text: Rc<str>,
     pub span: Range<usize>,
 }
 
 #[derive(Debug)]
-pub(super) struct YamlError {
+pub struct YamlError {
     pub offset: usize,
     pub message: String,
     /// For a duplicate key, the location of its first occurrence.
@@ -162,7 +162,7 @@ impl YamlNode {
 }
 
 /// Parses all non-empty documents in `text`. Locations are offset by `base`.
-pub(super) fn parse(text: &str, base: usize) -> Result<Vec<Rc<YamlNode>>, YamlError> {
+pub fn parse(text: &str, base: usize) -> Result<Vec<Rc<YamlNode>>, YamlError> {
     let mut documents = Vec::new();
     let mut tree = TreeBuilder { text, base, ..TreeBuilder::default() };
     let settings = options! { flow_nesting_limit: DEPTH_MAX, block_nesting_limit: DEPTH_MAX };

@@ -236,9 +236,8 @@ pub fn pages<'r>(
         let cluster = target.resolve(&outcome.scenario).expect("the scenario was run before");
         let plan = scenario::plan::make_plan(&outcome.scenario, &cluster, outcome.seed);
         let reproduce_command = format!("rehearsal run {}", file.display());
-        let mut observer =
-            RunObserver { builds_recording: true, reproduce_command, ..RunObserver::default() };
-        let run = runner::run(&plan, &cluster, &mut observer);
+        let observer = RunObserver { reproduce_command, ..RunObserver::default() };
+        let run = runner::run(&plan, &cluster, &mut observer.with_report(&plan));
         (*outcome, render::html::page(&run).expect("the run was recorded"))
     })
 }

@@ -20,6 +20,7 @@ use explore::chaos::ChaosSource;
 use explore::diagnosis;
 use explore::parallel::STACK_SIZE;
 use explore::search::{self, SearchOptions};
+use logging::Logger;
 use runner::RunObserver;
 use runner::add_cluster_errors;
 use runner::interactive::InteractiveRun;
@@ -270,7 +271,8 @@ impl Scenario {
     /// the cluster.
     pub fn start(&self, seed: u64) -> Result<Sim, ScenarioError> {
         let cluster = self.cluster()?;
-        let run = self.interactive(&cluster, seed, failure::rerun_command(seed));
+        let run =
+            self.interactive(&cluster, seed, failure::rerun_command(seed), Logger::for_test());
         Ok(Sim::new(run, self.scenario.clone(), cluster, seed))
     }
 
@@ -293,15 +295,18 @@ impl Scenario {
     }
 
     fn run_on(&self, cluster: &Cluster, seed: u64) -> Run {
-        // Determine the command on this thread: it contains the name of the current test.
+        // Determine the command and the logger on this thread, which has the name of the current
+        // test and its `tracing` subscriber.
         let command = failure::rerun_command(seed);
+        let logger = Logger::for_test();
         let mut run = with_large_stack(|| {
-            let run = self.interactive(cluster, seed, command.clone()).finish();
+            let run = self.interactive(cluster, seed, command.clone(), logger).finish();
             // The HTML report includes a diagnosis. That needs extra runs, which must not execute
             // the test's guest programs or application again.
             let has_report = run.verdict == Verdict::Fail && run_data::recording(&run).is_some();
             if has_report && run.application.is_none() && !self.has_guests() {
-                return diagnosis::run(&self.plan(cluster, seed), cluster, &mut observer(command));
+                let plan = self.plan(cluster, seed);
+                return diagnosis::run(&plan, cluster, &mut observer(&plan, command));
             }
             run
         });
@@ -309,14 +314,21 @@ impl Scenario {
         run
     }
 
-    fn interactive(&self, cluster: &Cluster, seed: u64, command: String) -> InteractiveRun {
+    fn interactive(
+        &self,
+        cluster: &Cluster,
+        seed: u64,
+        command: String,
+        logger: Option<Logger>,
+    ) -> InteractiveRun {
         let plan = self.plan(cluster, seed);
+        let observer = RunObserver { logger, ..observer(&plan, command) };
         #[cfg(feature = "guests")]
-        return InteractiveRun::with_guests(plan, cluster, observer(command), |nodes| {
+        return InteractiveRun::with_guests(plan, cluster, observer, |nodes| {
             add_guests(&self.guests, cluster, seed, nodes)
         });
         #[cfg(not(feature = "guests"))]
-        InteractiveRun::new(plan, cluster, observer(command))
+        InteractiveRun::new(plan, cluster, observer)
     }
 
     fn plan(&self, cluster: &Cluster, seed: u64) -> Plan {
@@ -361,9 +373,9 @@ impl Scenario {
     }
 }
 
-fn observer(reproduce_command: String) -> RunObserver<'static> {
-    let builds_recording = failure::report_directory().is_some();
-    RunObserver { reproduce_command, builds_recording, ..RunObserver::default() }
+fn observer(plan: &Plan, reproduce_command: String) -> RunObserver<'static> {
+    let observer = RunObserver { reproduce_command, ..RunObserver::default() };
+    if failure::report_directory().is_some() { observer.with_report(plan) } else { observer }
 }
 
 /// Calls `run` on a thread with a stack large enough for unoptimised builds, because test threads

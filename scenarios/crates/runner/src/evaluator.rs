@@ -444,7 +444,7 @@ fn finish_outages(
     let EvaluatedOutages { outages, timeline, expectations: results, never_worked, unexpected } =
         outages::evaluate(view);
     expectations.extend(results);
-    timeline.into_iter().for_each(|entry| log.timeline.add(entry));
+    timeline.into_iter().for_each(|entry| log.add_to_timeline(entry));
     for (at, failure) in never_worked.into_iter().chain(unexpected) {
         log.add_violation(failure, at, false);
     }

@@ -2,6 +2,7 @@
 //! and evaluates invariants and expectations.
 
 mod application_run;
+pub mod cluster_description;
 mod cluster_errors;
 pub mod cluster_view;
 mod declared_topics;
@@ -22,11 +23,13 @@ pub mod real_run;
 mod recorder;
 mod recording_builder;
 mod recovery;
+mod requests;
 mod restart_manager;
 mod roller;
 mod run_log;
 mod runner;
 mod schedule;
+mod scraper;
 mod setup;
 mod step_effects;
 mod step_executor;
@@ -36,6 +39,8 @@ mod verdict;
 
 pub use cluster_errors::add_cluster_errors;
 pub use cluster_view::SimWorldQuery;
-pub use recorder::{EventListener, RunObserver};
-pub use runner::{add_traffic, run, run_for_final_state, run_with_deployment};
+pub use recorder::{EventListener, LogListener, RunObserver};
+pub use requests::RequestFilter;
+pub use runner::{add_traffic, run, run_for_final_state, run_with_deployment, scrape_beyond_end};
+pub use scraper::ScrapeOptions;
 pub use traffic::TrafficWindow;

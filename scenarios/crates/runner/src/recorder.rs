@@ -1,14 +1,18 @@
-//! The optional outputs of a run: callbacks, the trace, and the recording for the HTML report. None
-//! of them influences the run.
+//! The optional outputs of a run: callbacks, the log, the trace, metrics, requests, and the
+//! recording for the HTML report. None of them influences the run.
 
+use std::fmt::{self, Display};
 use std::io::{self, Write};
 
 use cluster::Cluster;
 use history::{History, NodeEvent};
 use locales::Message;
-use machine::{Duration, Instant};
+use logging::{Level, Logger, Record};
+use machine::{Component, Duration, Event, Instant};
+use report::metrics::Metrics;
 use report::recording::Recording;
-use report::timeline::Timeline;
+use report::requests::RequestLog;
+use report::timeline::{Timeline, TimelineKind};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 use world::{Fault, NodeId, Trace, World};
@@ -17,6 +21,9 @@ use crate::cluster_view::ClusterView;
 use crate::deploy::{Deployment, Node};
 use crate::outages;
 use crate::recording_builder::RecordingBuilder;
+use crate::requests::{RequestFilter, RequestRecorder};
+use crate::run_log::RunLog;
+use crate::scraper::{ScrapeOptions, Scraper};
 use crate::traffic::{TrafficRecorder, TrafficWindow};
 
 /// How often progress is reported, in simulated time.
@@ -37,6 +44,42 @@ pub struct RunObserver<'a> {
     pub builds_recording: bool,
     /// The window in which the recording also captures network messages and timeouts.
     pub traffic: Option<TrafficWindow>,
+    /// Called for every line of the log, at all levels. Outages are logged at the end of the run.
+    pub on_log: Option<&'a mut LogListener<'a>>,
+    /// Receives the same lines as `on_log`.
+    pub logger: Option<Logger>,
+    /// When to scrape the metrics for [`report::run_data::metrics`].
+    pub scrapes: Option<ScrapeOptions>,
+    /// The requests to record for [`report::run_data::requests`].
+    pub requests: Option<RequestFilter>,
+}
+
+/// A callback that receives the lines of a run's log.
+pub type LogListener<'a> = dyn FnMut(&Record<'_>) + 'a;
+
+impl RunObserver<'_> {
+    /// Records everything that the HTML report shows, except the animation.
+    #[must_use]
+    pub fn with_report(mut self, plan: &Plan) -> Self {
+        self.builds_recording = true;
+        self.scrapes.get_or_insert_with(|| ScrapeOptions::for_charts(plan));
+        self.requests = Some(RequestFilter::for_report());
+        self
+    }
+
+    pub(crate) fn has_log(&self) -> bool {
+        self.on_log.is_some() || self.logger.is_some()
+    }
+
+    fn log(&mut self, record: &Record<'_>) {
+        self.on_log.iter_mut().for_each(|on_log| on_log(record));
+        self.logger.iter().for_each(|logger| logger.log(record));
+    }
+
+    /// Whether the simulation must record every step's input and outputs.
+    pub(crate) fn needs_io(&self) -> bool {
+        self.trace.is_some() || self.traffic.is_some() || self.requests.is_some()
+    }
 }
 
 /// A callback that receives a node's name, its event, and the history with that event applied.
@@ -48,6 +91,12 @@ pub(crate) struct Recorder<'w> {
     recording: Option<RecordingBuilder>,
     traffic: Option<Box<TrafficRecorder>>,
     trace: Option<Trace<Vec<u8>>>,
+    requests: Option<Box<RequestRecorder>>,
+    scraper: Option<Box<Scraper>>,
+    /// The time of the next scrape, or `NEVER`.
+    pub next_scrape_at: Instant,
+    /// Whether [`Self::record_io`] must be called for every simulation step.
+    pub records_io: bool,
     next_progress_at: Instant,
 }
 
@@ -60,7 +109,12 @@ impl<'w> Recorder<'w> {
     ) -> Self {
         let new_trace =
             || Trace::new(Vec::new(), plan.seed).expect("writing to memory cannot fail");
+        let scraper = observer.scrapes.map(|options| Box::new(Scraper::new(options)));
         Self {
+            next_scrape_at: scraper.as_ref().map_or(Instant::NEVER, |scraper| scraper.next_at()),
+            scraper,
+            requests: observer.requests.clone().map(|filter| RequestRecorder::new(filter).into()),
+            records_io: observer.needs_io(),
             trace: observer.trace.is_some().then(new_trace),
             recording: observer
                 .builds_recording
@@ -69,12 +123,6 @@ impl<'w> Recorder<'w> {
             next_progress_at: Instant::ZERO,
             observer,
         }
-    }
-
-    /// Whether [`Self::record_io`] must be called for every simulation step.
-    #[inline]
-    pub fn records_io(&self) -> bool {
-        self.trace.is_some() || self.traffic.is_some()
     }
 
     #[cold]
@@ -86,6 +134,94 @@ impl<'w> Recorder<'w> {
         if let Some(traffic) = &mut self.traffic {
             traffic.on_step(step, deployment);
         }
+        if let Some(requests) = &mut self.requests {
+            requests.on_step(step, deployment);
+        }
+    }
+
+    /// Takes the scrape that is due.
+    #[cold]
+    pub fn scrape(&mut self, deployment: &Deployment) {
+        if let Some(scraper) = &mut self.scraper {
+            scraper.scrape(deployment);
+            self.next_scrape_at = scraper.next_at();
+        }
+    }
+
+    /// Records that the cluster will have started at this time.
+    pub fn set_ready(&mut self, at: Instant) {
+        if let Some(scraper) = &mut self.scraper {
+            scraper.set_ready(at);
+            self.next_scrape_at = scraper.next_at();
+        }
+    }
+
+    /// Logs a node's event, after the simulator's entries that precede it.
+    #[inline]
+    pub fn log_event(
+        &mut self,
+        node: NodeId,
+        event: &NodeEvent,
+        log: &mut RunLog,
+        deployment: &Deployment,
+    ) {
+        if log.unlogged.is_some() {
+            self.write_event(node, event, log, deployment);
+        }
+    }
+
+    #[cold]
+    fn write_event(
+        &mut self,
+        node: NodeId,
+        event: &NodeEvent,
+        log: &mut RunLog,
+        deployment: &Deployment,
+    ) {
+        self.log_entries(log);
+        self.observer.log(&Record {
+            at: Some(deployment.history.now),
+            level: logging::level_of(event.level()),
+            node: deployment.world.name_of(node),
+            partition: event.partition().map(|partition| partition as &dyn Display),
+            component: event.component(),
+            message: &fmt::from_fn(|f| event.message(deployment.release).fmt(f)),
+        });
+    }
+
+    /// Logs the steps, process exits, outages and violations that have not been logged yet.
+    pub fn log_entries(&mut self, log: &mut RunLog) {
+        let Some(unlogged) = &mut log.unlogged else { return };
+        for entry in unlogged.drain(..) {
+            let level = match entry.kind {
+                TimelineKind::Violation => Level::ERROR,
+                TimelineKind::Fault | TimelineKind::Outage => Level::WARN,
+                _ => Level::INFO,
+            };
+            // A step's message names its targets, and does not follow the step's id as a sentence.
+            let colon = matches!(entry.kind, TimelineKind::Fault | TimelineKind::Violation);
+            self.observer.log(&Record {
+                at: Some(Instant::from_micros(entry.at)),
+                level,
+                node: &format!("{}{}", entry.node, if colon { ":" } else { "" }),
+                partition: entry.partition.as_ref().map(|partition| partition as &dyn Display),
+                component: Component::Simulator,
+                message: &entry.message,
+            });
+        }
+    }
+
+    /// Ends the scrapes and the request log.
+    pub fn finish_monitoring(
+        &mut self,
+        deployment: &Deployment,
+    ) -> (Option<Metrics>, Option<RequestLog>) {
+        let end = deployment.world.now();
+        if self.next_scrape_at <= end {
+            self.scrape(deployment);
+        }
+        let metrics = self.scraper.take().map(|scraper| scraper.finish(deployment));
+        (metrics, self.requests.take().map(|requests| requests.finish(end, deployment)))
     }
 
     #[inline]
@@ -111,6 +247,9 @@ impl<'w> Recorder<'w> {
     ) {
         if let Some(recording) = &mut self.recording {
             recording.on_event(at, node, event, &deployment.history, &deployment.world);
+        }
+        if let Some(scraper) = &mut self.scraper {
+            scraper.on_event(at, node, event);
         }
     }
 
@@ -141,6 +280,9 @@ impl<'w> Recorder<'w> {
     pub fn before_fault(&mut self, now: Instant, fault: &Fault) {
         if let Some(trace) = &mut self.trace {
             trace.fault(now, fault).expect("writing to memory cannot fail");
+        }
+        if let (Some(scraper), Fault::Restart { node }) = (&mut self.scraper, fault) {
+            scraper.process_started(*node);
         }
     }
 

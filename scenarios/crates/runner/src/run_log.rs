@@ -50,6 +50,8 @@ impl Attribution {
 #[derive(Default)]
 pub(crate) struct RunLog {
     pub timeline: Timeline,
+    /// The simulator's own timeline entries that have not been logged yet; `None` without a log.
+    pub unlogged: Option<Vec<TimelineEntry>>,
     pub steps: Vec<ExecutedStep>,
     pub violations: Vec<Violation>,
     /// The violations caused by known issues that the scenario accepts.
@@ -79,8 +81,9 @@ pub(crate) struct RunLog {
 }
 
 impl RunLog {
-    pub(crate) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &Plan, is_logged: bool) -> Self {
         Self {
+            unlogged: is_logged.then(Vec::new),
             accepted_issues: plan.expectations.known.clone(),
             is_faithful: plan.is_faithful(),
             ..Self::default()
@@ -100,7 +103,15 @@ impl RunLog {
     }
 
     pub(crate) fn add_entry(&mut self, entry: TimelineEntry) {
-        self.timeline.add(TimelineEntry { step: self.timeline.current_step(), ..entry });
+        self.add_to_timeline(TimelineEntry { step: self.timeline.current_step(), ..entry });
+    }
+
+    /// Adds an entry whose simulation step is already set.
+    pub(crate) fn add_to_timeline(&mut self, entry: TimelineEntry) {
+        if let (Some(unlogged), None) = (&mut self.unlogged, entry.logger) {
+            unlogged.push(entry.clone());
+        }
+        self.timeline.add(entry);
     }
 
     /// Adds an executed step. Its effect is set at the end of the run.
@@ -213,7 +224,7 @@ impl RunLog {
             trail.into_iter().map(|index| trail_line(&self.timeline[index])).collect();
         let entry =
             TimelineEntry::new(at.as_micros(), TimelineKind::Violation, invariant, message.clone());
-        self.timeline.add(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
+        self.add_to_timeline(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
         self.other_violations += usize::from(kind.known().is_none() && !is_accepted);
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
         let at = duration(at.as_micros());

@@ -15,8 +15,9 @@ use application::Bridge;
 use cluster::Cluster;
 use history::NodeEvent;
 use invariants::InvariantFailure;
-use locales::message;
+use locales::{Message, message};
 use machine::{Duration, Event, Instant, Level};
+use report::metrics::Metrics;
 use report::run::{InconclusiveKind, Run};
 use report::run_data;
 use report::time::Micros;
@@ -35,6 +36,7 @@ use crate::restart_manager::{self, RestartManager};
 use crate::roller::{RollEffect, Rollers};
 use crate::run_log::RunLog;
 use crate::schedule::{Schedule, ScheduledAction};
+use crate::scraper::ScrapeOptions;
 use crate::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use crate::step_executor::{self, PreparedStep, StepExecutor};
 use crate::traffic::TrafficWindow;
@@ -91,6 +93,27 @@ pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
     *run_data::recording_mut(run) = run_data::recording_mut(&mut replayed).take();
 }
 
+/// Scrapes a run, and lets the cluster and its clients continue for `extension` after its end.
+/// Alerts with a long `for` need this to fire.
+pub fn scrape_beyond_end(
+    plan: &Plan,
+    cluster: &Cluster,
+    options: ScrapeOptions,
+    extension: Duration,
+    on_progress: &mut dyn FnMut(Instant),
+) -> Metrics {
+    let mut on_progress = |at| on_progress(at);
+    let mut observer = RunObserver {
+        scrapes: Some(options),
+        on_progress: Some(&mut on_progress),
+        ..RunObserver::default()
+    };
+    let mut runner = run_to_end(plan, cluster, &mut observer);
+    let until = runner.now() + extension;
+    while runner.step_regardless(until) == StepOutcome::Progressed {}
+    runner.recorder.finish_monitoring(&runner.deployment).0.expect("the run was scraped")
+}
+
 fn run_to_end<'w>(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'w>) -> Runner<'w> {
     let mut runner = Runner::new(
         Arc::new(plan.clone()),
@@ -112,6 +135,8 @@ pub(crate) enum FinalReadBack {
 
 /// How long an application may keep running after the scenario's `duration`.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(4 * 3_600);
+/// A ZooKeeper ensemble without brokers has elected its first leader after this time.
+const ENSEMBLE_START_TIME: Duration = Duration::from_secs(3);
 /// A run is aborted after this many violations, not counting those caused by known issues.
 const VIOLATIONS_MAX: usize = 20;
 
@@ -152,8 +177,11 @@ impl<'w> Runner<'w> {
     ) -> Self {
         let mut deployment = deploy::deploy(&plan, cluster, processes);
         let is_real = processes == Processes::Real;
-        if observer.trace.is_none() && observer.traffic.is_none() {
+        if !observer.needs_io() {
             deployment.world.record_only_exits();
+        }
+        if observer.scrapes.is_some() {
+            deployment.world.enable_monitoring();
         }
         let mut schedule = Schedule::default();
         for (client, node) in plan.clients.iter().zip(&deployment.clients) {
@@ -166,6 +194,11 @@ impl<'w> Runner<'w> {
         for at in ExpectationTracker::evaluation_times(&plan, |_| None) {
             schedule.add(at, ScheduledAction::Evaluate);
         }
+        let mut log = RunLog::new(&plan, observer.has_log());
+        if let Some(unlogged) = &mut log.unlogged {
+            let message = Message::verbatim(format!("starts with seed {}", plan.seed));
+            unlogged.push(TimelineEntry::new(0, TimelineKind::Event, &plan.scenario, message));
+        }
         Self {
             schedule,
             setup: SetupPhase::new(&deployment),
@@ -175,7 +208,7 @@ impl<'w> Runner<'w> {
                 &deployment.containers,
                 cluster.hardware.liveness_probe,
             ),
-            log: RunLog::new(&plan),
+            log,
             recorder: Recorder::new(observer, &plan, cluster, &deployment),
             application: None,
             rollers: Rollers::default(),
@@ -197,6 +230,7 @@ impl<'w> Runner<'w> {
         }
         if self.setup == SetupPhase::Done {
             self.start_guests(Instant::ZERO);
+            self.recorder.set_ready(Instant::ZERO + ENSEMBLE_START_TIME);
         }
     }
 
@@ -233,12 +267,22 @@ impl<'w> Runner<'w> {
         if self.log.other_violations >= VIOLATIONS_MAX || is_over {
             return StepOutcome::Finished;
         }
+        self.step_regardless(until)
+    }
+
+    /// Like [`Self::step`], but also after the run is over.
+    fn step_regardless(&mut self, until: Instant) -> StepOutcome {
         let due = self.schedule.next_at();
         let limit = due.unwrap_or(until).min(until);
-        if self.step_world(limit) {
+        let scrape_at = self.recorder.next_scrape_at;
+        if self.step_world(limit.min(scrape_at)) {
             return StepOutcome::Progressed;
         }
-        self.deployment.world.advance_to(limit);
+        self.deployment.world.advance_to(limit.min(scrape_at));
+        if scrape_at < limit {
+            self.recorder.scrape(&self.deployment);
+            return StepOutcome::Progressed;
+        }
         if due.is_none_or(|at| at > until) {
             return StepOutcome::ReachedLimit;
         }
@@ -257,7 +301,7 @@ impl<'w> Runner<'w> {
         let exited = step.outputs.iter().any(|output| matches!(output, Output::Exited { .. }));
         let is_quiet = step.events.is_empty() && panicked.is_none();
         self.log.timeline.add_step(node.0, step.cause);
-        if self.recorder.records_io() {
+        if self.recorder.records_io {
             let step = step.clone();
             self.recorder.record_io(&step, &self.deployment);
         }
@@ -290,6 +334,7 @@ impl<'w> Runner<'w> {
     }
 
     pub(crate) fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
+        self.recorder.log_event(node, event, &mut self.log, &self.deployment);
         let Deployment { history, world, trigger_nodes, release, .. } = &mut self.deployment;
         history.apply_event(at, node, event);
         self.recorder.notify_listener(node, event, history, world);
@@ -310,7 +355,8 @@ impl<'w> Runner<'w> {
             let text = event.message(release);
             let entry = TimelineEntry::new(at.as_micros(), kind, world.name_of(node), text);
             let partition = event.partition().map(ToString::to_string);
-            self.log.add_entry(TimelineEntry { rule: event.rule(), partition, ..entry });
+            let logger = Some(event.component().logger());
+            self.log.add_entry(TimelineEntry { rule: event.rule(), partition, logger, ..entry });
         }
 
         let failures = self.evaluator.check_event(node, event, &self.deployment);
@@ -456,6 +502,7 @@ impl<'w> Runner<'w> {
 
     fn start_kafka_clients(&mut self, at: Instant) {
         self.start_guests(at);
+        self.recorder.set_ready(at);
         let plan = self.plan.clone();
         for (client, node) in plan.clients.iter().zip(self.deployment.clients.clone()) {
             if let (Some(_), Some(start)) = (client.work.topic(), client.start) {
@@ -662,6 +709,7 @@ impl<'w> Runner<'w> {
         let end = self.now();
         self.deployment.history.now = end;
         let is_complete = self.is_complete();
+        let (metrics, requests) = self.recorder.finish_monitoring(&self.deployment);
         let Self { plan, deployment, steps, evaluator, log, .. } = &mut self;
         let Evaluation {
             expectations,
@@ -709,6 +757,7 @@ impl<'w> Runner<'w> {
         );
         let view = self.steps.view(&self.plan, &self.deployment);
         let recording = self.recorder.finish_recording(end, &view, &self.log.timeline);
+        self.recorder.log_entries(&mut self.log);
         let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed);
         run.is_complete = is_complete;
         run.fingerprint = fingerprint;
@@ -740,7 +789,7 @@ impl<'w> Runner<'w> {
             .collect();
         run.final_state = final_state;
         run.read_back = self.log.read_back;
-        run.topics = summary::describe_topics(&self.deployment);
+        run.topics = summary::describe_topics(&self.deployment, &|_| true);
         run.losses = losses;
         run.metadata_loss = metadata_loss;
         run.remarks = std::mem::take(&mut self.deployment.notices);
@@ -748,6 +797,8 @@ impl<'w> Runner<'w> {
         run.reproduce = self.recorder.into_reproduce_command();
         *run_data::timeline_mut(&mut run) = self.log.timeline;
         *run_data::recording_mut(&mut run) = recording;
+        *run_data::metrics_mut(&mut run) = metrics.map(Box::new);
+        *run_data::requests_mut(&mut run) = requests.map(Box::new);
         run.conclude();
         (run, self.deployment)
     }

@@ -4,7 +4,7 @@ use history::MetadataOwner;
 use history::kafka::{KafkaState, PartitionSummary, Reader, ReaderCounts};
 use invariants::{ExemptionCause, InvariantSet, OpenCondition, Scope, UsedExemption};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
-use kafka_wire::id::BrokerId;
+use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Instant, Machine, SortedSet};
 use report::run::{
     ClientSummary, ExemptPeriod, InconclusiveKind, InconclusiveReason, InvariantResults,
@@ -331,10 +331,18 @@ pub fn invariants(
 }
 
 /// Formats the topics like `kafka-topics --describe`.
-pub fn describe_topics(deployment: &Deployment) -> String {
+pub fn describe_topics(
+    deployment: &Deployment,
+    is_shown: &dyn Fn(&TopicPartition) -> bool,
+) -> String {
     let kafka = &deployment.history.kafka;
     let mut topics = kafka.describe_topics();
     topics.sort_by_key(|topic| broker::topic_names::is_internal(&topic.name));
+    let reassignment_of = |topic: &str, partition: i32| {
+        let change = kafka.topics.get(topic)?.reassignments.get(&partition)?;
+        let is_described = deployment.release.tools.describes_reassignments;
+        is_described.then(|| (change.adding.clone(), change.removing.clone()))
+    };
     let described: Vec<_> = topics
         .into_iter()
         .map(|topic| TopicDescription {
@@ -349,7 +357,7 @@ pub fn describe_topics(deployment: &Deployment) -> String {
                     leader: Some(partition.leader),
                     replicas: partition.replicas,
                     isr: partition.isr,
-                    reassignment: None,
+                    reassignment: reassignment_of(&topic.name, partition.number),
                     elr: kafka
                         .metadata
                         .topics
@@ -360,7 +368,21 @@ pub fn describe_topics(deployment: &Deployment) -> String {
                 .collect(),
         })
         .collect();
-    describe::topics(deployment.release, &described)
+    let mut text = String::new();
+    for topic in described {
+        // The first line describes the topic, and each further line one partition.
+        let whole = describe::topics(deployment.release, std::slice::from_ref(&topic));
+        let mut lines = whole.split_inclusive('\n');
+        let heading = lines.next().unwrap_or_default();
+        let shown = lines.zip(&topic.partitions).filter(|(_, partition)| {
+            is_shown(&TopicPartition::new(&*topic.topic, partition.partition))
+        });
+        let shown: String = shown.map(|(line, _)| line).collect();
+        if !shown.is_empty() || topic.partitions.is_empty() {
+            text.extend([heading, &shown]);
+        }
+    }
+    text
 }
 
 /// Statistics about the simulation. The caller adds the CPU time and memory.

@@ -36,6 +36,7 @@ mod source;
 mod tests;
 mod text;
 mod tolerance;
+mod whole_runs;
 
 use std::path::Path;
 
@@ -62,6 +63,7 @@ pub use tolerance::{
     Progress, ScaleModel, StandIn, ToleranceAnalyzer, ToleranceOptions, drain_brokers,
     fill_brokers, needs_tolerance,
 };
+pub use whole_runs::{WholeRun, run_whole, run_worst_cases};
 
 use experiment::{Experiment, LostNodes, TestTopic};
 use generator::Expected;
@@ -333,11 +335,13 @@ pub fn run_answer(
     answer: &Answer,
     source: &SourceCluster,
     seed: u64,
-    observer: &mut RunObserver<'_>,
+    reproduce_command: String,
 ) -> Run {
     let cluster = answer.parsed.build_cluster(source.imported.clone());
     let cluster = cluster.expect("a cluster without files is defined inline in the scenario");
-    diagnosis::run(&plan::make_plan(&answer.parsed, &cluster, seed), &cluster, observer)
+    let plan = plan::make_plan(&answer.parsed, &cluster, seed);
+    let observer = RunObserver { reproduce_command, ..RunObserver::default() };
+    diagnosis::run(&plan, &cluster, &mut observer.with_report(&plan))
 }
 
 /// The default scenario name for a question, such as `lose-zk-2-zk-3`.

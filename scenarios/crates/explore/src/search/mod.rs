@@ -505,7 +505,7 @@ impl Searcher<'_> {
         let cluster =
             self.target.resolve(scenario).expect("an injection point is valid for any cluster");
         let plan = plan::make_plan(scenario, &cluster, self.options.seed);
-        let observer = RunObserver { builds_recording: true, ..RunObserver::default() };
+        let observer = RunObserver::default().with_report(&plan);
         let mut running = InteractiveRun::new(plan, &cluster, observer);
         if running.run_until(machine::Instant::NEVER, &mut |_| is_cancelled()) {
             return None;

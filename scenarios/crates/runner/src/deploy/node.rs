@@ -9,7 +9,7 @@ use broker::zk::zookeeper_shell::ZooKeeperShell;
 use history::NodeEvent;
 use kafka_client::KafkaClientView;
 use kafka_proxy::Proxy;
-use machine::{Context, Input, Instant, Machine};
+use machine::{Context, Input, Instant, Machine, Scrape};
 use serde::Serialize;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::quorum_peer::{QuorumPeer, QuorumPeerView};
@@ -135,6 +135,12 @@ impl Machine for Node {
             Self::Application(bridge) => bridge.wake_at(),
             Self::Proxied(proxy) => proxy.wake_at(),
             Self::FailsToStart(_) | Self::Real(_) => None,
+        }
+    }
+
+    fn scrape(&self, scrape: &mut Scrape) {
+        if let Self::Broker(broker) = self {
+            broker.scrape(scrape);
         }
     }
 

@@ -249,9 +249,11 @@ impl ReducedRun<'_> {
         let runner = setup.runner();
         let (scenario, cluster) = runner.scenario(&setup.question, &setup.experiment, &expected)?;
         let reproduce_command = self.question.command_line.clone();
-        let mut observer =
-            RunObserver { builds_recording: true, reproduce_command, ..RunObserver::default() };
-        Ok(diagnosis::run(&make_plan(&scenario, &cluster, seed), &cluster, &mut observer))
+        let plan = make_plan(&scenario, &cluster, seed);
+        let observer = RunObserver { reproduce_command, ..RunObserver::default() };
+        // One page embeds dozens of these runs, and requests would be most of its size.
+        let mut observer = RunObserver { requests: None, ..observer.with_report(&plan) };
+        Ok(diagnosis::run(&plan, &cluster, &mut observer))
     }
 
     /// Finds the leaders at the time of the failure. They depend on the seed but not on topics or

@@ -1,0 +1,75 @@
+//! Decodes Kafka requests and responses, including those of KRaft.
+
+use bytes::Bytes;
+use kafka_proxy::frames::{self, TopicNames};
+use kafka_wire::Api;
+use kafka_wire::codec::{Codec, Reader};
+use kafka_wire::quorum::{QuorumApi, QuorumRequestHeader};
+use kafka_wire::value::Value;
+use kraft::raft::messages as raft;
+
+use super::description::Body;
+
+/// What is needed to decode the response to a request.
+#[derive(Clone, Copy)]
+pub(super) enum Header {
+    Kafka(Api, i16),
+    Raft(QuorumRequestHeader),
+    /// A produce request with acks=0.
+    WithoutResponse,
+}
+
+fn read<T: Codec>(body: &mut Reader) -> Option<Value> {
+    Some(T::read(body)?.to_value(body.encoding.version))
+}
+
+/// Returns the correlation id, the request and its header.
+pub(super) fn request(frame: Bytes) -> Option<(i32, Body, Header)> {
+    if let Some((header, mut body)) = raft::read_request(frame.clone())
+        && let Some((api, value)) = raft_request(header.api, &mut body)
+    {
+        let body = Body { api, version: Some(header.version), value };
+        return Some((header.correlation_id, body, Header::Raft(header)));
+    }
+    let request = frames::decode_request(&frame)?;
+    let (api, version) = (request.body.api(), request.version);
+    let body =
+        Body { api: api.name(), version: Some(version), value: request.body.to_value(version) };
+    let has_response = frames::expects_response(&request.body);
+    let header = if has_response { Header::Kafka(api, version) } else { Header::WithoutResponse };
+    Some((request.correlation_id, body, header))
+}
+
+/// Returns `None` if the request is not for the metadata log.
+fn raft_request(api: QuorumApi, body: &mut Reader) -> Option<(&'static str, Value)> {
+    Some(match api {
+        QuorumApi::Fetch => ("Fetch", read::<raft::RaftFetchRequest>(body)?),
+        QuorumApi::Vote => ("Vote", read::<raft::VoteRequest>(body)?),
+        QuorumApi::BeginQuorumEpoch => {
+            ("BeginQuorumEpoch", read::<raft::BeginQuorumEpochRequest>(body)?)
+        }
+        QuorumApi::EndQuorumEpoch => ("EndQuorumEpoch", read::<raft::EndQuorumEpochRequest>(body)?),
+        QuorumApi::FetchSnapshot => ("FetchSnapshot", read::<raft::FetchSnapshotRequest>(body)?),
+        _ => return None,
+    })
+}
+
+pub(super) fn response(frame: Bytes, header: Header, topics: &mut TopicNames) -> Option<Value> {
+    match header {
+        Header::Kafka(api, version) => {
+            let response = kafka_wire::decode_response(frame, api, version).ok()?;
+            topics.learn(&response);
+            Some(response.to_value(version))
+        }
+        Header::Raft(header) => {
+            let body = &mut header.read_response(frame)?;
+            match header.api {
+                QuorumApi::Fetch => read::<raft::RaftFetchResponse>(body),
+                QuorumApi::Vote => read::<raft::VoteResponse>(body),
+                QuorumApi::FetchSnapshot => read::<raft::FetchSnapshotResponse>(body),
+                _ => read::<raft::QuorumEpochResponse>(body),
+            }
+        }
+        Header::WithoutResponse => None,
+    }
+}

@@ -1,0 +1,77 @@
+//! Decodes the requests and replies on a ZooKeeper server's client port.
+
+use bytes::Bytes;
+use kafka_wire::value::{Fields, Value};
+use zookeeper::wire::client::{
+    ConnectRequest, ConnectResponse, ReplyHeader, Request, RequestHeader,
+};
+use zookeeper::{error_code, opcode};
+
+use super::description::Body;
+
+fn fields(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
+    Value::Struct(Fields(fields.into_iter().collect()))
+}
+
+/// Returns the xid and the request. The first frame of a connection is the handshake.
+pub(super) fn request(frame: Bytes, is_handshake: bool) -> Option<(i32, Body)> {
+    if is_handshake {
+        let request = ConnectRequest::decode(frame).ok()?;
+        let value = fields([
+            ("session", Value::Text(request.session.to_string())),
+            ("timeout_ms", Value::Number(request.timeout_ms.into())),
+            ("last_zxid_seen", Value::Text(request.last_zxid_seen.to_string())),
+        ]);
+        return Some((0, Body { api: "ConnectRequest", version: None, value }));
+    }
+    let (header, body) = RequestHeader::split(frame).ok()?;
+    let (api, has_path) = match header.opcode {
+        opcode::CREATE | opcode::CREATE2 | opcode::CREATE_CONTAINER | opcode::CREATE_TTL => {
+            ("create", true)
+        }
+        opcode::DELETE => ("delete", true),
+        opcode::EXISTS => ("exists", true),
+        opcode::GET_DATA => ("getData", true),
+        opcode::SET_DATA => ("setData", true),
+        opcode::GET_CHILDREN | opcode::GET_CHILDREN2 => ("getChildren", true),
+        opcode::SYNC => ("sync", true),
+        opcode::MULTI => ("multi", false),
+        opcode::PING => ("ping", false),
+        opcode::SET_WATCHES | opcode::SET_WATCHES2 => ("setWatches", false),
+        opcode::CLOSE_SESSION => ("closeSession", false),
+        _ => ("request", false),
+    };
+    let paths = match Request::decode(header.opcode, body.clone()) {
+        Ok(Request::Multi(operations)) => {
+            let paths = operations.iter().filter_map(|operation| first_string(&operation.body()));
+            Some(("paths", Value::List(paths.map(Value::Text).collect())))
+        }
+        _ => first_string(&body).filter(|_| has_path).map(|path| ("path", Value::Text(path))),
+    };
+    Some((header.xid, Body { api, version: None, value: fields(paths) }))
+}
+
+/// The string at the start of a request's body, which is its path.
+fn first_string(body: &[u8]) -> Option<String> {
+    let (length, rest) = body.split_first_chunk()?;
+    let text = rest.get(..usize::try_from(i32::from_be_bytes(*length)).ok()?)?;
+    Some(String::from_utf8_lossy(text).into_owned())
+}
+
+pub(super) fn response(frame: Bytes, is_handshake: bool) -> Option<Value> {
+    if is_handshake {
+        let response = ConnectResponse::decode(frame).ok()?;
+        if response.timeout_ms <= 0 {
+            let error = error_code::describe(error_code::SESSION_EXPIRED);
+            return Some(fields([("error", Value::Text(error))]));
+        }
+        return Some(fields([
+            ("session", Value::Text(response.session.to_string())),
+            ("timeout_ms", Value::Number(response.timeout_ms.into())),
+        ]));
+    }
+    let (header, _) = ReplyHeader::split(frame).ok()?;
+    let error = (header.err != error_code::OK).then(|| error_code::describe(header.err));
+    let zxid = ("zxid", Value::Text(header.zxid.to_string()));
+    Some(fields(error.map(|error| ("error", Value::Text(error))).into_iter().chain([zxid])))
+}
