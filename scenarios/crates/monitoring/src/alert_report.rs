@@ -1,0 +1,229 @@
+//! The result of testing alert rules, as data and as text.
+
+use std::time::Duration;
+
+use report::style::{Paint, Style, first_names, format_length, pluralize};
+use report::time::{optional_seconds, seconds};
+use serde::Serialize;
+
+use crate::exporter::Naming;
+
+/// The text lists this many outages of a case, and counts the rest.
+const OUTAGES_MAX: usize = 8;
+/// The label of an outage that raises no alert.
+const SILENT: &str = "NO ALERT";
+
+#[derive(Clone, Debug, Serialize)]
+pub struct AlertReport {
+    pub naming: Naming,
+    /// Rules are evaluated after every scrape.
+    #[serde(serialize_with = "seconds")]
+    pub scrape_interval: Duration,
+    /// The names of the alerts that were evaluated.
+    pub evaluated: Vec<String>,
+    pub not_evaluated: Vec<SkippedRule>,
+    pub cases: Vec<AlertCase>,
+    /// What fires on the same cluster, with the same clients, without any fault.
+    pub healthy: Vec<Firing>,
+    /// What fires while every node in turn is stopped for 30 s.
+    pub rolling_restart: Vec<Firing>,
+    /// How the runs differ from the real cluster.
+    pub notes: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct SkippedRule {
+    pub alert: String,
+    pub reason: String,
+}
+
+/// A run with faults.
+#[derive(Clone, Debug, Serialize)]
+pub struct AlertCase {
+    pub name: String,
+    #[serde(serialize_with = "optional_seconds")]
+    pub first_fault: Option<Duration>,
+    /// The end of the scenario. The run continued until every rule had had time to fire.
+    #[serde(serialize_with = "seconds")]
+    pub end: Duration,
+    pub outages: Vec<OutageAlerts>,
+    pub firings: Vec<Firing>,
+}
+
+/// A client outage and the alerts that fire during it.
+#[derive(Clone, Debug, Serialize)]
+pub struct OutageAlerts {
+    pub operation: String,
+    #[serde(serialize_with = "seconds")]
+    pub from: Duration,
+    /// `None` if the outage lasts until the end of the scenario.
+    #[serde(serialize_with = "optional_seconds")]
+    pub to: Option<Duration>,
+    /// Excludes alerts that also fire on a healthy cluster.
+    pub alerts: Vec<String>,
+}
+
+/// A period in which an alert fires for at least one series.
+#[derive(Clone, Debug, Serialize)]
+pub struct Firing {
+    /// The rule's position in the files, because alert names need not be unique.
+    #[serde(skip)]
+    pub(crate) rule: usize,
+    pub alert: String,
+    /// The rule's `severity` label.
+    pub severity: Option<String>,
+    #[serde(serialize_with = "seconds")]
+    pub from: Duration,
+    /// `None` if the alert is never resolved.
+    #[serde(serialize_with = "optional_seconds")]
+    pub to: Option<Duration>,
+}
+
+/// The firings of each rule, in the order in which the rules first fire.
+fn by_rule(firings: &[Firing]) -> Vec<Vec<&Firing>> {
+    let mut groups: Vec<Vec<&Firing>> = Vec::new();
+    for firing in firings {
+        match groups.iter_mut().find(|group| group[0].rule == firing.rule) {
+            Some(group) => group.push(firing),
+            None => groups.push(vec![firing]),
+        }
+    }
+    groups
+}
+
+impl AlertReport {
+    fn headline(&self) -> String {
+        let outages = || self.cases.iter().flat_map(|case| &case.outages);
+        let silent = outages().filter(|outage| outage.alerts.is_empty()).count();
+        let alerts = |count: usize| pluralize(count as u64, "alert fires", "alerts fire");
+        let mut sentences = vec![match (silent, outages().count()) {
+            _ if self.evaluated.is_empty() => "No rule could be evaluated.".to_owned(),
+            (_, 0) => "There is no outage to detect.".to_owned(),
+            (0, _) => "Every outage raises an alert.".to_owned(),
+            (1, 1) => "The outage raises no alert.".to_owned(),
+            (1, all) => format!("1 of {all} outages raises no alert."),
+            (silent, all) => format!("{silent} of {all} outages raise no alert."),
+        }];
+        if let count @ 1.. = by_rule(&self.healthy).len() {
+            sentences.push(format!("{} on a healthy cluster.", alerts(count)));
+        }
+        if let count @ 1.. = by_rule(&self.caused_by_restart()).len() {
+            sentences.push(format!("{} during a clean rolling restart.", alerts(count)));
+        }
+        sentences.join(" ")
+    }
+
+    fn is_noise(&self, firing: &Firing) -> bool {
+        self.healthy.iter().any(|noise| noise.rule == firing.rule)
+    }
+
+    fn caused_by_restart(&self) -> Vec<Firing> {
+        self.rolling_restart.iter().filter(|firing| !self.is_noise(firing)).cloned().collect()
+    }
+
+    /// Formats the report for a terminal.
+    pub fn render(&self, style: &Style) -> String {
+        let mut text = style.wrap_after("Alerts  ", &self.headline()).replacen(
+            "Alerts",
+            &style.paint(Paint::Bold, "Alerts"),
+            1,
+        );
+        let all = self.evaluated.len() + self.not_evaluated.len();
+        let setup = format!(
+            "{} of {} evaluated, with {}'s metric names and a scrape every {}",
+            self.evaluated.len(),
+            pluralize(all as u64, "rule", "rules"),
+            self.naming.vendor(),
+            format_length(self.scrape_interval)
+        );
+        text += &style.wrap_after("  ", &setup);
+        let mut section = |title: &str, lines: Vec<(String, String)>| {
+            if !lines.is_empty() {
+                text += &format!("\n{}\n", style.paint(Paint::Bold, title));
+                text.extend(lines.iter().map(|(label, line)| style.wrap_after(label, line)));
+            }
+        };
+        let label = |word: &str| format!("  {word:<10}");
+        let firing_lines = |firings: &[Firing], case: Option<&AlertCase>| {
+            let lines =
+                by_rule(firings).into_iter().map(|all| (label("fires"), describe(&all, case)));
+            let silence =
+                firings.is_empty().then(|| ("  ".to_owned(), "no alert fires".to_owned()));
+            Vec::from_iter(lines.chain(silence))
+        };
+        for case in self.cases.iter().filter(|_| !self.evaluated.is_empty()) {
+            let mut outages = Vec::from_iter(&case.outages);
+            outages.sort_by_key(|outage| !outage.alerts.is_empty());
+            let mut lines = Vec::from_iter(outages.iter().take(OUTAGES_MAX).map(|outage| {
+                (
+                    label(if outage.alerts.is_empty() { SILENT } else { "alerted" }),
+                    outage.describe(),
+                )
+            }));
+            if let more @ 1.. = outages.len().saturating_sub(OUTAGES_MAX) {
+                lines.push((
+                    label(""),
+                    format!("and {}", pluralize(more as u64, "more outage", "more outages")),
+                ));
+            }
+            let own = Vec::from_iter(case.firings.iter().filter(|it| !self.is_noise(it)).cloned());
+            lines.extend(firing_lines(&own, Some(case)));
+            section(&case.name, lines);
+        }
+        if !self.evaluated.is_empty() {
+            let title = match self.healthy[..] {
+                [] => "Healthy cluster",
+                _ => "Healthy cluster (these alerts are not listed or counted elsewhere)",
+            };
+            section(title, firing_lines(&self.healthy, None));
+            section(
+                "Rolling restart (each node is down for 30 s)",
+                firing_lines(&self.caused_by_restart(), None),
+            );
+        }
+        let skipped = self.not_evaluated.iter();
+        let skipped =
+            skipped.map(|rule| ("  - ".to_owned(), format!("{}: {}", rule.alert, rule.reason)));
+        section("Not evaluated", skipped.collect());
+        section("Notes", self.notes.iter().map(|note| ("  - ".to_owned(), note.clone())).collect());
+        text.replace(SILENT, &style.paint(Paint::Failure, SILENT))
+    }
+}
+
+impl OutageAlerts {
+    fn describe(&self) -> String {
+        let from = format_length(self.from);
+        let period = match self.to {
+            Some(to) => format!("for {} from {from}", format_length(to - self.from)),
+            None => format!("from {from} to the end"),
+        };
+        let text = format!("{} is unavailable {period}", self.operation);
+        if self.alerts.is_empty() {
+            text
+        } else {
+            format!("{text}: {}", first_names(&self.alerts, 3))
+        }
+    }
+}
+
+/// Describes all firings of one rule.
+fn describe(firings: &[&Firing], case: Option<&AlertCase>) -> String {
+    let first = firings[0];
+    let severity = first.severity.as_ref().map(|severity| format!(" ({severity})"));
+    let mut text =
+        format!("{}{} at {}", first.alert, severity.unwrap_or_default(), format_length(first.from));
+    if let Some(delay) = case.and_then(|case| first.from.checked_sub(case.first_fault?)) {
+        text += &format!(", {} after the first fault", format_length(delay));
+    }
+    if case.is_some_and(|case| first.from > case.end) {
+        text += " and after the scenario's end";
+    }
+    text += &match first.to {
+        Some(to) => format!("; resolved at {}", format_length(to)),
+        None => "; never resolved".to_owned(),
+    };
+    if let more @ 1.. = firings.len() - 1 {
+        text += &format!("; fires {}", pluralize(more as u64, "more time", "more times"));
+    }
+    text
+}

@@ -1,0 +1,326 @@
+//! Tests alert rules against failures, a healthy cluster and a rolling restart.
+
+use std::collections::BTreeSet;
+
+use cluster::Cluster;
+use machine::{Duration, Instant, Metric, MetricSource};
+use report::metrics::Metrics;
+use report::run::{Outage, Run};
+use report::time::{Micros, duration};
+use runner::ScrapeOptions;
+use scenario::build::{self, Builder};
+use scenario::plan::make_plan;
+use scenario::selector::Selector;
+use scenario::{Scenario, ScenarioError};
+
+use crate::alert_report::{AlertCase, AlertReport, Firing, OutageAlerts, SkippedRule};
+use crate::exporter::{Exporter, Naming, series_id};
+use crate::promtool::{self, Evaluation};
+use crate::rules::{Rule, Rules};
+
+/// A rule that needs a longer run than this to fire is not evaluated.
+const DELAY_MAX: Duration = Duration::from_secs(3_600);
+/// In the rolling restart, each node is down for this long, which is typical of a pod or a JVM.
+const RESTART_DOWNTIME: Duration = Duration::from_secs(30);
+/// The time between a node's start and the next node's stop, in addition to the catch-up time.
+const RESTART_PAUSE: Duration = Duration::from_secs(45);
+
+/// A run with faults, for which alerts should fire.
+pub struct FaultCase<'a> {
+    /// What the run is about, such as `loss of kafka-1`.
+    pub name: String,
+    pub scenario: &'a Scenario,
+    pub cluster: &'a Cluster,
+    /// The scenario's finished run.
+    pub run: &'a Run,
+}
+
+/// Evaluates one set of rules.
+pub struct AlertTester<'a> {
+    rules: &'a [Rule],
+    exporter: Exporter,
+    scrape_interval: Duration,
+    /// For each rule, the reason why it cannot be evaluated in any run.
+    obstacles: Vec<Option<String>>,
+}
+
+impl Rules {
+    /// Checks that `promtool` is installed and accepts the rules.
+    ///
+    /// # Errors
+    /// Returns an installation hint, or the first invalid rule.
+    pub fn check(&self) -> Result<(), ScenarioError> {
+        promtool::check(&self.0)
+    }
+}
+
+impl<'a> AlertTester<'a> {
+    pub fn new(rules: &'a Rules, exporter: Exporter, scrape_interval: Duration) -> Self {
+        let mut tester = Self { rules: &rules.0, exporter, scrape_interval, obstacles: Vec::new() };
+        tester.obstacles = (0..rules.0.len()).map(|index| tester.obstacle(index)).collect();
+        tester
+    }
+
+    /// The rule and all recording rules that it depends on, directly or indirectly.
+    fn with_dependencies(&self, index: usize) -> Vec<&'a Rule> {
+        let mut found = BTreeSet::from([index]);
+        let mut open = vec![index];
+        while let Some(next) = open.pop() {
+            for selector in &self.rules[next].selection.selectors {
+                let records = |index: &usize| self.rules[*index].records(&selector.name);
+                open.extend((0..self.rules.len()).filter(records).filter(|new| found.insert(*new)));
+            }
+        }
+        found.into_iter().map(|index| &self.rules[index]).collect()
+    }
+
+    /// The longest time from a change to the rule's alert.
+    fn delay_of(&self, index: usize) -> Duration {
+        let rules = self.with_dependencies(index);
+        rules
+            .iter()
+            .fold(Duration::ZERO, |sum, rule| sum + rule.pending_time + rule.selection.lookback)
+    }
+
+    /// The selectors of scraped series that a rule depends on.
+    fn inputs_of(&self, index: usize) -> impl Iterator<Item = &'a crate::selectors::Selector> {
+        let rules = self.with_dependencies(index).into_iter();
+        let all = self.rules;
+        let selectors = rules.flat_map(|rule| &rule.selection.selectors);
+        selectors.filter(move |selector| !all.iter().any(|rule| rule.records(&selector.name)))
+    }
+
+    fn obstacle(&self, index: usize) -> Option<String> {
+        let naming = self.exporter.naming;
+        let mut inputs = self.inputs_of(index);
+        let Some(missing) = inputs.find(|selector| self.metric_named(&selector.name).is_none())
+        else {
+            let is_slow = self.delay_of(index) > DELAY_MAX;
+            return is_slow.then(|| "its ranges and `for` add up to more than an hour".to_owned());
+        };
+        let name = &missing.name;
+        let other = if naming == Naming::Strimzi { Naming::Confluent } else { Naming::Strimzi };
+        Some(if name.is_empty() {
+            format!(
+                "`{}` has no metric name, so it may select series that are not simulated",
+                missing.text
+            )
+        } else if other.metric_named(name).is_some() && naming.metric_named(name).is_none() {
+            format!(
+                "`{name}` exists with {}'s names, but not with {}'s",
+                other.vendor(),
+                naming.vendor()
+            )
+        } else {
+            format!("`{name}` is not simulated")
+        })
+    }
+
+    /// A real Prometheus does not have the simulator's own metrics, so rules cannot use them.
+    fn metric_named(&self, name: &str) -> Option<Metric> {
+        let metric = self.exporter.naming.metric_named(name);
+        metric.filter(|metric| metric.source() != MetricSource::Simulator)
+    }
+
+    fn usable_rules(&self) -> impl Iterator<Item = usize> {
+        (0..self.rules.len()).filter(|index| self.obstacles[*index].is_none())
+    }
+
+    /// The distinct selectors that must match a series for their rules to be evaluated. Kafka
+    /// creates an error count only when the error first occurs, so those are exempt.
+    fn required_selectors(&self) -> Vec<&'a str> {
+        let inputs = self.usable_rules().flat_map(|index| self.inputs_of(index));
+        let inputs =
+            inputs.filter(|selector| self.metric_named(&selector.name) != Some(Metric::Errors));
+        Vec::from_iter(BTreeSet::from_iter(inputs.map(|selector| &*selector.text)))
+    }
+
+    /// Runs a scenario until every rule has had time to fire, and evaluates the rules.
+    fn observe(
+        &self,
+        scenario: &Scenario,
+        cluster: &Cluster,
+        seed: u64,
+        on_progress: &mut dyn FnMut(Instant),
+    ) -> Result<(Metrics, Evaluation), ScenarioError> {
+        let inputs = self.usable_rules().flat_map(|index| self.inputs_of(index));
+        let needed =
+            BTreeSet::from_iter(inputs.filter_map(|selector| self.metric_named(&selector.name)));
+        let delay = self.usable_rules().map(|index| self.delay_of(index)).max().unwrap_or_default();
+        let interval = self.scrape_interval;
+        let options = ScrapeOptions { interval, skips_startup: true, has_partitions: true };
+        let plan = make_plan(scenario, cluster, seed);
+        let extension = delay + interval.saturating_mul(3);
+        let metrics = runner::scrape_beyond_end(&plan, cluster, options, extension, on_progress);
+        if metrics.scrapes == 0 {
+            let message = "alerts cannot be tested, because the cluster never finishes starting";
+            return Err(ScenarioError::new("", message, "inject the first fault later"));
+        }
+        let mut input = Vec::new();
+        for series in &metrics.series {
+            let metric = Metric::named(series.metric).filter(|metric| needed.contains(metric));
+            if let Some(name) = metric.and_then(|metric| self.exporter.naming.name_of(metric)) {
+                input.push((series_id(&name, &self.exporter.labels_of(series)), series));
+            }
+        }
+        let rules = Vec::from_iter(self.usable_rules().map(|index| (index, &self.rules[index])));
+        let evaluation = promtool::evaluate(&rules, &self.required_selectors(), &input, &metrics)?;
+        Ok((metrics, evaluation))
+    }
+
+    /// Evaluates the rules for each case, and for the first case's cluster and clients without
+    /// faults and during a rolling restart. `on_progress` receives the name of the current run and
+    /// its simulated time.
+    ///
+    /// # Errors
+    /// `promtool` fails, a cluster never starts, or a scenario has an application.
+    ///
+    /// # Panics
+    /// If there are no cases.
+    pub fn test(
+        &self,
+        cases: &[FaultCase<'_>],
+        on_progress: &dyn Fn(&str, Instant),
+    ) -> Result<AlertReport, ScenarioError> {
+        let FaultCase { scenario, cluster, run, .. } = cases[0];
+        if scenario.application.is_some() {
+            let message = "alerts cannot be tested on a scenario with an `[application]`";
+            return Err(ScenarioError::new("", message, "use simulated clients instead"));
+        }
+        let observe = |name: &str, scenario, cluster| {
+            self.observe(scenario, cluster, run.seed, &mut |at| on_progress(name, at))
+        };
+        let healthy =
+            Scenario { steps: Vec::new(), expect: Default::default(), ..scenario.clone() };
+        let restart = rolling_restart(&healthy, cluster)?;
+        let mut observed = vec![
+            observe("healthy cluster", &healthy, cluster)?,
+            observe("rolling restart", &restart, cluster)?,
+        ];
+        for case in cases {
+            observed.push(observe(&case.name, case.scenario, case.cluster)?);
+        }
+
+        let obstacles = self.obstacles_after(&observed);
+        let mut firings = observed.iter().map(|(metrics, evaluation)| {
+            let evaluated = (0..self.rules.len()).filter(|index| obstacles[*index].is_none());
+            let mut firings = Vec::from_iter(
+                evaluated
+                    .flat_map(|index| firings_of(index, &self.rules[index], metrics, evaluation)),
+            );
+            firings.sort_by_key(|firing| firing.from);
+            firings
+        });
+        let healthy = firings.next().unwrap_or_default();
+        let rolling_restart = firings.next().unwrap_or_default();
+        let cases = cases.iter().zip(firings).map(|(case, firings)| {
+            let outages = case.run.impact.outages.iter();
+            let outages =
+                outages.map(|outage| self.alerts_for(outage, &firings, &healthy)).collect();
+            let first_fault =
+                case.run.steps.iter().find(|step| step.had_effect()).map(|step| step.at);
+            AlertCase {
+                name: case.name.clone(),
+                first_fault,
+                end: case.run.end(),
+                outages,
+                firings,
+            }
+        });
+        let alerts = || self.rules.iter().zip(&obstacles).filter(|(rule, _)| rule.is_alert);
+        let skipped = alerts().filter_map(|(rule, obstacle)| {
+            Some(SkippedRule { alert: rule.name.clone(), reason: obstacle.clone()? })
+        });
+        let evaluated = alerts().filter(|(_, obstacle)| obstacle.is_none());
+        Ok(AlertReport {
+            naming: self.exporter.naming,
+            scrape_interval: duration(self.scrape_interval.as_micros()),
+            evaluated: evaluated.map(|(rule, _)| rule.name.clone()).collect(),
+            not_evaluated: skipped.collect(),
+            cases: cases.collect(),
+            healthy,
+            rolling_restart,
+            notes: Vec::new(),
+        })
+    }
+
+    /// Adds the rules with a selector that matched no series in any run to the known obstacles.
+    fn obstacles_after(&self, observed: &[(Metrics, Evaluation)]) -> Vec<Option<String>> {
+        let selectors = self.required_selectors();
+        let is_unmatched = |text: &str| {
+            let index = selectors.iter().position(|known| *known == text);
+            index.is_some_and(|index| {
+                observed.iter().all(|(_, found)| !found.matched.contains(&index))
+            })
+        };
+        let obstacle = |index: usize| {
+            let selector = self.inputs_of(index).find(|selector| is_unmatched(&selector.text))?;
+            let metric = self.metric_named(&selector.name)?;
+            let mut series = observed.iter().flat_map(|(metrics, _)| &metrics.series);
+            Some(match series.find(|series| series.metric == metric.name()) {
+                None => format!("nothing in this cluster reports `{}`", selector.name),
+                Some(series) => format!(
+                    "`{}` matches no series, so the rule cannot work with these labels: {}. If \
+                     yours differ, pass them with --label",
+                    selector.text,
+                    series_id("", &self.exporter.labels_of(series))
+                ),
+            })
+        };
+        let known = self.obstacles.iter().enumerate();
+        known.map(|(index, known)| known.clone().or_else(|| obstacle(index))).collect()
+    }
+
+    /// The alerts that fire during an outage or at the scrape after it. An alert that also fires on
+    /// a healthy cluster says nothing about the outage.
+    fn alerts_for(&self, outage: &Outage, firings: &[Firing], healthy: &[Firing]) -> OutageAlerts {
+        let latest = outage.to.map(|to| duration(to.micros() + self.scrape_interval.as_micros()));
+        let during = firings.iter().filter(|firing| {
+            latest.is_none_or(|latest| firing.from <= latest)
+                && firing.to.is_none_or(|to| to > outage.from)
+                && healthy.iter().all(|noise| noise.rule != firing.rule)
+        });
+        let alerts = BTreeSet::from_iter(during.map(|firing| firing.alert.clone()));
+        let Outage { operation, from, to, .. } = outage.clone();
+        OutageAlerts { operation, from, to, alerts: Vec::from_iter(alerts) }
+    }
+}
+
+/// The periods in which a rule was firing.
+fn firings_of(
+    index: usize,
+    rule: &Rule,
+    metrics: &Metrics,
+    evaluation: &Evaluation,
+) -> Vec<Firing> {
+    let mut firings: Vec<Firing> = Vec::new();
+    for (scrape, firing) in (0..).zip(&evaluation.firing) {
+        let at = duration(metrics.time_of(scrape));
+        match (firings.last_mut().filter(|last| last.to.is_none()), firing.contains(&index)) {
+            (Some(open), false) => open.to = Some(at),
+            (None, true) => firings.push(Firing {
+                rule: index,
+                alert: rule.name.clone(),
+                severity: rule.labels.get("severity").cloned(),
+                from: at,
+                to: None,
+            }),
+            _ => {}
+        }
+    }
+    firings
+}
+
+/// Adds a controlled restart of every node, one at a time, to a scenario without steps.
+fn rolling_restart(healthy: &Scenario, cluster: &Cluster) -> Result<Scenario, ScenarioError> {
+    let servers = cluster.zookeepers.iter().map(|server| &server.name);
+    let nodes = servers.chain(cluster.kafka_nodes().map(|node| &node.name));
+    let mut scenario = Builder::from(healthy.clone());
+    let mut at = RESTART_PAUSE;
+    for node in nodes.filter(|node| !cluster.new_nodes.contains(*node)) {
+        let stop = build::stop(Selector::node(node)).at(at).lasting(RESTART_DOWNTIME);
+        scenario = scenario.step(stop.best_effort(true));
+        at = at + RESTART_DOWNTIME + RESTART_PAUSE + cluster.hardware.catch_up_time;
+    }
+    scenario.duration(at).try_into()
+}

@@ -1,0 +1,24 @@
+//! Presents the metrics of a run as Prometheus would store them, and tests alert rules against
+//! them.
+//!
+//! ```text
+//! run ─► Metrics ─► Exporter (names and labels) ─┬─► OpenMetrics
+//!                                                └─► promtool ◄─ rules ─► AlertReport
+//! ```
+//!
+//! PromQL is evaluated only by Prometheus' own `promtool`. This crate merely finds the series that
+//! a rule selects, so that a rule which needs something else is reported as not evaluated.
+
+mod alert_report;
+mod alerts;
+mod exporter;
+mod open_metrics;
+mod promtool;
+mod rules;
+mod selectors;
+
+pub use alert_report::{AlertCase, AlertReport, Firing, OutageAlerts, SkippedRule};
+pub use alerts::{AlertTester, FaultCase};
+pub use exporter::{Exporter, Naming};
+pub use open_metrics::{OPEN_METRICS_TYPE, current_samples, time_series};
+pub use rules::Rules;

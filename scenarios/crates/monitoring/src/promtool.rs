@@ -1,0 +1,193 @@
+//! Evaluates rules with `promtool test rules`, which needs no Prometheus server.
+//!
+//! `promtool` only compares results with expectations. This module expects nothing, and reads the
+//! actual results from the reported failures. That text is not a stable interface, so every query
+//! also returns a sentinel series: output that cannot be read is an error, never "no alerts".
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::process::{Command, Output};
+
+use machine::Duration;
+use report::metrics::{Metrics, Series};
+use scenario::ScenarioError;
+use serde_json::{Value, json};
+
+use crate::rules::Rule;
+
+const PROGRAM: &str = "promtool";
+/// The label that identifies a rule or a selector in a result. Alert names need not be unique.
+const INDEX_LABEL: &str = "rehearsal_index";
+const SENTINEL: &str = "sentinel";
+
+/// What `promtool` found in one run.
+pub(crate) struct Evaluation {
+    /// For each scrape, the indices of the rules that were firing.
+    pub firing: Vec<BTreeSet<usize>>,
+    /// The indices of the selectors that matched a series at any time.
+    pub matched: BTreeSet<usize>,
+}
+
+fn failure(message: String) -> ScenarioError {
+    ScenarioError::new("", message, "")
+}
+
+/// Writes `files` as JSON, which is also YAML, and runs `promtool` next to them.
+fn run(arguments: [&str; 3], files: &[(&str, Value)]) -> Result<(Output, String), ScenarioError> {
+    let cannot_write = |error| failure(format!("cannot write a temporary file: {error}"));
+    let directory = tempfile::tempdir().map_err(cannot_write)?;
+    for (name, content) in files {
+        std::fs::write(directory.path().join(name), content.to_string()).map_err(cannot_write)?;
+    }
+    let output = Command::new(PROGRAM).args(arguments).current_dir(directory.path()).output();
+    let output = output.map_err(|error| match error.kind() {
+        ErrorKind::NotFound => ScenarioError::new(
+            "",
+            "--alerts needs Prometheus' `promtool`, which is not on the PATH",
+            "install it with `apt install prometheus` (Debian 12) or `brew install prometheus`, \
+             or download it from https://prometheus.io/download/",
+        ),
+        _ => failure(format!("cannot run `{PROGRAM}`: {error}")),
+    })?;
+    let text = String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned();
+    Ok((output, text))
+}
+
+fn milliseconds(duration: Duration) -> String {
+    format!("{}ms", duration.as_millis())
+}
+
+/// A rule file with one group. Recording rules come first, because alerts depend on them.
+fn rule_file(rules: &[(usize, &Rule)]) -> Value {
+    let (alerts, recordings): (Vec<_>, Vec<_>) = rules.iter().partition(|(_, rule)| rule.is_alert);
+    let entries = recordings.into_iter().chain(alerts).map(|(index, rule): (usize, &Rule)| {
+        let mut entry = json!({ "expr": rule.expression, "labels": rule.labels });
+        entry[if rule.is_alert { "alert" } else { "record" }] = json!(rule.name);
+        if rule.is_alert {
+            entry["labels"][INDEX_LABEL] = json!(index.to_string());
+            entry["for"] = json!(milliseconds(rule.pending_time));
+        }
+        if rule.keep_firing_time > Duration::ZERO {
+            entry["keep_firing_for"] = json!(milliseconds(rule.keep_firing_time));
+        }
+        entry
+    });
+    json!({ "groups": [{ "name": "rehearsal", "rules": Vec::from_iter(entries) }] })
+}
+
+/// Checks that `promtool` is installed and accepts every rule.
+pub(crate) fn check(rules: &[Rule]) -> Result<(), ScenarioError> {
+    let check = |rules: &[(usize, &Rule)]| {
+        let (output, text) =
+            run(["check", "rules", "rules.yml"], &[("rules.yml", rule_file(rules))])?;
+        Ok::<_, ScenarioError>((!output.status.success()).then_some(text))
+    };
+    let all = Vec::from_iter(rules.iter().enumerate());
+    let Some(text) = check(&all)? else { return Ok(()) };
+    for one in all {
+        if let Some(text) = check(&[one])? {
+            // The location in the message refers to the temporary file.
+            let line = text.lines().rfind(|line| line.contains("rules.yml:")).unwrap_or(&text);
+            let reason =
+                line.split_once(&format!("{:?}: ", one.1.name)).map_or(line, |(_, why)| why);
+            return Err(one.1.error(format!("`{PROGRAM}` rejects this rule: {}", reason.trim())));
+        }
+    }
+    Err(failure(format!("`{PROGRAM}` rejects the rules: {}", text.trim())))
+}
+
+/// A series' values in `promtool`'s notation. Prometheus marks a series as stale as soon as a
+/// scrape lacks it.
+fn values_of(series: &Series, scrapes: u32) -> String {
+    let mut words = Vec::new();
+    let mut add = |word: &str, count: u32| words.extend((0..count).map(|_| word.to_owned()));
+    add("_", series.changes.first().map_or(0, |(first, _)| *first));
+    let ends = series.changes.iter().skip(1).map(|(from, _)| *from).chain([scrapes]);
+    for ((from, value), end) in series.changes.iter().zip(ends) {
+        match value {
+            Some(value) => add(&value.to_string(), end - from),
+            None => {
+                add("stale", 1);
+                add("_", end - from - 1);
+            }
+        }
+    }
+    words.join(" ")
+}
+
+fn with_index(expression: &str, index: &str) -> String {
+    format!("label_replace({expression}, \"{INDEX_LABEL}\", \"{index}\", \"\", \"\")")
+}
+
+/// Evaluates `rules` after every scrape. `input` holds each series with its name and labels.
+pub(crate) fn evaluate(
+    rules: &[(usize, &Rule)],
+    selectors: &[&str],
+    input: &[(String, &Series)],
+    metrics: &Metrics,
+) -> Result<Evaluation, ScenarioError> {
+    let interval = Duration::from_micros(metrics.interval);
+    let time_of = |scrape: u32| milliseconds(interval.saturating_mul(scrape.into()));
+    let sentinel = with_index("vector(1)", SENTINEL);
+    let query = |expression: &str, scrape: u32| json!({ "expr": format!("{expression}{sentinel}"), "eval_time": time_of(scrape), "exp_samples": [] });
+    let firing = format!("count by ({INDEX_LABEL}) (ALERTS{{alertstate=\"firing\"}}) or ");
+    let mut queries = Vec::from_iter((0..metrics.scrapes).map(|scrape| query(&firing, scrape)));
+    let matches = selectors.iter().enumerate().map(|(index, selector)| {
+        let count = format!("count(count_over_time({selector}[{}]))", time_of(metrics.scrapes));
+        with_index(&count, &index.to_string()) + " or "
+    });
+    queries.push(query(&matches.collect::<String>(), metrics.scrapes - 1));
+    let series = input
+        .iter()
+        .map(|(id, series)| json!({ "series": id, "values": values_of(series, metrics.scrapes) }));
+    let query_count = queries.len();
+    let test = json!({
+        "rule_files": ["rules.yml"],
+        "evaluation_interval": milliseconds(interval),
+        "tests": [{
+            "interval": milliseconds(interval),
+            "input_series": Vec::from_iter(series),
+            "promql_expr_test": queries,
+        }],
+    });
+    let files = [("rules.yml", rule_file(rules)), ("test.yml", test)];
+    let (_, text) = run(["test", "rules", "test.yml"], &files)?;
+    let mut results = read_results(&text).filter(|results| results.len() == query_count);
+    match results.as_mut().and_then(Vec::pop).zip(results) {
+        Some((matched, firing)) => Ok(Evaluation { firing, matched }),
+        None => {
+            let start = Vec::from_iter(text.lines().map(str::trim).take(5)).join(" ");
+            Err(failure(format!("`{PROGRAM}` could not evaluate the rules: {start}")))
+        }
+    }
+}
+
+/// The indices in each `got:` line. Returns `None` if a line lacks the sentinel.
+fn read_results(output: &str) -> Option<Vec<BTreeSet<usize>>> {
+    let results = output.lines().filter_map(|line| line.trim_start().strip_prefix("got:"));
+    let read = |line: &str| {
+        let mut values = line.split(INDEX_LABEL).skip(1).filter_map(|rest| rest.split('"').nth(1));
+        let indices = values.clone().filter_map(|value| value.parse().ok()).collect();
+        values.any(|value| value == SENTINEL).then_some(indices)
+    };
+    results.map(read).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_series_goes_stale_while_it_is_absent() {
+        let changes = vec![(2, Some(0)), (4, None), (7, Some(-1)), (8, None)];
+        let series = Series { metric: "up", node: String::new(), labels: Vec::new(), changes };
+        assert_eq!(values_of(&series, 9), "_ _ 0 0 stale _ _ -1 stale");
+    }
+
+    #[test]
+    fn output_without_the_sentinel_is_not_read_as_silence() {
+        let line = "  got: {rehearsal_index=\"3\"} 2E+00, {rehearsal_index=\"sentinel\"} 1E+00";
+        assert_eq!(read_results(line), Some(vec![BTreeSet::from([3])]));
+        assert_eq!(read_results("  got: {rehearsal_index=3} 2"), None);
+    }
+}

@@ -1,0 +1,134 @@
+//! Reads Prometheus rule files and `PrometheusRule` resources.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use cluster::diagnostic::Diagnostic;
+use import::Source;
+use import::yaml::{self, YamlNode};
+use machine::Duration;
+use scenario::ScenarioError;
+
+use crate::exporter::Naming;
+use crate::selectors::{self, Selection};
+
+/// The diagnostic code for a file that cannot be used.
+const CODE: &str = "F01";
+
+/// An alerting or recording rule.
+#[derive(Debug)]
+pub(crate) struct Rule {
+    /// The name of the alert, or of the recorded series.
+    pub name: String,
+    pub is_alert: bool,
+    pub expression: String,
+    pub selection: Selection,
+    /// `for` and `keep_firing_for`.
+    pub pending_time: Duration,
+    pub keep_firing_time: Duration,
+    pub labels: BTreeMap<String, String>,
+    file: (String, Arc<str>),
+    expression_span: Range<usize>,
+}
+
+impl Rule {
+    /// Whether this is a recording rule for the metric with this name.
+    pub fn records(&self, name: &str) -> bool {
+        !self.is_alert && self.name == name
+    }
+
+    /// An error at the rule's expression.
+    pub fn error(&self, message: String) -> ScenarioError {
+        error((&self.file.0, self.file.1.clone()), &self.expression_span, message, None)
+    }
+}
+
+fn error(
+    file: (&str, Arc<str>),
+    span: &Range<usize>,
+    message: String,
+    help: Option<&str>,
+) -> ScenarioError {
+    let help = help.map(str::to_owned);
+    vec![Diagnostic { help, ..Diagnostic::error(CODE, file, span.clone(), message) }].into()
+}
+
+/// The rules of one or more files, in order.
+#[derive(Debug)]
+pub struct Rules(pub(crate) Vec<Rule>);
+
+impl Rules {
+    /// Reads every YAML document with `groups` or `spec.groups`, also inside a Kubernetes `List`.
+    ///
+    /// # Errors
+    /// A file is not YAML, has an incomplete rule, or has no rules.
+    pub fn parse(sources: &[Source]) -> Result<Self, ScenarioError> {
+        let mut rules = Vec::new();
+        for source in sources {
+            let file = (&*source.name, Arc::<str>::from(&*source.text));
+            let documents = yaml::parse(&source.text, 0).map_err(|invalid| {
+                let help = "if this is a Helm template, pass the output of `helm template`";
+                let span = invalid.offset..invalid.offset;
+                error(file.clone(), &span, format!("invalid YAML: {}", invalid.message), Some(help))
+            })?;
+            let before = rules.len();
+            let items = documents.iter().flat_map(|document| document.items_of("items"));
+            for document in documents.iter().chain(items) {
+                let groups =
+                    document.items_of("groups").iter().chain(document.items_at("spec.groups"));
+                for node in groups.flat_map(|group| group.items_of("rules")) {
+                    rules.push(read_rule(node, &file)?);
+                }
+            }
+            if rules.len() == before {
+                let help = "expected a Prometheus rule file with `groups`, or a `PrometheusRule`";
+                return Err(error(file, &(0..0), "this file has no rules".to_owned(), Some(help)));
+            }
+        }
+        Ok(Self(rules))
+    }
+
+    /// The naming that the rules imply: Confluent's, if they use a name that only it has.
+    pub fn implied_naming(&self) -> Naming {
+        let mut selectors = self.0.iter().flat_map(|rule| &rule.selection.selectors);
+        let is_confluent = selectors.any(|selector| {
+            Naming::Confluent.metric_named(&selector.name).is_some()
+                && Naming::Strimzi.metric_named(&selector.name).is_none()
+        });
+        if is_confluent { Naming::Confluent } else { Naming::Strimzi }
+    }
+}
+
+fn read_rule(node: &YamlNode, file: &(&str, Arc<str>)) -> Result<Rule, ScenarioError> {
+    let incomplete =
+        |what: &str| error(file.clone(), &node.span, format!("this rule has no {what}"), None);
+    let alert = node.get_text("alert");
+    let name =
+        alert.or(node.get_text("record")).ok_or_else(|| incomplete("`alert` or `record`"))?;
+    let expression = node.get("expr").ok_or_else(|| incomplete("`expr`"))?;
+    let text = expression.text().ok_or_else(|| incomplete("text in `expr`"))?;
+    let duration = |key: &str| {
+        let Some(value) = node.get(key).filter(|value| !value.is_null()) else {
+            return Ok(Duration::ZERO);
+        };
+        value.text().and_then(selectors::parse_duration).ok_or_else(|| {
+            let help = Some("expected a duration such as 30s or 1h30m");
+            error(file.clone(), &value.span, format!("`{key}` is not a duration"), help)
+        })
+    };
+    let labels = node.entries_of("labels").iter();
+    let labels =
+        labels.filter_map(|(name, value)| Some((name.text.to_string(), value.text()?.to_owned())));
+    Ok(Rule {
+        name: name.to_owned(),
+        is_alert: alert.is_some(),
+        expression: text.to_owned(),
+        selection: selectors::analyse(text),
+        pending_time: duration("for")?,
+        keep_firing_time: duration("keep_firing_for")?,
+        labels: labels.collect(),
+        file: (file.0.to_owned(), file.1.clone()),
+        expression_span: expression.span.clone(),
+    })
+}
