@@ -1,21 +1,20 @@
 //! `rehearsal explain`: explains the cause of a failure or an outage in a run. Invariant names,
 //! known issues and diagnostic codes are handled by `explain_code`.
 
-use std::path::Path;
-
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap_complete::engine::ArgValueCompleter;
 use explore::diagnosis;
 use explore::shrink;
-use machine::Duration;
+use machine::{Duration, Instant};
 use render::explain::Explanation;
 use report::run::Run;
 use runner::{RunObserver, invariant_list};
 use scenario::{ScenarioError, plan};
 
 use crate::diagnostics::exit_of;
+use crate::explain_views::{ViewArgs, Viewer};
 use crate::json::ObjectType;
 use crate::load::LoadedScenario;
 use crate::options::DenyArgs;
@@ -31,8 +30,18 @@ Examples:
   # Explain the first invariant violation in a saved run
   rehearsal explain failure.toml
 
-  # Explain what led to the cluster state at a given time
+  # Show the cluster state at a given time, and explain what led to it
   rehearsal explain lose-the-leader-broker --at 34s
+
+  # Read one broker's log, with the requests that it sent and received
+  rehearsal explain lose-the-leader-broker --show logs,requests --node kafka-2
+
+  # Follow one partition in detail for two seconds
+  rehearsal explain lose-the-leader-broker --show logs --partition orders-0 \
+      --from 33s --to 35s --verbose
+
+  # See how Kafka's metrics change
+  rehearsal explain lose-the-leader-broker --show metrics
 
   # Look up error and warning codes
   rehearsal explain E0504 Z02
@@ -58,6 +67,8 @@ pub struct ExplainArgs {
     /// Print results and errors as JSON, one object per line
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    views: ViewArgs,
 }
 
 fn complete(start: &std::ffi::OsStr) -> Vec<clap_complete::CompletionCandidate> {
@@ -70,6 +81,10 @@ pub fn explain(args: &ExplainArgs) -> Exit {
     match &args.names[..] {
         [] if args.run.chaos => exit_of(explain_run(None, args)),
         [file] if is_scenario(file) => exit_of(explain_run(Some(file), args)),
+        _ if !args.views.show.is_empty() => {
+            let help = "pass one scenario file, or the name of a built-in scenario";
+            exit_of(Err(ScenarioError::new("", "--show needs a scenario to run", help)))
+        }
         names => explain_code::explain(names, args.json),
     }
 }
@@ -82,6 +97,12 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, ScenarioE
     let (mut loaded, seed) = args.run.load(file)?;
     signals::exit_on_stop_request();
     loaded.warn_of_settings_not_simulated();
+    let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
+    let cluster = loaded.cluster.clone();
+    let viewer = Viewer::new(&args.views, &plan, &cluster, args.at, args.json)?;
+    if !args.views.show.is_empty() {
+        return viewer.print().map(|()| Exit::Pass);
+    }
     let is_random = args.run.chaos || loaded.scenario.fingerprint.is_some();
     if is_random
         && args.at.is_none()
@@ -98,6 +119,9 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, ScenarioE
         Some(explanation) => terminal::print(&explanation.render(&terminal::stdout_style())),
         None => terminal::print("Nothing to explain: the run had no outages or failures.\n"),
     };
+    if let Some(at) = args.at {
+        viewer.print_state(Instant::ZERO + at);
+    }
     Ok(Exit::Pass)
 }
 

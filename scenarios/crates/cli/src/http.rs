@@ -4,6 +4,8 @@
 //! Any web page can send requests to loopback, even under its own host name (DNS rebinding).
 //! Requests with a non-local `Host` or a foreign `Origin` are therefore rejected, even if the token
 //! is valid.
+//!
+//! The metrics endpoint of `up` is read-only and public, so it has neither restriction.
 
 use std::convert::Infallible;
 use std::io;
@@ -65,23 +67,34 @@ type Handler = Arc<dyn Fn(&Request) -> Response + Send + Sync>;
 pub struct HttpServer {
     listener: std::net::TcpListener,
     address: SocketAddr,
-    token: Arc<str>,
+    /// `None` for a public server.
+    token: Option<Arc<str>>,
 }
 
 impl HttpServer {
     /// Binds to a loopback port, or to any free port if `port` is 0.
     pub fn bind(port: u16) -> io::Result<Self> {
-        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
-        listener.set_nonblocking(true)?;
         let mut random = [0; 16];
         getrandom::fill(&mut random).map_err(|error| io::Error::other(error.to_string()))?;
-        let token = format!("{:032x}", u128::from_le_bytes(random)).into();
-        Ok(Self { address: listener.local_addr()?, listener, token })
+        let token = Some(format!("{:032x}", u128::from_le_bytes(random)).into());
+        Ok(Self { token, ..Self::bind_public(Ipv4Addr::LOCALHOST, port)? })
+    }
+
+    /// Binds a server that responds to anyone who can reach it.
+    pub fn bind_public(host: Ipv4Addr, port: u16) -> io::Result<Self> {
+        let listener = std::net::TcpListener::bind((host, port))?;
+        listener.set_nonblocking(true)?;
+        Ok(Self { address: listener.local_addr()?, listener, token: None })
+    }
+
+    pub fn address(&self) -> SocketAddr {
+        self.address
     }
 
     /// The base URL: `http://127.0.0.1:PORT/TOKEN/`.
     pub fn url(&self) -> String {
-        format!("http://{}/{}/", self.address, self.token)
+        let token = self.token.as_ref().map(|token| format!("{token}/"));
+        format!("http://{}/{}", self.address, token.unwrap_or_default())
     }
 
     /// Serves on a dedicated thread, which exits only if the server fails to start. Each request is
@@ -118,12 +131,20 @@ fn runtime() -> io::Result<Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().thread_stack_size(STACK_SIZE).build()
 }
 
-async fn handle(request: hyper::Request<Incoming>, token: Arc<str>, handler: Handler) -> Response {
+async fn handle(
+    request: hyper::Request<Incoming>,
+    token: Option<Arc<str>>,
+    handler: Handler,
+) -> Response {
     let (head, body) = request.into_parts();
-    if !is_local(&head.headers) {
+    if token.is_some() && !is_local(&head.headers) {
         return Response::error(403, "request rejected: foreign Host or Origin header");
     }
-    let Some(path) = path_after(&token, head.uri.path()) else {
+    let path = match &token {
+        Some(token) => path_after(token, head.uri.path()),
+        None => Some(head.uri.path().trim_start_matches('/')),
+    };
+    let Some(path) = path else {
         return Response::error(403, "invalid token: use the full URL that rehearsal printed");
     };
     let Ok(body) = Limited::new(body, BODY_BYTES_MAX).collect().await else {
@@ -174,7 +195,7 @@ mod tests {
     fn only_local_requests_with_the_token_are_handled() {
         let server = HttpServer::bind(0).expect("a port is free");
         let address = server.address;
-        let token = server.token.clone();
+        let token = server.token.clone().expect("the server is private");
         assert_eq!(server.url(), format!("http://127.0.0.1:{}/{token}/", address.port()));
         server.spawn(|request| Response::json(&(&request.method, &request.path, &request.body)));
         let handled = r#"["POST","a/b",[120]]"#;

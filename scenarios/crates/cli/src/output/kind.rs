@@ -24,6 +24,7 @@ pub enum Kind {
     Markdown,
     Runbook,
     Trace,
+    Metrics,
     Snapshot,
     Reassignment,
     Script,
@@ -45,6 +46,7 @@ impl Kind {
             Self::Markdown => "Markdown report",
             Self::Runbook => "runbook",
             Self::Trace => "trace",
+            Self::Metrics => "metrics file",
             Self::Snapshot => "snapshot",
             Self::Reassignment => "reassignment",
             Self::Script => "script",
@@ -70,6 +72,8 @@ impl Kind {
             }
             Self::ManualPage => format!(".\\\" {text}\n"),
             Self::Trace => format!("{{\"stamp\":\"{text}\"}}\n"),
+            // OpenMetrics has no comments, but allows a metric without samples.
+            Self::Metrics => format!("# HELP rehearsal_stamp {text}\n# EOF\n"),
             // Kafka reads only `version` and `partitions`, and ignores other keys
             // (`ReassignPartitionsCommand.parsePartitionReassignmentData`).
             Self::Reassignment => format!(", \"stamp\": \"{text}\"}}\n"),
@@ -83,6 +87,7 @@ impl Kind {
             Self::Reassignment => {
                 content.strip_suffix(b"}\n").expect("a reassignment is a JSON object")
             }
+            Self::Metrics => content.strip_suffix(b"# EOF\n").expect("OpenMetrics ends like this"),
             _ => content,
         };
         (body, self.stamp(body))

@@ -9,6 +9,7 @@ use clap_complete::engine::ArgValueCompleter;
 use crate::ci_reports::CiReportArgs;
 use crate::library;
 use crate::load::TargetArgs;
+use crate::monitoring_args::MonitoringArgs;
 use crate::options::{DenyArgs, JobsArgs, SeedArgs};
 use crate::output::OutputArgs;
 use crate::terminal::EXIT_CODES;
@@ -35,6 +36,12 @@ Examples:
 
   # Replay one seed of a sweep, and save it as a scenario file
   rehearsal run --chaos --seed 36 --save failure.toml
+
+  # Check whether your Prometheus alerts would detect the failure
+  rehearsal run lose-the-leader-broker --alerts rules.yaml
+
+  # Print the nodes' logs, with debug lines from the partitions
+  RUST_LOG=info,kafka.cluster=debug rehearsal run lose-the-leader-broker
 
   # Process the result in a script (one JSON object per run, times in seconds)
   rehearsal run lose-the-leader --seed 7 --json | jq .impact
@@ -85,10 +92,15 @@ pub struct RunArgs {
     /// Write every event of a single run, with its causes, as JSON Lines
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = OUTPUT)]
     pub trace: Option<PathBuf>,
+    /// Write the metrics of a single run as OpenMetrics, with simulated seconds as timestamps
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = OUTPUT)]
+    pub metrics: Option<PathBuf>,
     #[command(flatten)]
     pub reports: CiReportArgs,
     #[command(flatten)]
     pub output: OutputArgs,
+    #[command(flatten)]
+    pub monitoring: MonitoringArgs,
 }
 
 const OUTPUT: &str = "Output";
@@ -117,10 +129,5 @@ impl RunArgs {
     pub fn scenario_and_seed(&self, run: u64) -> (usize, u64) {
         let each = self.seeds_per_scenario();
         ((run / each) as usize, self.seeds().start() + run % each)
-    }
-
-    /// The number of runs that are executed in parallel.
-    pub fn worker_count(&self) -> usize {
-        usize::try_from(self.total_runs()).unwrap_or(usize::MAX).min(self.jobs.count())
     }
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
+use logging::{InvalidDirective, Logger};
 use machine::SortedMap;
 use scenario::ScenarioError;
 use scenario::cluster_section::ServerSource;
@@ -102,6 +103,7 @@ fn load_all(args: &RunArgs) -> Result<Loaded, Vec<Diagnostic>> {
 
 fn open_files(args: &RunArgs, scenarios: &[LoadedScenario]) -> Result<RunFiles, ScenarioError> {
     let named = args.files.iter().map(PathBuf::from).chain(args.target.files().to_vec());
+    let named = named.chain(args.monitoring.alerts.clone());
     let inputs = named.chain(scenarios.iter().flat_map(LoadedScenario::input_files));
     let mut outputs = Outputs::new(args.output, inputs).with_json(args.json);
     Ok(RunFiles {
@@ -109,6 +111,7 @@ fn open_files(args: &RunArgs, scenarios: &[LoadedScenario]) -> Result<RunFiles, 
         save: outputs.optional(args.save.as_deref(), Kind::Scenario)?,
         html: outputs.optional(args.html.as_deref(), Kind::Html)?,
         trace: outputs.optional(args.trace.as_deref(), Kind::Trace)?,
+        metrics: outputs.optional(args.metrics.as_deref(), Kind::Metrics)?,
     })
 }
 
@@ -124,13 +127,19 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     // From here on, `files` has one entry per scenario and Kafka version.
     let paths = scenarios.iter().map(|loaded| loaded.path.clone()).collect();
     let args = &RunArgs { files: paths, ..args.clone() };
-    if let Some(path) = [&args.save, &args.html, &args.trace].into_iter().flatten().next()
+    let single_run_files =
+        [&args.save, &args.html, &args.trace, &args.metrics].into_iter().flatten();
+    if let Some(path) = single_run_files.chain(&args.monitoring.alerts).next()
         && args.total_runs() > 1
     {
         let name = path.display().to_string();
-        let message = "--save, --html and --trace require a single run";
+        let message = "--save, --html, --trace, --metrics and --alerts require a single run";
         return Err(errors(ScenarioError::new(&name, message, "pass one scenario and one --seed")));
     }
+    let rules = args.monitoring.read_rules().map_err(errors)?;
+    let logger = Logger::from_environment().map_err(|invalid| {
+        errors(ScenarioError::new("", invalid.to_string(), InvalidDirective::HELP))
+    })?;
     if !args.quiet && !args.chaos && args.target.each_variant().len() == 1 {
         let warnings = scenarios.iter().flat_map(|loaded| loaded.scenario.lint(&loaded.cluster));
         diagnostics::print_as_text(&warnings.collect::<Vec<_>>());
@@ -148,7 +157,7 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
         }
     }
     let simulated_ms = Default::default();
-    Ok(Jobs { args: args.clone(), scenarios, skipped, files, simulated_ms })
+    Ok(Jobs { args: args.clone(), scenarios, skipped, files, simulated_ms, logger, rules })
 }
 
 /// The reason why printing stopped.
@@ -168,7 +177,7 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
     // Sending fails only while the process is exiting.
     signals::on_stop_request(move |exit| _ = sender.send(WorkerEvent::Interrupted(exit)));
     let mut output = RunOutput::new(jobs);
-    let (printed, end) = print_runs(args, &queue, &events, &mut output);
+    let (printed, end) = print_runs(jobs, &queue, &events, &mut output);
     output.clear();
     let (index, seed) = args.scenario_and_seed(printed);
     match end {
@@ -201,13 +210,13 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
 
 /// Queues the runs and prints them in order. Returns how many were printed.
 fn print_runs(
-    args: &RunArgs,
+    jobs: &Jobs,
     queue: &Sender<u64>,
     events: &Receiver<WorkerEvent>,
     output: &mut RunOutput,
 ) -> (u64, OutputEnd) {
-    let total = args.total_runs();
-    let ahead = BUFFERED_PER_WORKER * args.worker_count() as u64;
+    let total = jobs.args.total_runs();
+    let ahead = BUFFERED_PER_WORKER * jobs.worker_count() as u64;
     let mut waiting = SortedMap::new();
     let mut printed = 0;
     let mut queued = 0;

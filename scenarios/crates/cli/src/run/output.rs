@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use indicatif::ProgressBar;
+use monitoring::FaultCase;
 use render::kafka_variants::VariantTable;
 use render::summary::Tally;
 use render::sweep::{SweepSummary, SweptRun};
@@ -34,7 +35,7 @@ pub struct RunOutput {
     finished: u64,
     failed: u64,
     is_nondeterministic: bool,
-    write_errors: Vec<ScenarioError>,
+    errors: Vec<ScenarioError>,
     /// Progress is measured in simulated time, because the runs of one command can differ greatly
     /// in length.
     progress: ProgressBar,
@@ -46,9 +47,10 @@ impl RunOutput {
             jobs.scenarios.iter().map(|loaded| loaded.scenario.duration.value.as_millis());
         let total = lengths.fold(0, u64::saturating_add);
         let total = total.saturating_mul(jobs.args.seeds_per_scenario());
-        // Hide the progress bar if `--quiet` or `--json` output goes to the terminal.
+        // Hide the progress bar if `--quiet` or `--json` output, or a log, goes to the terminal.
         let style = terminal::stdout_style();
-        let is_hidden = (jobs.args.quiet || jobs.args.json) && terminal::is_stdout_terminal();
+        let is_hidden = (jobs.args.quiet || jobs.args.json) && terminal::is_stdout_terminal()
+            || jobs.logger.is_some();
         let progress = if is_hidden {
             ProgressBar::hidden()
         } else {
@@ -64,7 +66,7 @@ impl RunOutput {
             finished: 0,
             failed: 0,
             is_nondeterministic: false,
-            write_errors: Vec::new(),
+            errors: Vec::new(),
             progress,
         }
     }
@@ -89,17 +91,27 @@ impl RunOutput {
     /// Prints a run and writes its files. Returns `false` if the output is closed.
     pub fn add_run(&mut self, finished: &FinishedRun) -> bool {
         let is_open = self.print_run(finished);
-        let RunFiles { save, html, trace, .. } = &self.jobs.files;
+        let RunFiles { save, html, trace, metrics, .. } = &self.jobs.files;
         let page = html.as_ref().and_then(|_| html::page(&finished.run));
         let files = [
             (save, finished.record.as_deref().map(str::as_bytes)),
             (html, page.as_deref().map(str::as_bytes)),
             (trace, finished.trace.as_deref()),
+            (metrics, finished.metrics.as_deref().map(str::as_bytes)),
         ];
         for (destination, content) in files {
             if let (Some(destination), Some(content)) = (destination, content) {
-                self.write_errors.extend(destination.write(content).err());
+                self.errors.extend(destination.write(content).err());
             }
+        }
+        if let Some(rules) = &self.jobs.rules {
+            self.clear();
+            let run = &finished.run;
+            let (scenario, cluster) = &self.jobs.scenarios[0].at_seed(run.seed);
+            let case = FaultCase { name: "This run".to_owned(), scenario, cluster, run };
+            let args = &self.jobs.args;
+            self.errors
+                .extend(args.monitoring.test_alerts(rules, &[case], Vec::new(), args.json).err());
         }
         is_open
     }
@@ -232,9 +244,9 @@ impl RunOutput {
         for coverage_point in self.tally.unreached_points() {
             self.summary.add_unreached_point(coverage_point);
         }
-        self.write_errors.extend(self.jobs.files.reports.write(&self.summary).err());
-        if !self.write_errors.is_empty() {
-            self.write_errors.iter().for_each(diagnostics::print_error);
+        self.errors.extend(self.jobs.files.reports.write(&self.summary).err());
+        if !self.errors.is_empty() {
+            self.errors.iter().for_each(diagnostics::print_error);
             return Exit::Unusable;
         }
         if self.is_nondeterministic { Exit::NotDeterministic } else { self.tally.verdict().into() }

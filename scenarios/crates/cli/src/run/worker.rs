@@ -8,9 +8,12 @@ use std::sync::mpsc::{Receiver, Sender};
 use std::thread;
 
 use explore::{diagnosis, parallel};
+use logging::Logger;
 use machine::Instant;
+use monitoring::Rules;
 use report::run::{Expectation, ExpectationKind, ExpectationStatus, Run, Statistics};
-use runner::{RunObserver, add_cluster_errors};
+use report::run_data;
+use runner::{RunObserver, ScrapeOptions, add_cluster_errors};
 use scenario::{plan, record};
 
 use super::args::RunArgs;
@@ -29,6 +32,18 @@ pub struct Jobs {
     pub files: RunFiles,
     /// The total simulated time of all runs, including those in progress.
     pub simulated_ms: AtomicU64,
+    /// Set if `RUST_LOG` is.
+    pub logger: Option<Logger>,
+    /// The rules of `--alerts`.
+    pub rules: Option<Rules>,
+}
+
+impl Jobs {
+    /// The number of runs that are executed in parallel. The logs of several runs must not mix.
+    pub fn worker_count(&self) -> usize {
+        let threads = if self.logger.is_some() { 1 } else { self.args.jobs.count() };
+        usize::try_from(self.args.total_runs()).unwrap_or(usize::MAX).min(threads)
+    }
 }
 
 /// The output files. All but `reports` are set only for a single run.
@@ -37,6 +52,7 @@ pub struct RunFiles {
     pub save: Option<Destination>,
     pub html: Option<Destination>,
     pub trace: Option<Destination>,
+    pub metrics: Option<Destination>,
 }
 
 /// A Kafka version that a scenario cannot run on.
@@ -59,6 +75,8 @@ pub struct FinishedRun {
     pub record: Option<String>,
     /// With `--trace`: the event trace.
     pub trace: Option<Vec<u8>>,
+    /// With `--metrics`: the OpenMetrics text.
+    pub metrics: Option<String>,
 }
 
 pub enum WorkerEvent {
@@ -72,7 +90,7 @@ pub enum WorkerEvent {
 /// joined, so Ctrl-C does not wait for runs in progress.
 pub fn start(jobs: Arc<Jobs>, queue: Receiver<u64>, events: Sender<WorkerEvent>) {
     thread::spawn(move || {
-        parallel::for_each(jobs.args.worker_count(), queue.into_iter(), |number| {
+        parallel::for_each(jobs.worker_count(), queue.into_iter(), |number| {
             let run = catch_unwind(AssertUnwindSafe(|| Box::new(execute(&jobs, number))));
             // Sending fails only while the process is exiting.
             let _ = events.send(WorkerEvent::RunFinished(number, run.ok()));
@@ -104,19 +122,22 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     };
     let mut on_progress = |at: Instant| advance(at.as_micros() / 1_000);
     let target = args.target.for_replay(loaded);
+    let mut scrapes = ScrapeOptions::for_charts(&plan);
+    scrapes.interval = args.monitoring.scrape_interval.unwrap_or(scrapes.interval);
+    let mut observer = RunObserver {
+        trace: trace.as_mut().map(|bytes| bytes as &mut dyn Write),
+        on_progress: Some(&mut on_progress),
+        reproduce_command: reproduce::rerun_command(&loaded.path, seed, args.chaos, &target),
+        builds_recording: args.compares_variants(),
+        scrapes: args.metrics.is_some().then_some(scrapes),
+        logger: jobs.logger.clone(),
+        ..RunObserver::default()
+    };
+    if args.html.is_some() {
+        observer = observer.with_report(&plan);
+    }
     let cpu_before = thread_cpu_micros();
-    let (mut run, deployment) = runner::run_with_deployment(
-        &plan,
-        cluster,
-        &mut RunObserver {
-            trace: trace.as_mut().map(|bytes| bytes as &mut dyn Write),
-            on_progress: Some(&mut on_progress),
-            on_event: None,
-            reproduce_command: reproduce::rerun_command(&loaded.path, seed, args.chaos, &target),
-            builds_recording: args.html.is_some() || args.compares_variants(),
-            traffic: None,
-        },
-    );
+    let (mut run, deployment) = runner::run_with_deployment(&plan, cluster, &mut observer);
     add_cost(&mut run.statistics, thread_cpu_micros().saturating_sub(cpu_before));
     advance(scenario.duration.value.as_millis());
     if args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
@@ -151,7 +172,18 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     let record =
         args.save.is_some().then(|| record::record(scenario, cluster, &run, args.target.files()));
     let record = record.as_ref().map(record::saved_text);
-    FinishedRun { run, sometimes_points, second_fingerprint, saved_fingerprint, record, trace }
+    let metrics = run_data::metrics(&run).filter(|_| args.metrics.is_some()).map(|metrics| {
+        monitoring::time_series(metrics, &args.monitoring.exporter(cluster, jobs.rules.as_ref()))
+    });
+    FinishedRun {
+        run,
+        sometimes_points,
+        second_fingerprint,
+        saved_fingerprint,
+        record,
+        trace,
+        metrics,
+    }
 }
 
 fn add_cost(statistics: &mut Statistics, cpu_micros: u64) {

@@ -92,10 +92,10 @@ impl Sweep {
         let plan = plan::make_plan(&scenario, &cluster, seed);
         let target = self.target.for_replay(loaded);
         let mut observer = RunObserver {
-            builds_recording: true,
             reproduce_command: rerun_command(&loaded.path, seed, true, &target),
             ..RunObserver::default()
-        };
+        }
+        .with_report(&plan);
         let mut run = diagnosis::run(&plan, &cluster, &mut observer);
         runner::add_traffic(&mut run, &plan, &cluster);
         html::page(&run).expect("the run was recorded")

@@ -5,7 +5,8 @@ mod client;
 mod control;
 mod ctl;
 mod error;
-mod logging;
+mod log_output;
+mod metrics;
 mod nodes;
 mod ready;
 mod registry;
@@ -33,6 +34,7 @@ use crate::terminal::{self, Exit};
 use control::ControlInterface;
 pub use ctl::{CtlArgs, ctl};
 use error::UpError;
+use metrics::MetricsArgs;
 use nodes::{AddressArgs, Node, Nodes, local};
 use ready::Expected;
 use security::SecurityArgs;
@@ -81,6 +83,8 @@ pub struct UpArgs {
     addresses: AddressArgs,
     #[command(flatten)]
     security: SecurityArgs,
+    #[command(flatten)]
+    metrics: MetricsArgs,
     /// Data directory for all nodes [default: a new temporary directory]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     data: Option<PathBuf>,
@@ -102,8 +106,8 @@ const RESTARTS_MAX: u32 = 20;
 
 /// Starts the cluster and runs it until the process receives a signal to stop.
 pub fn up(args: &UpArgs) -> Exit {
-    if let Err(message) = logging::start() {
-        diagnostics::print_message(&message, Some(logging::HELP));
+    if let Err(invalid) = log_output::start() {
+        diagnostics::print_message(&invalid.to_string(), Some(logging::InvalidDirective::HELP));
         return Exit::Unusable;
     }
     serve(args).unwrap_or_else(|UpError { message, help }| {
@@ -121,6 +125,7 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     }
     let mut live = LiveCluster::new(Options::default());
     let nodes = Nodes::configure(&settings, &args.addresses, &security, &mut live)?;
+    let metrics_server = args.metrics.bind(args.addresses.host)?;
     let mut outputs = Outputs::new(args.output, settings.input_files.clone()).with_json(args.json);
     if let Some(directory) = &args.data {
         outputs.directory(directory).map_err(UpError::from_output_error)?;
@@ -155,6 +160,8 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     let http = HttpServer::bind(0).map_err(|error| format!("no port is free: {error}"))?;
     let _entry = registry::register(&http.url());
     let mut entries = vec![("control".to_owned(), http.url())];
+    let metrics_url = format!("http://{}/metrics", local(metrics_server.address()));
+    entries.push(("metrics".to_owned(), metrics_url));
     let label = if is_kraft { "controllers" } else { "connect" };
     entries.push((label.to_owned(), nodes.connect.clone()));
     for (number, addresses) in (1..).zip(&nodes.bootstrap) {
@@ -176,6 +183,7 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     let brokers = names(&nodes.brokers);
     let expected = expectation(settings, &nodes);
     let names = [&servers[..], &brokers].concat();
+    args.metrics.serve(metrics_server, live.handle(), names.clone());
     let control = ControlInterface { live: live.handle(), names, expected: expected.clone() };
     http.spawn(move |request| control.handle(request));
     let (write_failed, write_failures) = channel();

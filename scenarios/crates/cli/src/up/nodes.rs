@@ -27,7 +27,7 @@ pub struct AddressArgs {
     /// Bind address for the brokers (or for ZooKeeper, if there are no brokers). Use 0.0.0.0 for
     /// clients on other machines or in containers
     #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST)]
-    host: Ipv4Addr,
+    pub host: Ipv4Addr,
     /// Host name or address to advertise to clients. Repeat to add listeners, each with its own
     /// ports [default: the value of --host, or 127.0.0.1 for 0.0.0.0]
     #[arg(long, value_name = "NAME")]

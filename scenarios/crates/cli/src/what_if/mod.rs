@@ -7,19 +7,20 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueHint};
 use cluster::secrets::mask_text;
 use machine::Duration;
+use monitoring::{FaultCase, Rules};
 use render::html;
 use render::sweep::junit_of_analysis;
 use report::run::Verdict;
 use report::style::Style;
-use runner::RunObserver;
 use scenario::ScenarioError;
 use scenario::client::Acks;
-use what_if::{FailureMode, Question, SourceCluster, TopicSpec};
+use what_if::{FailureMode, Question, SourceCluster, TopicSpec, WholeRun};
 
 use crate::ci_reports::JUnitArgs;
 use crate::diagnostics::exit_of;
 use crate::json::ObjectType;
 use crate::load::{self, ImportArgs, quote};
+use crate::monitoring_args::MonitoringArgs;
 use crate::options::{CapacityArgs, JobsArgs, KafkaVersionArgs, SeedArgs};
 use crate::output::{Destination, Kind, OutputArgs, Outputs};
 use crate::progress;
@@ -42,6 +43,9 @@ Examples:
 
   # Check whether it is safe to restart a broker now
   rehearsal what-if cluster.yaml --may-restart kafka-2
+
+  # Check which of the worst failures your Prometheus alerts would detect
+  rehearsal what-if strimzi.yaml --alerts rules.yaml
 
   # Show how a configuration change affects fault tolerance
   rehearsal what-if strimzi.yaml --before strimzi-on-main.yaml
@@ -164,6 +168,8 @@ pub struct WhatIfArgs {
     tolerance: tolerance::ToleranceArgs,
     #[command(flatten)]
     capacity: CapacityArgs,
+    #[command(flatten)]
+    monitoring: MonitoringArgs,
 }
 
 fn parse_failure_mode(text: &str) -> Result<FailureMode, String> {
@@ -205,8 +211,29 @@ fn read_source(files: &[PathBuf], args: &WhatIfArgs) -> Result<SourceCluster, Sc
 
 /// Creates the output validator. `more_inputs` are the files read in addition to those of `source`.
 fn outputs(args: &WhatIfArgs, source: &SourceCluster, more_inputs: Vec<PathBuf>) -> Outputs {
-    let inputs = args.files.iter().chain(&source.cluster.source_files).cloned();
+    let inputs = args
+        .files
+        .iter()
+        .chain(&source.cluster.source_files)
+        .chain(&args.monitoring.alerts)
+        .cloned();
     Outputs::new(args.output, inputs.chain(more_inputs)).with_json(args.json)
+}
+
+fn test_alerts(
+    args: &WhatIfArgs,
+    rules: &Rules,
+    runs: &[WholeRun],
+    note: Option<String>,
+) -> Result<(), ScenarioError> {
+    let mut cases = Vec::new();
+    for WholeRun { name, scenario, cluster, run } in runs {
+        cases.push(FaultCase { name: name.clone(), scenario, cluster, run });
+    }
+    let load = "every topic has one slow producer and one consumer without a group. To test alerts \
+         on lag or throughput, use `rehearsal run` with your own clients";
+    let notes = note.into_iter().chain([load.to_owned()]).collect();
+    args.monitoring.test_alerts(rules, &cases, notes, args.json)
 }
 
 fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
@@ -220,6 +247,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
         files = files.into_iter().map(|file| std::path::absolute(&file).unwrap_or(file)).collect();
     }
     let source = read_source(&files, args)?;
+    let rules = args.monitoring.read_rules()?;
     let words = load::arguments_for_reports(&source.cluster);
     let words: Vec<_> = words[1..].iter().map(|word| quote(&mask_text(word))).collect();
     let seeds = args.seed.range();
@@ -257,6 +285,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
             args,
             Question { seeds: seeds.unwrap_or(what_if::TOLERANCE_SEEDS), ..question },
             &source,
+            rules.as_ref(),
         );
     }
     let mut outputs = outputs(args, &source, Vec::new());
@@ -287,14 +316,12 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
         terminal::print_to_stderr(&format!("\nto run it: rehearsal run {}\n", quote(&name)));
     }
     if let Some(html) = &html {
-        let mut observer = RunObserver {
-            reproduce_command: question.command_line.clone(),
-            builds_recording: true,
-            ..RunObserver::default()
-        };
-        let run = what_if::run_answer(&answer, &source, first_seed, &mut observer);
+        let run = what_if::run_answer(&answer, &source, first_seed, question.command_line.clone());
         let page = html::page(&run).expect("the run was recorded");
         html.write(page)?;
+    }
+    if let Some(rules) = &rules {
+        test_alerts(args, rules, &[what_if::run_whole(&question, &source)?], None)?;
     }
     let verdict = match answer.verdict {
         _ if source.cluster.errors().next().is_some() => Verdict::Fail,

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use machine::Duration;
+use monitoring::Rules;
 use render::sweep::junit_of_analysis;
 use report::run::Verdict;
 use report::style::Style;
@@ -14,7 +15,7 @@ use what_if::matrix::ToleranceMatrix;
 use what_if::matrix::gate::{Gate, Weakness};
 use what_if::{FailureMode, Question, SourceCluster, ToleranceAnalyzer, ToleranceOptions};
 
-use super::{WhatIfArgs, outputs, read_source};
+use super::{WhatIfArgs, outputs, read_source, test_alerts};
 use crate::json::ObjectType;
 use crate::output::{Destination, Kind};
 use crate::progress;
@@ -114,6 +115,7 @@ pub fn tolerance(
     all_args: &WhatIfArgs,
     mut question: Question,
     source: &SourceCluster,
+    rules: Option<&Rules>,
 ) -> Result<Exit, ScenarioError> {
     let args = &all_args.tolerance;
     if args.may_restart.is_some() {
@@ -149,6 +151,8 @@ pub fn tolerance(
     if let Some(html) = &files.html {
         reports.push((html, analyzer.page(source, &tolerance)?));
     }
+    let worst_cases =
+        rules.map(|_| what_if::run_worst_cases(&question, source, &tolerance)).transpose()?;
     progress.finish_and_clear();
     if let Some(markdown) = &files.markdown {
         reports.push((markdown, tolerance.to_markdown(before.as_ref())));
@@ -168,6 +172,11 @@ pub fn tolerance(
         reports.push((junit, junit_of_analysis(&question.command_line, verdict, &text)));
     }
     reports.iter().try_for_each(|(destination, text)| destination.write(text))?;
+    if let (Some(rules), Some((runs, note))) = (rules, worst_cases)
+        && !runs.is_empty()
+    {
+        test_alerts(all_args, rules, &runs, note)?;
+    }
     Ok(verdict.into())
 }
 

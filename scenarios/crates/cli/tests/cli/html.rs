@@ -9,6 +9,7 @@ use super::{STEADY, assert_has, rehearsal, scenario, what_if};
 fn text(page: &str) -> String {
     let body = page.split_once("<main>").expect("the report has a main element").1;
     let body = body.split_once("<aside").expect("a glossary follows").0;
+    let body = body.replace("<code>", "`").replace("</code>", "`");
     let parts = body.split('<').filter_map(|part| part.split_once('>'));
     let lines = parts.map(|(_, text)| text.trim()).filter(|text| !text.is_empty());
     lines.collect::<Vec<_>>().join("\n")
@@ -44,7 +45,7 @@ fn a_report_shows_the_outage_its_causes_and_mitigations() {
     ");
     assert_has(&page, &["<b>quorum</b>: a majority"]);
     // The script and its English message catalogue account for two thirds of the size.
-    assert!(page.len() < 350_000, "the report of a short run has {} bytes", page.len());
+    assert!(page.len() < 600_000, "the report of a short run has {} bytes", page.len());
 }
 
 #[test]

@@ -4,6 +4,7 @@ mod applications;
 mod chaos;
 mod cluster;
 mod consistency;
+mod debugging;
 mod documents;
 mod files;
 mod help;
@@ -57,8 +58,8 @@ struct Finished {
 fn command(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rehearsal"));
     command.arg0("rehearsal").args(args).current_dir(root()).stdin(Stdio::null());
-    for variable in ["CARGO", "COLUMNS", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "GITHUB_ACTIONS"]
-    {
+    let colours = ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE"];
+    for variable in ["CARGO", "COLUMNS", "GITHUB_ACTIONS", "RUST_LOG"].into_iter().chain(colours) {
         command.env_remove(variable);
     }
     command
@@ -344,9 +345,9 @@ fn up_prints_addresses_and_serves_until_sigterm() {
         .expect("the command starts");
     let out = BufReader::new(child.stdout.take().expect("the stream is piped"));
     let lines: Vec<String> =
-        out.lines().map(|line| line.expect("the content is UTF-8")).take(3).collect();
+        out.lines().map(|line| line.expect("the content is UTF-8")).take(4).collect();
     assert_has(&lines[0], &["zk-1  127.0.0.1:", "zk-1/data"]);
-    let address = lines[2].strip_prefix("connect  ").expect("the client address is printed");
+    let address = lines[3].strip_prefix("connect  ").expect("the client address is printed");
     // Like `echo ruok | nc`, the client half-closes the connection before it reads.
     let mut stream = TcpStream::connect(address).expect("the server listens");
     std::io::Write::write_all(&mut stream, b"ruok\n").expect("the server reads");

@@ -59,7 +59,8 @@ const INPUTS: [(&str, &str); 7] = [
 ];
 
 /// Path arguments that commands only read. Every other path argument needs a row in [`ROWS`].
-const INPUT_ARGUMENTS: [&str; 8] = [
+const INPUT_ARGUMENTS: [&str; 9] = [
+    "--alerts",
     "--before",
     "--cluster",
     "--combine",
@@ -102,6 +103,7 @@ const ROWS: &[Row] = &[
     ("run tiny.toml --save OUT", SCENARIO_INPUTS, TOML),
     ("run tiny.toml --html OUT", SCENARIO_INPUTS, HTML),
     ("run tiny.toml --trace OUT", SCENARIO_INPUTS, Output::File("{\"format\"")),
+    ("run tiny.toml --metrics OUT", SCENARIO_INPUTS, Output::File("# TYPE")),
     ("run tiny.toml --junit OUT", SCENARIO_INPUTS, XML),
     ("run tiny.toml --markdown OUT", SCENARIO_INPUTS, MARKDOWN),
     ("sweep tiny.toml --seeds 1..1 --junit OUT", SCENARIO_INPUTS, XML),

@@ -68,6 +68,14 @@ impl Up {
         self.printed("bootstrap").split(',').next().expect("there is a broker")
     }
 
+    /// The HTTP response for `/metrics` with this suffix.
+    fn scrape(&self, suffix: &str) -> String {
+        let address = self.printed("metrics").split('/').nth(2).expect("it is a URL");
+        let mut stream = connect(address);
+        write!(stream, "GET /metrics{suffix} HTTP/1.0\r\n\r\n").expect("the server reads");
+        std::io::read_to_string(stream).expect("the server responds")
+    }
+
     /// The stderr output so far.
     fn log(&self) -> String {
         std::fs::read_to_string(self.log.path()).expect("the content is UTF-8")
@@ -208,6 +216,10 @@ fn ctl_finds_the_cluster_and_injects_faults() {
     let up = Up::start("--zookeepers 1 --topic orders", directory.path());
     assert_eq!(produce(&leader(up.broker())), 0);
     let victim = ctl("kill leader(orders-0)", 0).trim().to_owned();
+    assert_has(&up.scrape(&format!("/{victim}")), &["503", "is down"]);
+    let metrics = up.scrape("");
+    assert_has(&metrics, &["kafka_server_kafkaserver_brokerstate{", "} 3\n", "# EOF"]);
+    assert!(!metrics.contains(&victim), "{metrics}");
     assert_has(&ctl("wait", 1), &[&victim, "is down"]);
     assert_has(&ctl(&format!("pause {victim}"), 1), &["is not running"]);
     ctl(&format!("expire-session {victim}"), 0);

@@ -1,0 +1,61 @@
+//! Serves the metrics of a local cluster for Prometheus: all nodes at `/metrics`, and each node at
+//! `/metrics/NODE`, which fails while the node is down or paused.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use clap::Args;
+use live::LiveHandle;
+use monitoring::{Naming, OPEN_METRICS_TYPE};
+
+use crate::http::{HttpServer, Request, Response};
+
+/// How long to wait for a node that is busy.
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Args, Debug)]
+pub struct MetricsArgs {
+    /// Port of the Prometheus endpoint, /metrics [default: any free port]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    metrics_port: Option<u16>,
+    /// The JMX exporter configuration that names the metrics: strimzi or confluent
+    #[arg(long, value_name = "VENDOR", default_value = "strimzi")]
+    metric_names: Naming,
+}
+
+impl MetricsArgs {
+    /// Binds the endpoint to the same address as the brokers.
+    pub fn bind(&self, host: Ipv4Addr) -> Result<HttpServer, String> {
+        let port = self.metrics_port.unwrap_or(0);
+        let server = HttpServer::bind_public(host, port);
+        server.map_err(|error| format!("cannot serve metrics on {host}:{port}: {error}"))
+    }
+
+    pub fn serve(&self, server: HttpServer, live: LiveHandle, names: Vec<String>) {
+        let naming = self.metric_names;
+        server.spawn(move |request| respond(request, &live, &names, naming));
+    }
+}
+
+fn respond(request: &Request, live: &LiveHandle, names: &[String], naming: Naming) -> Response {
+    let node = request.path.strip_prefix("metrics/");
+    let mut selected = names.to_vec();
+    selected.retain(|name| request.path == "metrics" || node == Some(name));
+    if selected.is_empty() {
+        return Response::error(404, "use /metrics or /metrics/NODE");
+    }
+    let requested = live.call(move |live| {
+        let request = |name: String| live.request_metrics(&name).map(|samples| (name, samples));
+        Vec::from_iter(selected.into_iter().filter_map(request))
+    });
+    let received = requested
+        .into_iter()
+        .flatten()
+        .filter_map(|(name, samples)| Some((name, samples.recv_timeout(SCRAPE_TIMEOUT).ok()?)));
+    match (Vec::from_iter(received), node) {
+        (nodes, Some(node)) if nodes.is_empty() => {
+            Response::error(503, &format!("{node} is down or paused"))
+        }
+        (nodes, _) => Response::ok(OPEN_METRICS_TYPE, monitoring::current_samples(&nodes, naming)),
+    }
+}

@@ -1,0 +1,176 @@
+//! Tests the logs, requests, metrics and state of a run, and `--alerts`.
+
+use serde_json::{Value, json};
+
+use super::consistency::assert_matches_schema;
+use super::{assert_has, command, json_lines, rehearsal, run, scenario};
+
+const LEADER_KILLED: &str = r#"
+name     = "leader-killed"
+duration = "30s"
+clients  = [{ id = "p", produce = { topic = "t" } }, { id = "c", consume = { topic = "t", group-id = "g" } }]
+timeline.steps = [{ at = "10s", do = "kill", nodes = "kafka-1" }]
+expect.outage  = [{ operation = "produce(p)", may-begin = "0s..end" }, { operation = "consume(c)", may-begin = "0s..end" }]
+
+[cluster]
+controllers = 1
+brokers     = 3
+topics      = [{ name = "t", replicas = [[1, 2, 3], [2, 3, 1]] }]
+"#;
+const NO_CONTROLLERS: &str = "scenarios/alerts/lose-the-controllers.toml";
+const FIRST_DRAFT: &str = "scenarios/alerts/first-draft.yaml";
+
+/// The objects that a successful command prints, checked against the schema.
+fn objects(line: &str) -> Vec<Value> {
+    let output = run(command(&Vec::from_iter(line.split(' '))).arg("--json"));
+    assert_eq!(output.code, Some(0), "{line}: {}{}", output.out, output.err);
+    let objects = json_lines(&output.out);
+    assert!(!objects.is_empty(), "{line} prints nothing");
+    for object in objects.iter().take(3) {
+        assert_matches_schema(object);
+    }
+    objects
+}
+
+#[test]
+fn logs_and_requests_are_filtered_by_node_partition_and_time() {
+    let (_directory, file) = scenario(LEADER_KILLED);
+    let filter = "--node kafka-2 --partition t-0 --from 15s --to 25s";
+    let lines = objects(&format!("explain {file} --show logs {filter}"));
+    for line in lines.iter().filter(|line| line["logger"] != "rehearsal") {
+        assert_eq!((&line["node"], &line["partition"]), (&json!("kafka-2"), &json!("t-0")));
+        assert!(line["at"].as_f64().is_some_and(|at| (15.0..=25.0).contains(&at)), "{line}");
+    }
+    assert!(lines.iter().any(|line| line["logger"] == "state.change.logger"), "{lines:?}");
+
+    let requests = objects(&format!("explain {file} --show requests --api produce {filter}"));
+    assert!(requests.iter().all(|it| it["api"] == "Produce" && it["to"] == "kafka-2"));
+    let is_acknowledged = |it: &Value| it["response"].is_string() && it["errors"] == json!([]);
+    assert!(requests.iter().any(is_acknowledged), "{requests:?}");
+
+    for (option, known) in [("--node", "kafka-1"), ("--partition", "t")] {
+        let output = rehearsal(&["explain", &file, "--show", "logs", option, "typo"]);
+        assert_eq!(output.code, Some(3));
+        assert_has(&output.err, &["`typo`", known]);
+    }
+}
+
+#[test]
+fn the_state_and_the_metrics_change_when_the_broker_is_fenced() {
+    let (_directory, file) = scenario(LEADER_KILLED);
+    for (at, leader, fenced) in [("12s", "Leader: 1", 0), ("25s", "Leader: 2", 1)] {
+        let state = &objects(&format!("explain {file} --show state --partition t-0 --at {at}"))[0];
+        assert_has(state["topics"].as_str().expect("it is text"), &["Partition: 0", leader]);
+        let metrics = objects(&format!("explain {file} --show metrics --at {at}"));
+        let series = metrics.iter().find(|series| series["metric"] == "FencedBrokerCount");
+        assert_eq!(series.expect("the controller reports it")["values"][0]["value"], fenced);
+    }
+}
+
+#[test]
+fn rust_log_selects_loggers_and_does_not_change_the_report() {
+    let (_directory, file) = scenario(LEADER_KILLED);
+    let with = |filter| run(command(&["run", &file, "--quiet"]).env("RUST_LOG", filter));
+    let logged = with("state.change=info");
+    assert_eq!(logged.out, rehearsal(&["run", &file, "--quiet"]).out);
+    assert_has(&logged.err, &["INFO", "kafka-2", "t-0"]);
+    assert!(logged.err.lines().all(|line| line.contains("state.change.logger")), "{}", logged.err);
+    assert_eq!(with("kafka=loud").code, Some(3));
+}
+
+#[test]
+fn exported_metrics_have_the_vendors_names_and_the_users_labels() {
+    let (_directory, file) = scenario(LEADER_KILLED);
+    let options = "--metrics - --metric-names confluent --label host={node} --scrape-interval 5s";
+    let text = run(command(&["run", &file]).args(options.split(' '))).out;
+    let values = |name: &str, node: &str| {
+        let is_wanted = |line: &&str| line.starts_with(name) && line.contains(node);
+        let values = text.lines().filter(is_wanted).filter_map(|line| line.split_once("} "));
+        Vec::from_iter(values.map(|(_, value)| value))
+    };
+    assert_eq!(values("up{", "host=\"kafka-1\"").last(), Some(&"0 30.000"));
+    let shrinks = "kafka_server_replicamanager_isrshrinkspersec{";
+    assert_eq!(values(shrinks, "host=\"kafka-2\"").last(), Some(&"0 30.000"));
+    assert!(values(shrinks, "host=\"kafka-1\"").len() <= 3, "a dead broker reports nothing");
+    assert!(text.ends_with("# EOF\n"));
+}
+
+#[test]
+fn alerts_without_promtool_give_an_installation_hint() {
+    let output = run(command(&["run", NO_CONTROLLERS, "--alerts", FIRST_DRAFT]).env("PATH", ""));
+    assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
+    assert_has(&output.err, &["promtool", "install prometheus"]);
+}
+
+fn alert_names(firings: &Value) -> Vec<&str> {
+    let firings = firings.as_array().expect("it is a list").iter();
+    let mut names = Vec::from_iter(firings.filter_map(|firing| firing["alert"].as_str()));
+    names.sort_unstable();
+    names.dedup();
+    names
+}
+
+fn alert_report(line: &str) -> Value {
+    let report = objects(line).pop().expect("there is output");
+    assert_eq!(assert_matches_schema(&report), "alerts");
+    report
+}
+
+#[test]
+#[ignore = "full suite"]
+fn alerts_report_silent_outages_and_noise() {
+    let draft = alert_report(&format!("run {NO_CONTROLLERS} --alerts {FIRST_DRAFT}"));
+    assert_eq!(draft["cases"][0]["outages"][0]["alerts"], json!([]));
+    assert_eq!(alert_names(&draft["rolling_restart"]), ["UnderReplicatedPartitions"]);
+    assert_eq!(alert_names(&draft["not_evaluated"]), ["DiskAlmostFull"]);
+
+    let rules = "scenarios/alerts/corrected.yaml";
+    let corrected = alert_report(&format!("run {NO_CONTROLLERS} --alerts {rules}"));
+    assert_eq!(corrected["cases"][0]["outages"][0]["alerts"], json!(["NoActiveController"]));
+    // The controllers die at 30 s, and the rule waits for 30 s after the next scrape.
+    let from = corrected["cases"][0]["firings"][0]["from"].as_f64().expect("it is a time");
+    assert!((60.0..=75.0).contains(&from), "{from}");
+    assert_eq!((&corrected["healthy"], &corrected["rolling_restart"]), (&json!([]), &json!([])));
+}
+
+#[test]
+#[ignore = "full suite"]
+fn a_rule_that_cannot_work_never_counts_as_detecting_an_outage() {
+    let (_directory, rules) = scenario(
+        r#"
+kind: PrometheusRule
+spec:
+  groups:
+    - name: kafka
+      rules:
+        - { alert: Always, expr: "kafka_server_kafkaserver_brokerstate == 3" }
+        - { alert: Absent, expr: "absent(container_last_seen)" }
+        - { alert: OtherLabel, expr: 'up{env="prod"} == 0' }
+"#,
+    );
+    let line = format!("run {NO_CONTROLLERS} --alerts {rules}");
+    let report = alert_report(&line);
+    assert_eq!(alert_names(&report["not_evaluated"]), ["Absent", "OtherLabel"]);
+    assert_eq!(alert_names(&report["healthy"]), ["Always"]);
+    assert_eq!(report["cases"][0]["outages"][0]["alerts"], json!([]));
+    let labelled = alert_report(&format!("{line} --label env=prod"));
+    assert_eq!(labelled["cases"][0]["outages"][0]["alerts"], json!(["OtherLabel"]));
+}
+
+#[test]
+#[ignore = "full suite"]
+fn what_if_creates_no_topic_that_could_raise_an_alert() {
+    let (_directory, cluster) = scenario(
+        "[cluster]\ncontrollers = 3\nbrokers = 3\ntopics = [{ name = 't', replicas = [[1, 2]] }]",
+    );
+    let (_other_directory, rules) = scenario(
+        "groups: [{ name: g, rules: [
+           { alert: Idle, for: 20s, expr:
+             'changes(kafka_topic_partition_current_offset[1m]) == 0' },
+           { alert: Down, expr: 'up == 0' }] }]",
+    );
+    let report =
+        alert_report(&format!("what-if {cluster} --lose kafka-3 --seed 1 --alerts {rules}"));
+    assert_eq!(report["healthy"], json!([]));
+    assert_eq!(alert_names(&report["cases"][0]["firings"]), ["Down"]);
+}
