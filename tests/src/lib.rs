@@ -1,6 +1,7 @@
 //! Shared test utilities: running scenario files, and starting ZooKeeper servers on real sockets.
 
 pub mod defects;
+pub mod real_metrics;
 
 use std::fs;
 use std::ops::RangeInclusive;

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
 use report::run::Verdict;
-use runner::RunObserver;
+use runner::{RequestFilter, RunObserver, ScrapeOptions};
 use tests::{is_thorough, library_sample, problems, run_observed, run_scenario, scenarios, stem};
 
 /// Scenarios longer than this many simulated seconds run with only one seed.
@@ -42,6 +42,26 @@ fn tracing_and_recording_do_not_change_violations_or_the_fingerprint() {
         .map(|mut observer| run_observed(source, "traced", 1, &mut observer));
     assert_eq!(plain.verdict, Verdict::Fail);
     assert_eq!((problems(&plain), plain.fingerprint), (problems(&traced), traced.fingerprint));
+}
+
+#[test]
+fn scrapes_logs_and_request_logs_do_not_change_the_result() {
+    for path in library_sample().into_iter().step_by(if is_thorough() { 3 } else { 5 }) {
+        let source = std::fs::read_to_string(&path).expect("the scenario is readable");
+        let mut lines = 0;
+        let mut on_log = |_: &logging::Record<'_>| lines += 1;
+        let interval = machine::Duration::from_millis(333);
+        let mut observer = RunObserver {
+            on_log: Some(&mut on_log),
+            scrapes: Some(ScrapeOptions { interval, skips_startup: false, has_partitions: true }),
+            requests: Some(RequestFilter::for_report()),
+            ..RunObserver::default()
+        };
+        let runs = [&mut RunObserver::default(), &mut observer]
+            .map(|observer| run_observed(&source, stem(&path), 1, observer));
+        let [plain, observed] = runs.map(|run| serde_json::to_string(&run).expect("it is JSON"));
+        assert!(plain == observed && lines > 0, "{}", stem(&path));
+    }
 }
 
 #[test]

@@ -73,12 +73,13 @@ fn mentions(directory: &str, words: &[&str]) -> Vec<String> {
 
 /// The workspace crates from the lowest layer to the highest, each with its directory and the
 /// workspace crates that it may depend on. A dependency may name a group: see [`is_in_group`].
-const CRATES: [(&str, &str, &[&str]); 38] = [
+const CRATES: [(&str, &str, &[&str]); 40] = [
     ("locales-macro", "reports/locales-macro", &[]),
     ("locales", "reports/locales", &["locales-macro"]),
     ("machine", "sim/machine", &[]),
     ("world", "sim/world", &["machine"]),
-    ("live", "sim/live", &["machine"]),
+    ("logging", "sim/logging", &["machine"]),
+    ("live", "sim/live", &["machine", "logging"]),
     ("guest", "sim/guest", &["machine", "world"]),
     ("preload", "sim/preload", &[]),
     ("process", "sim/process", &["machine", "preload"]),
@@ -101,6 +102,7 @@ const CRATES: [(&str, &str, &[&str]); 38] = [
     ("application", "scenarios/crates/application", &["input", "process", "history", "invariants"]),
     ("runner", "scenarios/crates/runner", &["input", "engine"]),
     ("launcher", "scenarios/crates/launcher", &["protocols", "process", "cluster"]),
+    ("monitoring", "scenarios/crates/monitoring", &["input", "engine"]),
     ("explore", "scenarios/crates/explore", &["input", "engine", "render"]),
     ("inspect", "scenarios/crates/inspect", &["input", "engine", "render"]),
     ("what-if", "scenarios/crates/what-if", &["input", "engine", "render", "explore"]),
@@ -136,10 +138,25 @@ fn is_in_group(package: &str, group: &str) -> bool {
     let members: &[&str] = match group {
         "protocols" => &PROTOCOLS,
         "input" => &["protocols", "report", "cluster", "import", "scenario"],
-        "engine" => {
-            &["world", "process", "guarantees", "history", "invariants", "application", "runner"]
-        }
-        "analyses" => &["explore", "inspect", "what-if", "operations", "lessons", "differential"],
+        "engine" => &[
+            "world",
+            "logging",
+            "process",
+            "guarantees",
+            "history",
+            "invariants",
+            "application",
+            "runner",
+        ],
+        "analyses" => &[
+            "monitoring",
+            "explore",
+            "inspect",
+            "what-if",
+            "operations",
+            "lessons",
+            "differential",
+        ],
         _ => return package == group,
     };
     members.iter().any(|member| is_in_group(package, member))

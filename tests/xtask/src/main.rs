@@ -7,6 +7,7 @@ mod defects;
 mod real_kafka;
 mod real_snapshot;
 mod record;
+mod record_metrics;
 mod try_fixes;
 mod up_beside_kafka;
 
@@ -33,6 +34,12 @@ enum Task {
     /// Run scenarios on real Kafka and replace their recordings
     Record {
         /// Files in scenarios/real/recordings, with or without the extension [default: all]
+        names: Vec<String>,
+    },
+    /// Read real Kafka's gauges over JMX in the scenarios of scenarios/metrics, and replace their
+    /// recordings
+    RecordMetrics {
+        /// Recordings, such as leader-killed.4.4.0-kraft [default: all]
         names: Vec<String>,
     },
     /// Test the fixes that docs/found-in-kafka proposes, in a copy of the repository
@@ -79,6 +86,7 @@ fn main() -> Result<ExitCode> {
         Task::Defects(args) => return Ok(defects::main(args)),
         Task::Coverage(args) => coverage::main(&args)?,
         Task::Record { names } => record::main(&names)?,
+        Task::RecordMetrics { names } => record_metrics::main(&names)?,
         Task::TryFixes => try_fixes::main()?,
         Task::RealSnapshot { kafka_version } => {
             real_snapshot::main(build_rehearsal(&tests::root())?, &kafka_version);
