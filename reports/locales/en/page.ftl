@@ -30,6 +30,11 @@ cluster-leader-without-quorum =
 cluster-leads-partition = leads { $partition }
 cluster-leads-partitions = leads { $count } partitions
 cluster-more-differences = and { $count } more differences
+cluster-new-leader =
+    { $mode ->
+        [kraft] Controllers: a new leader is waiting for its followers, { $up } of { $voters } voters up
+       *[zookeeper] ZooKeeper: a new leader is waiting for its followers, { $up } of { $voters } up
+    }
 cluster-no-leader =
     { $mode ->
         [kraft] Controllers: no leader, { $up } of { $voters } voters up
@@ -72,13 +77,13 @@ cluster-up = { $up } of { $voters }
 events-all = all { $count }
 events-causes = Causes
 events-client = client
-events-earlier = { $count } earlier events
+events-earlier = { $count } earlier
 events-failed = failed
 events-key-hint = events
-events-later = { $count } later events
+events-later = { $count } later
 events-next = Next key event
 events-no-causes = No cause was recorded.
-events-no-event-matches = No event matches.
+events-no-event-matches = Nothing matches.
 events-pause = Pause playback
 events-play = Play
 events-play-hint = play
@@ -299,7 +304,7 @@ picture-isr-acks = ISR: { $count } of { $total } acks
 picture-lag-exceeded = lag limit exceeded
 picture-lag-timer = lag limit in { $time }
 picture-leader-timer = leader timeout in { $time }
-picture-legend = A filled circle is a leader. A ring is a running timeout. Each box is a log entry, in the colour of the leader that wrote it, and pale until it is committed. Moving items are messages: click one to see its content.
+picture-legend = Brokers are squares, controllers diamonds, and ZooKeeper servers hexagons. A filled shape is a leader. Yellow marks the nodes that this step is about. A ring is a running timeout. Each box is a log entry, in the colour of the leader that wrote it, and pale until it is committed. Moving items are messages: click one to see its content.
 picture-logs = Logs: { $name }
 picture-no-partitions = no partitions
 picture-no-session = no session
@@ -374,8 +379,56 @@ state-starting = starting
 state-stopping = stopping
 state-synchronizing = syncing
 
-timeline-all-clients = a lane for each of the { $count } clients
+timeline-all-lanes = all { $count } lanes
+timeline-compare = Compare with a mitigation
+timeline-legend = Legend
+timeline-mitigated = Mitigated
 timeline-controller = controller
 timeline-first-difference = first difference
 timeline-outage = outage
 timeline-steps = Steps
+
+filter-all-nodes = All nodes
+filter-all-partitions = All partitions
+filter-node = Filter by node
+filter-partition = Filter by partition
+
+metrics-no-partitions = No metric matches. This run has too many partitions to record metrics for each.
+metrics-none = No metric matches.
+metrics-steady = Metrics that do not change: { $count }
+
+requests-dropped = { $count } requests are omitted. rehearsal explain --show requests lists all of them.
+requests-no-response = none
+requests-only-errors = only errors
+requests-repeats = and { $count } similar until { $time }
+requests-request = Request
+requests-response = Response
+requests-search = Search requests
+
+tab-logs = Logs
+tab-metrics = Metrics
+tab-replicas = Replicas
+tab-requests = Requests
+tab-summary = Summary
+
+window-panels = Panels
+window-violation = Violation at { $time }
+window-watch = Watch it happen
+
+course-continue = Continue: { $title }
+course-progress = { $solved } of { $total } completed
+course-start = Start: { $title }
+
+form-brokers = Brokers
+form-replicas = Replication factor
+form-title = Cluster settings. A change starts a new run.
+form-voters =
+    { $mode ->
+        [kraft] Controllers
+       *[zookeeper] ZooKeeper servers
+    }
+
+subject-lag = Lag: records after the group's committed offset
+subject-offsets = Columns are offsets, and a cell's number is its leader epoch. Filled: below the replica's high watermark. Dashed: truncated.
+subject-reads = Messages per 100 reads, counted over { $count } reads
+subject-writes = Messages per 100 writes, counted over { $count } writes

@@ -30,6 +30,11 @@ cluster-leader-without-quorum =
 cluster-leads-partition = { $partition } 리더
 cluster-leads-partitions = 파티션 { $count }개의 리더
 cluster-more-differences = 그 밖의 차이 { $count }건
+cluster-new-leader =
+    { $mode ->
+        [kraft] 컨트롤러: 새 리더가 팔로워를 기다리는 중, 투표자 { $voters }대 중 { $up }대 실행
+       *[zookeeper] 주키퍼: 새 리더가 팔로워를 기다리는 중, { $voters }대 중 { $up }대 실행
+    }
 cluster-no-leader =
     { $mode ->
         [kraft] 컨트롤러: 리더 없음, 투표자 { $voters }대 중 { $up }대 실행
@@ -72,13 +77,13 @@ cluster-up = { $voters }대 중 { $up }대
 events-all = 전체 { $count }건
 events-causes = 원인이 된 이벤트
 events-client = 클라이언트
-events-earlier = 이전 이벤트 { $count }건
+events-earlier = 이전 { $count }건
 events-failed = 실패
 events-key-hint = 이벤트
-events-later = 이후 이벤트 { $count }건
+events-later = 이후 { $count }건
 events-next = 다음 주요 이벤트
 events-no-causes = 원인이 된 이벤트가 없습니다.
-events-no-event-matches = 해당하는 이벤트가 없습니다.
+events-no-event-matches = 해당하는 항목이 없습니다.
 events-pause = 시간 멈추기
 events-play = 재생
 events-play-hint = 재생
@@ -299,7 +304,7 @@ picture-isr-acks = ISR { $total }대 중 { $count }대 확인
 picture-lag-exceeded = 지연 한도 초과
 picture-lag-timer = 지연 판정까지 { $time }
 picture-leader-timer = 리더 포기까지 { $time }
-picture-legend = 색이 채워진 원이 리더입니다. 고리는 줄어드는 타임아웃입니다. 상자 하나는 로그 항목 하나로, 커밋되기 전에는 옅고 색은 그것을 쓴 리더의 색입니다. 움직이는 것은 모두 메시지이며, 누르면 내용을 볼 수 있습니다.
+picture-legend = 브로커는 사각형, 컨트롤러는 마름모, 주키퍼 서버는 육각형입니다. 색이 채워진 도형이 리더이고, 노란색은 이 단계에서 다루는 노드입니다. 고리는 줄어드는 타임아웃입니다. 상자 하나는 로그 항목 하나로, 커밋되기 전에는 옅고 색은 그것을 쓴 리더의 색입니다. 움직이는 것은 모두 메시지이며, 누르면 내용을 볼 수 있습니다.
 picture-logs = 로그: { $name }
 picture-no-partitions = 파티션 없음
 picture-no-session = 세션 없음
@@ -374,8 +379,56 @@ state-starting = 시작 중
 state-stopping = 종료 중
 state-synchronizing = 동기화 중
 
-timeline-all-clients = 클라이언트 { $count }개를 각각 표시
+timeline-all-lanes = 레인 { $count }개 모두 보기
+timeline-compare = 완화 조치와 비교
+timeline-legend = 범례
+timeline-mitigated = 완화 후
 timeline-controller = 컨트롤러
 timeline-first-difference = 첫 번째 차이
 timeline-outage = 중단
 timeline-steps = 단계
+
+filter-all-nodes = 모든 노드
+filter-all-partitions = 모든 파티션
+filter-node = 노드로 필터링
+filter-partition = 파티션으로 필터링
+
+metrics-no-partitions = 해당하는 메트릭이 없습니다. 파티션이 너무 많아 파티션별 메트릭은 기록하지 않았습니다.
+metrics-none = 해당하는 메트릭이 없습니다.
+metrics-steady = 변화가 없는 메트릭: { $count }개
+
+requests-dropped = 요청 { $count }건은 생략되었습니다. rehearsal explain --show requests 명령으로 모두 볼 수 있습니다.
+requests-no-response = 없음
+requests-only-errors = 오류만
+requests-repeats = { $time }까지 비슷한 요청 { $count }건
+requests-request = 요청
+requests-response = 응답
+requests-search = 요청 검색
+
+tab-logs = 로그
+tab-metrics = 메트릭
+tab-replicas = 레플리카
+tab-requests = 요청
+tab-summary = 요약
+
+window-panels = 패널
+window-violation = { $time }의 위반
+window-watch = 과정 보기
+
+course-continue = 이어서 하기: { $title }
+course-progress = { $total }개 중 { $solved }개 완료
+course-start = 시작하기: { $title }
+
+form-brokers = 브로커
+form-replicas = 복제 계수
+form-title = 클러스터 설정. 바꾸면 새로 실행합니다.
+form-voters =
+    { $mode ->
+        [kraft] 컨트롤러
+       *[zookeeper] 주키퍼 서버
+    }
+
+subject-lag = 랙: 그룹이 커밋한 오프셋 이후의 레코드 수
+subject-offsets = 열은 오프셋이고, 칸의 숫자는 리더 에포크입니다. 채워진 칸은 그 레플리카의 하이 워터마크 아래이고, 점선 칸은 잘린 레코드입니다.
+subject-reads = 읽기 100건당 메시지 수 (읽기 { $count }건 집계)
+subject-writes = 쓰기 100건당 메시지 수 (쓰기 { $count }건 집계)

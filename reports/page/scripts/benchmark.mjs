@@ -1,5 +1,5 @@
 // Measures how fast a report opens and follows the cursor, with its events repeated up to a number:
-// `npm run benchmark -- REPORT.html [EVENTS]`.
+// `npm run benchmark -- REPORT.html [EVENTS] [TAB]`.
 
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,7 @@ import { pathToFileURL } from "node:url";
 import { startBrowser } from "./programs.mjs";
 
 const MOVES = 100;
-const [report, wanted = "100000"] = process.argv.slice(2);
+const [report, wanted = "100000", tab = "Logs"] = process.argv.slice(2);
 const file = join(tmpdir(), `rehearsal-benchmark-${process.pid}.html`);
 writeFileSync(file, withEvents(readFileSync(report, "utf8"), Number(wanted)));
 
@@ -17,7 +17,7 @@ const browser = await startBrowser();
 const openings = [];
 let page;
 for (let round = 0; round < 5; round++) {
-  page = await browser.newPage({ viewport: { width: 1280, height: 900 } });
+  page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
   const session = await page.context().newCDPSession(page);
   await session.send("Performance.enable", { timeDomain: "threadTicks" });
   await page.goto(pathToFileURL(file).href);
@@ -30,14 +30,15 @@ for (let round = 0; round < 5; round++) {
   openings.push({ wall, work });
 }
 
+await page.getByRole("button", { name: tab, exact: true }).click();
 const categories = ["blink.user_timing", "toplevel", "disabled-by-default-devtools.timeline"];
 await browser.startTracing(page, { categories });
 const { x, y, width } = await page.locator(".timeline svg").boundingBox();
-await page.mouse.move(x + width * 0.2, y + 60);
+await page.mouse.move(x + width * 0.3, y + 60);
 await page.mouse.down();
 for (let move = 0; move < MOVES; move++) {
   await page.evaluate(() => performance.mark("move"));
-  await page.mouse.move(x + width * (0.2 + (0.75 * move) / MOVES), y + 60);
+  await page.mouse.move(x + width * (0.3 + (0.65 * move) / MOVES), y + 60);
   await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => setTimeout(done))));
 }
 await page.evaluate(() => performance.mark("move"));
@@ -70,12 +71,22 @@ function withEvents(html, count) {
   const start = html.indexOf('id="data">') + 'id="data">'.length;
   const end = html.indexOf("</script>", start);
   const data = JSON.parse(html.slice(start, end));
-  const { events, end: last } = data.story;
+  const { events, end: last } = data.recording;
   const length = events.at.length;
   const rounds = Math.ceil(count / length);
   const times = [];
   events.at.reduce((time, gap) => (times.push(time + gap), time + gap), 0);
-  const all = { ...events, at: [], kinds: "", who: [], texts: [], rule: [], causes: [] };
+  const all = {
+    ...events,
+    at: [],
+    kinds: "",
+    who: [],
+    texts: [],
+    rule: [],
+    causes: [],
+    partition: [],
+    logger: [],
+  };
   // The events of one moment follow each other, so that the order of time is kept.
   let before = 0;
   for (let event = 0; event < length; event++) {
@@ -88,9 +99,11 @@ function withEvents(html, count) {
       all.who.push(events.who[event]);
       all.texts.push([events.texts[event], ` (${round})`]);
       all.rule.push(events.rule[event]);
+      all.partition.push(events.partition[event]);
+      all.logger.push(events.logger[event]);
       all.causes.push(events.causes[event].map((distance) => distance * rounds));
     }
   }
-  data.story.events = all;
+  data.recording.events = all;
   return html.slice(0, start) + JSON.stringify(data).replaceAll("<", "\\u003c") + html.slice(end);
 }

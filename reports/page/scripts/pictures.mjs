@@ -13,12 +13,19 @@ const folder = join(root, "docs/pictures");
 const browser = await startBrowser();
 const viewport = { width: WIDTH, height: 1000 };
 const page = await browser.newPage({ viewport, deviceScaleFactor: 1.5, reducedMotion: "reduce" });
-await page.setContent(reportOf("lose-two-of-three-zookeepers-then-a-leader-broker"));
-await screenshot("report", ".panels");
+await report();
 await livePage();
 await lesson();
 await election();
 await browser.close();
+
+async function report() {
+  const window = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+  await window.setContent(reportOf("lose-two-of-three-zookeepers-then-a-leader-broker"));
+  await window.getByRole("button", { name: "Metrics" }).click();
+  await window.locator(".chart canvas").first().waitFor();
+  await window.screenshot({ path: join(folder, "report.png") });
+}
 
 function reportOf(scenario) {
   const file = join(folder, "report.html");

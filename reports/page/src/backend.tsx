@@ -19,7 +19,6 @@ export interface LessonSource {
 
 export type Subject =
   | "served"
-  | { kafka: string }
   | { scenario: string }
   | { files: Source[] }
   | { challenge: { lesson: LessonSource; options: number[] } };

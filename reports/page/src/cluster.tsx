@@ -9,11 +9,12 @@ import { useWidth } from "./measure";
 import { isPlaying, pace as paceOfShown, paceOf, scene, speed } from "./playback";
 import { grouped, lastBefore, seconds, valueAt, type Report, type Recording } from "./report";
 import type { Flight } from "./scene/flights";
-import { hasLoneServer, lossOfQuorum, shownPartitions } from "./scene/nodes";
+import { hasLoneServer, lossOfQuorum, nodesAt, shownPartitions, type Node } from "./scene/nodes";
 import type { Pace } from "./scene/pace";
-import { Picture, type Hands } from "./scene/picture";
+import { describe, Picture, type Hands } from "./scene/picture";
 import { savePicture } from "./scene/snapshot";
 import { nameOf, sentenceOf } from "./scene/words";
+import { selectedNode, selectedPartition } from "./selection";
 import { isForLearners, Sentence } from "./sentence";
 import { cursor, report as shown } from "./state";
 
@@ -28,23 +29,32 @@ const ON_PHONES = 0.83;
  * vertically.
  */
 const MANY_NODES = 12;
+/** In a shared window, a cluster with more nodes and clients than this is shown as tiles. */
+const DRAWN_NODES_MAX = 14;
+/** How long a new leader may take to gather its followers before that counts as trouble, in µs. */
+const SYNC_TIME = 500_000;
 /** How long the caption shows a scenario step, in ms of screen time. */
 const STEP_CAPTION = 3000;
 
 interface ClusterProps {
   report: Report;
   hands?: Hands;
+  /** Whether the panel shares a window with others. */
+  isDense?: boolean;
 }
 
 export function Cluster(props: ClusterProps) {
-  const notes = differences(props.report.recording, cursor.value);
   const { recording } = props.report;
+  const all = differences(recording, cursor.value);
+  const selection = [selectedNode.value, selectedPartition.value].filter(Boolean);
+  const notes = all.filter((note) => selection.every((name) => mentions(note, name)));
+  const nodes = recording.servers.length + recording.brokers.length + recording.clients.length;
   return (
     <section class="cluster">
       <h3>{t("cluster-title", { time: seconds(cursor.value) })}</h3>
-      <Figure {...props} />
+      {props.isDense && nodes > DRAWN_NODES_MAX ? <Tiles {...props} /> : <Figure {...props} />}
       <ul class="notes">
-        {notes.length === 0
+        {all.length === 0
           ? recording.brokers.length > 0 && (
               <li class="quiet">{t("cluster-agrees", { mode: modeOf(recording) })}</li>
             )
@@ -57,8 +67,45 @@ export function Cluster(props: ClusterProps) {
   );
 }
 
+function mentions(note: string, name: string): boolean {
+  return note.split(/[,.]?(?:\s|$)/).includes(name);
+}
+
+function tileText({ look, role, note }: Node): string {
+  return look === "down" ? t("state-down") : (look === "trouble" && note) || role;
+}
+
+/** One small tile per node. Clients are listed only if they are in trouble or selected. */
+function Tiles({ report, hands }: ClusterProps) {
+  const nodes = nodesAt(report, cursor.value, { isLesson: false, featured: [], purposes: [] });
+  const isListed = ({ tier, look, id }: Node) =>
+    tier !== "clients" || look === "trouble" || id === hands?.selected;
+  return (
+    <>
+      <div class="gauges">
+        <Quorum recording={report.recording} hasLogs={false} />
+      </div>
+      {[...Map.groupBy(nodes.filter(isListed), (node) => node.tier).values()].map((tier) => (
+        <div class="tiles">
+          {tier.map((node) => (
+            <button
+              class={`node ${node.tier} is-${node.look}`}
+              title={describe(node)}
+              aria-pressed={hands?.selected === node.id}
+              onClick={() => hands?.onNode(node.id)}
+            >
+              <b>{node.id}</b>
+              <span>{tileText(node)}</span>
+            </button>
+          ))}
+        </div>
+      ))}
+    </>
+  );
+}
+
 /** The diagram, with the quorum state and playback speed above it and a caption below. */
-export function Figure({ report, hands }: ClusterProps) {
+export function Figure({ report, hands, isDense }: ClusterProps) {
   const [element, width] = useWidth<HTMLDivElement>();
   const figure = useRef<HTMLElement>(null);
   const chosen = useSignal<{ flight: Flight; at: number } | undefined>(undefined);
@@ -70,7 +117,7 @@ export function Figure({ report, hands }: ClusterProps) {
   const isFew = nodes <= FEW_NODES;
   const smallest = nodes >= MANY_NODES ? ON_PHONES : 1;
   const zoom =
-    width.value < PHONE_WIDTH
+    width.value < PHONE_WIDTH || (isDense && !isFew)
       ? ON_PHONES
       : Math.max(smallest, width.value / (isFew ? USUAL_WIDTH : 1.6 * USUAL_WIDTH));
   const flight = chosen.value?.at === cursor.value ? chosen.value.flight : undefined;
@@ -123,18 +170,25 @@ function QuorumState({ recording, isKRaft }: { recording: Recording; isKRaft: bo
   const [up, voters] = [quorum?.up ?? 0, quorum?.voters ?? 0];
   const leads = (index: number) => valueAt(recording.servers[index]!.state, time) === "leading";
   const leaders = ensemble.servers.filter(leads).length;
+  // A leader that has just won an election has not lost its quorum: it has not gathered it yet.
+  const sinceOf = ({ at }: { at: number[] }) => at[lastBefore(at, time)]!;
+  const leader = recording.servers[ensemble.servers.find(leads) ?? -1];
+  const isNewLeader = leaders === 1 && 2 * up > voters && time - sinceOf(leader!.state) < SYNC_TIME;
   let text = t("cluster-no-leader", { mode: modeOf(ensemble), up, voters });
   if (another) text = t("cluster-separate-ensembles");
   else if (quorum?.leader != null)
     text = t("cluster-quorum", { mode: modeOf(ensemble), up, voters });
   else if (leaders > 1)
     text = t("cluster-several-leaders", { mode: modeOf(ensemble), count: leaders });
+  else if (isNewLeader) text = t("cluster-new-leader", { mode: modeOf(ensemble), up, voters });
   else if (leaders > 0)
     text = t("cluster-leader-without-quorum", { mode: modeOf(ensemble), up, voters });
-  return <span class={another || quorum?.leader != null ? "" : "wrong"}>{text}</span>;
+  return (
+    <span class={another || isNewLeader || quorum?.leader != null ? "" : "wrong"}>{text}</span>
+  );
 }
 
-function Quorum({ recording }: { recording: Recording }) {
+function Quorum({ recording, hasLogs = true }: { recording: Recording; hasLogs?: boolean }) {
   const time = cursor.value;
   const losses = recording.partitions.flatMap((partition) =>
     partition.losses.filter((loss) => loss.at <= time),
@@ -151,7 +205,7 @@ function Quorum({ recording }: { recording: Recording }) {
       {!(isForLearners.value && hasLoneServer(recording)) &&
         [false, true].map((isKRaft) => <QuorumState recording={recording} isKRaft={isKRaft} />)}
       {isr && <span>ISR: [{isr.toSorted((a, b) => a - b).join(", ")}]</span>}
-      {otherPartition && logs.length === 1 && (
+      {hasLogs && otherPartition && logs.length === 1 && (
         <span>{t("picture-logs", { name: logs[0]!.name })}</span>
       )}
       {loss && (

@@ -26,7 +26,9 @@ export interface Challenge {
 export interface Lesson {
   name: string;
   title: Text;
+  chapter: Text | null;
   minutes: number;
+  picture: "offsets" | "lag" | "work" | null;
   rule: Text;
   source: string | null;
   steps: LessonStep[];

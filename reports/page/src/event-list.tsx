@@ -1,15 +1,13 @@
 // Lists the events around the cursor, each with its causal chain.
 
 import { computed, signal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
 
+import { Checkbox, CursorList, Search } from "./cursor-list";
 import { render, t } from "./language";
 import { causesOf, grouped, lastBefore, name, seconds } from "./report";
+import { selectedNode, selectedPartition } from "./selection";
 import { choose, current, explained, horizon, isDecisive, report } from "./state";
 import { Sentence } from "./sentence";
-
-/** The number of events shown on either side of the current event. */
-const AROUND = 15;
 
 const search = signal("");
 const showsAll = signal(false);
@@ -21,48 +19,43 @@ const known = computed(() => lastBefore(report.value.recording.events.at, horizo
 const matching = computed(() => {
   const { events } = report.value.recording;
   const text = search.value.toLowerCase();
+  const [node, partition] = [selectedNode.value, selectedPartition.value];
+  const isSelected = (event: number) =>
+    (!node || name(events, event) === node) &&
+    (!partition || events.names[events.partition[event]!] === partition);
+  // Steps, outages and violations are the context of every node and partition.
+  const isListed = (event: number) =>
+    node || partition
+      ? isSelected(event) || "!~x".includes(events.kinds[event]!)
+      : showsAll.value || isDecisive(events, event) || event === explained.value;
   const matches = (event: number) =>
-    (showsAll.value || isDecisive(events, event) || event === explained.value) &&
+    isListed(event) &&
     (text === "" ||
-      `${name(events, event)} ${render(events.texts[event]!)}`.toLowerCase().includes(text));
+      `${name(events, event)} ${render(events.texts[event]!)} ${loggerOf(event)}`
+        .toLowerCase()
+        .includes(text));
   return Array.from({ length: known.value }, (_, event) => event).filter(matches);
 });
 
+/** The name of the Kafka or ZooKeeper logger, without its package; empty for other events. */
+function loggerOf(event: number): string {
+  const { names, logger } = report.value.recording.events;
+  return names[logger[event]!]?.replace(/^.*\.(?=[A-Z])/, "") ?? "";
+}
+
 export function EventList() {
-  const place = lastBefore(matching.value, current.value);
-  const first = Math.max(0, place - AROUND);
-  const shown = matching.value.slice(first, place + AROUND + 1);
-  const later = matching.value.length - first - shown.length;
-  const now = matching.value[place];
   return (
     <section class="events" aria-labelledby="events-title">
       <div class="tools">
         <h3 id="events-title">{t("events-title")}</h3>
-        <input
-          id="search"
-          type="search"
-          placeholder={t("events-search")}
-          aria-label={t("events-search-events")}
-          value={search.value}
-          onInput={(event) => (search.value = event.currentTarget.value)}
-        />
-        <label>
-          <input
-            type="checkbox"
-            checked={showsAll.value}
-            onChange={(event) => (showsAll.value = event.currentTarget.checked)}
-          />{" "}
-          {t("events-all", { count: grouped(known.value) })}
-        </label>
+        <Search text={search} label={t("events-search-events")} />
+        {!selectedNode.value && !selectedPartition.value && (
+          <Checkbox isOn={showsAll} label={t("events-all", { count: grouped(known.value) })} />
+        )}
       </div>
-      <ol>
-        {first > 0 && <li class="more">{t("events-earlier", { count: grouped(first) })}</li>}
-        {shown.map((event) => (
-          <Event key={event} event={event} isNow={event === now} />
-        ))}
-        {later > 0 && <li class="more">{t("events-later", { count: grouped(later) })}</li>}
-        {shown.length === 0 && <li class="more">{t("events-no-event-matches")}</li>}
-      </ol>
+      <CursorList items={matching.value} current={current.value} onChoose={choose}>
+        {(event, isNow) => <Event key={event} event={event} isNow={isNow} />}
+      </CursorList>
     </section>
   );
 }
@@ -75,25 +68,15 @@ const MARKS: Record<string, "step" | "client" | "failed"> = {
 
 function Event({ event, isNow }: { event: number; isNow: boolean }) {
   const { events } = report.value.recording;
-  const element = useRef<HTMLLIElement>(null);
   const isExplained = explained.value === event;
-  useEffect(() => {
-    const item = element.current!;
-    const list = item.parentElement!;
-    // Scroll the list, but never the page.
-    if (isNow) list.scrollTop = item.offsetTop - list.clientHeight / 3;
-  }, [isNow]);
   const kind = events.kinds[event]!;
   return (
-    <li
-      ref={element}
-      class={`event kind-${MARKS[kind] ?? ""}`}
-      aria-current={isNow ? "time" : undefined}
-    >
+    <li class={`event kind-${MARKS[kind] ?? ""}`} aria-current={isNow ? "time" : undefined}>
       <button class="line" onClick={() => choose(event)}>
         <time>{seconds(events.at[event]!)}</time>
         <span>
-          {MARKS[kind] && <em>{t(`events-${MARKS[kind]}`)}</em>} <Sentence event={event} />
+          {MARKS[kind] && <em>{t(`events-${MARKS[kind]}`)}</em>} <Sentence event={event} />{" "}
+          <small>{loggerOf(event)}</small>
         </span>
       </button>
       {kind !== "!" && (

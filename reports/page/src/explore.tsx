@@ -1,28 +1,42 @@
-// The interactive panels of a report, from the timeline to the event list. Each shows the state at
-// the cursor.
+// A report as one window: the timeline, the cluster and tabs, all showing the state at the cursor.
 
-import { effect } from "@preact/signals";
+import { batch, effect, signal } from "@preact/signals";
 import { render } from "preact";
 
 import { Cluster } from "./cluster";
 import { CursorBar } from "./cursor-bar";
 import { EventList } from "./event-list";
+import { useKeys } from "./keys";
+import { t } from "./language";
 import { Logs } from "./logs";
+import { MetricsPanel } from "./metrics";
 import { isPlaying } from "./playback";
-import type { Report } from "./report";
-import { cursor, moveTo, report } from "./state";
-import { Legend, Timeline } from "./timeline";
+import { seconds, type Report } from "./report";
+import { Requests } from "./requests";
+import { Filters, selectedNode, selectedPartition, toggle } from "./selection";
+import { choose, cursor, explained, moveTo, report } from "./state";
+import { Timeline } from "./timeline";
 
-/** Replaces the static timeline image with the interactive panels. */
+type Tab = "summary" | "metrics" | "logs" | "requests" | "replicas";
+
+const tab = signal<Tab>("summary");
+/** The static text of the report, without its verdict and headline. */
+const summary = document.createElement("div");
+
+/** Replaces the static report with the interactive one. */
 export function explore(run: Report): void {
   report.value = run;
   moveTo(mostInteresting());
   followLink(location.href);
   addEventListener("hashchange", (event) => followLink(event.newURL));
 
-  const place = document.getElementById("explore")!;
-  place.replaceChildren();
-  render(<Explore />, place);
+  const main = document.querySelector("main")!;
+  document.getElementById("explore")!.remove();
+  summary.append(...main.querySelectorAll("header > dl, main > section"));
+  // The glossary section has the same definitions.
+  main.querySelector("header > aside")?.remove();
+  main.classList.add("window");
+  render(<Window />, main.appendChild(document.createElement("div")));
 
   // Keep the cursor time in the URL, so that the link can be shared.
   let waiting = 0;
@@ -31,6 +45,8 @@ export function explore(run: Report): void {
     clearTimeout(waiting);
     waiting = window.setTimeout(() => history.replaceState(null, "", `#t=${time}`), 300);
   });
+  // Reveal the causes of an event when they are requested with the keyboard.
+  effect(() => void (explained.value >= 0 && (tab.value = "logs")));
 }
 
 /** Links in the text point to a time: `#t=25.5`. */
@@ -54,30 +70,87 @@ function mostInteresting(): number {
 function watch(): void {
   moveTo(report.value.recording.traffic!.from);
   isPlaying.value = true;
-  document.querySelector(".picture")!.scrollIntoView({ block: "center" });
+  document.querySelector(".picture")?.scrollIntoView({ block: "nearest" });
 }
 
-function Explore() {
+function clearFilters(): void {
+  selectedNode.value = selectedPartition.value = "";
+}
+
+function explain(event: number): void {
+  batch(() => {
+    clearFilters();
+    choose(event);
+    explained.value = event;
+    tab.value = "logs";
+  });
+}
+
+function Window() {
+  const { recording } = report.value;
+  const violation = recording.events.kinds.indexOf("x");
   return (
     <>
-      <h2>Timeline</h2>
-      <p class="hint">
-        Drag the cursor to see the state at that time in the panels below. It starts at the first
-        violation or, if there is none, in the middle of the longest outage.
-      </p>
-      <Timeline report={report.value} />
-      <Legend report={report.value} />
-      {report.value.recording.traffic && (
-        <button class="button watch" onClick={watch}>
-          Watch it happen
-        </button>
-      )}
-      <div class="panels">
-        <Cluster report={report.value} />
-        <Logs report={report.value} />
+      <div class="actions">
+        {violation >= 0 && (
+          <button class="button violation" onClick={() => explain(violation)}>
+            {t("window-violation", { time: seconds(recording.events.at[violation]!) })}
+          </button>
+        )}
+        {recording.traffic && (
+          <button class="button" onClick={watch}>
+            {t("window-watch")}
+          </button>
+        )}
+        <Filters recording={recording} />
       </div>
-      <EventList />
+      <Timeline report={report.value} isDense />
+      <SelectableCluster />
+      <Tabs />
       <CursorBar />
     </>
+  );
+}
+
+function SelectableCluster() {
+  const onNode = (name: string) => toggle(selectedNode, name);
+  return <Cluster report={report.value} hands={{ selected: selectedNode.value, onNode }} isDense />;
+}
+
+function Tabs() {
+  const { metrics, requests, recording } = report.value;
+  const has = { summary, metrics, logs: true, requests, replicas: recording.partitions.length };
+  const tabs = (Object.keys(has) as Tab[]).filter((name) => has[name]);
+  useKeys({
+    ...Object.fromEntries(tabs.map((name, index) => [index + 1, () => (tab.value = name)])),
+    Escape: clearFilters,
+    "/": () => {
+      if (tab.value !== "requests") tab.value = "logs";
+      queueMicrotask(() => document.getElementById("search")?.focus());
+    },
+  });
+  return (
+    <div class="tabs">
+      <nav aria-label={t("window-panels")}>
+        {tabs.map((name, index) => (
+          <button
+            aria-pressed={tab.value === name}
+            aria-keyshortcuts={`${index + 1}`}
+            onClick={() => (tab.value = name)}
+          >
+            {t(`tab-${name}`)}
+          </button>
+        ))}
+      </nav>
+      <div
+        class="summary"
+        hidden={tab.value !== "summary"}
+        ref={(element) => void (summary.isConnected || element?.append(summary))}
+      />
+      {tab.value === "metrics" && <MetricsPanel metrics={metrics!} />}
+      {tab.value === "logs" && <EventList />}
+      {tab.value === "requests" && <Requests />}
+      {tab.value === "replicas" && <Logs report={report.value} />}
+    </div>
   );
 }

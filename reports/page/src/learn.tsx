@@ -2,9 +2,72 @@
 
 import { useSignal } from "@preact/signals";
 
+import type { LessonEntry } from "./contents";
 import { addLessons, exportAnswers, lessons, score } from "./course";
 import { FileInput } from "./file-input";
 import { say, t } from "./language";
+
+const isSolved = ({ name }: LessonEntry) => score(name).isSolved;
+
+function Course() {
+  const chapters: LessonEntry[][] = [];
+  for (const lesson of lessons.value) {
+    if (lesson.chapter || chapters.length === 0) chapters.push([]);
+    chapters.at(-1)!.push(lesson);
+  }
+  const next = lessons.value.find((lesson) => !isSolved(lesson));
+  return (
+    <>
+      {next && (
+        <a class="button primary continue" href={`#lesson/${next.name}`}>
+          {t(lessons.value.some(isSolved) ? "course-continue" : "course-start", {
+            title: say(next.title),
+          })}
+        </a>
+      )}
+      <div class="course">
+        {chapters.map((chapter) => (
+          <Chapter chapter={chapter} />
+        ))}
+      </div>
+    </>
+  );
+}
+
+function Chapter({ chapter }: { chapter: LessonEntry[] }) {
+  const title = chapter[0]!.chapter;
+  const [solved, total] = [chapter.filter(isSolved).length, chapter.length];
+  const progress = t("course-progress", { solved, total });
+  return (
+    <section>
+      <h2>
+        {title ? say(title) : t("site-lessons")} <small>{progress}</small>
+      </h2>
+      <progress max={total} value={solved} aria-label={progress} />
+      <ol class="contents">
+        {chapter.map((lesson) => {
+          const { right, decided, isSolved } = score(lesson.name);
+          return (
+            <li>
+              <a href={`#lesson/${lesson.name}`}>
+                <i class={isSolved ? "right" : ""}>
+                  {isSolved ? "✓" : lessons.value.indexOf(lesson) + 1}
+                </i>
+                <b>{say(lesson.title)}</b>
+                <small>
+                  {decided > 0 && (
+                    <em>{t("lesson-score", { correct: right, total: decided })} · </em>
+                  )}
+                  {t("lesson-minutes", { count: lesson.minutes })}
+                </small>
+              </a>
+            </li>
+          );
+        })}
+      </ol>
+    </section>
+  );
+}
 
 export function Lessons() {
   const learner = useSignal("");
@@ -12,25 +75,7 @@ export function Lessons() {
     <>
       <h1 tabIndex={-1}>{t("lesson-predict-then-watch-happen")}</h1>
       <p class="lead">{t("lesson-each-lesson-asks-what")}</p>
-      <ol class="contents">
-        {lessons.value.map(({ name, title, minutes }, index) => {
-          const { right, decided, isSolved } = score(name);
-          return (
-            <li>
-              <a href={`#lesson/${name}`}>
-                <i class={isSolved ? "right" : ""}>{isSolved ? "✓" : index + 1}</i>
-                <b>{say(title)}</b>
-                <small>
-                  {t("lesson-minutes", { count: minutes })}
-                  {decided > 0 && (
-                    <em> · {t("lesson-score", { correct: right, total: decided })}</em>
-                  )}
-                </small>
-              </a>
-            </li>
-          );
-        })}
-      </ol>
+      <Course />
       <h2>{t("site-for-class")}</h2>
       <div class="inputs">
         <div class="row">

@@ -8,7 +8,8 @@ import { useEffect, useLayoutEffect } from "preact/hooks";
 import { ChallengePage } from "./challenge";
 import { Figure } from "./cluster";
 import type { LessonEntry } from "./contents";
-import { lessons, loadLesson, loadScenes, note, type Lesson, type Scenes } from "./course";
+import { lessons, loadLesson, loadScenes, note } from "./course";
+import type { Lesson, LessonStep, Scenes } from "./course";
 import { PlayButton, Time } from "./cursor-bar";
 import { useKeys } from "./keys";
 import { say, t } from "./language";
@@ -25,6 +26,7 @@ import {
 import { Inline, Paragraphs } from "./prose";
 import { isForLearners } from "./sentence";
 import { cursor, moveTo, report, show } from "./state";
+import { Lag, OffsetGrids, Work } from "./subject";
 
 /** The number of slider positions. */
 const NOTCHES = 200;
@@ -84,6 +86,19 @@ interface StepProps {
   next: string;
 }
 
+/** The nodes that a step's text names or, if it names none, those that its faults affect. */
+function nodesAbout(step: LessonStep, { report }: Scenes, from: number, to: number): string[] {
+  const { servers, brokers, clients, steps } = report.recording;
+  const texts = [step.text, step.prediction?.question ?? {}].flatMap(Object.values);
+  const words = texts.join(" ").split(/[^\w-]+/);
+  // A client can be named after an ordinary word, such as "app".
+  const named = [...servers, ...brokers, ...clients]
+    .map((node) => node.name)
+    .filter((name) => /\d$/.test(name) && words.includes(name));
+  if (named.length > 0) return named;
+  return steps.filter(({ at }) => from <= at && at <= to).flatMap((fault) => fault.nodes);
+}
+
 function play(): void {
   if (prefersReducedMotion()) moveTo(scene.value!.to);
   else isPlaying.value = true;
@@ -108,7 +123,7 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
       if (!scenes || !isCurrent) return;
       const { from, to } = scenes.scenes.find((scene) => scene.step === index)!;
       batch(() => {
-        scene.value = { from, to, show: step.show };
+        scene.value = { from, to, show: step.show, about: nodesAbout(step, scenes, from, to) };
         show(scenes.report, from);
         loaded.value = { ...scenes, index };
         if (!step.prediction) play();
@@ -132,6 +147,7 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
     predicted.value = guess;
     play();
   };
+  const Subject = lesson.picture && { offsets: OffsetGrids, lag: Lag, work: Work }[lesson.picture];
   const stepIn = async () => {
     const link = { ...linkTo({ scenario: own!.scenario }), time: cursor.value };
     location.hash = await encodeLink(link);
@@ -176,12 +192,15 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
       </div>
       <Turning back={back} next={next} isReady={hasEnded.value} onPlay={() => predict(null)} />
       <div class="screen">
-        {loaded.value && <Figure key={step.variant} report={report.value} />}
+        {loaded.value && lesson.picture !== "work" && (
+          <Figure key={step.variant} report={report.value} />
+        )}
+        {loaded.value && Subject && <Subject report={report.value} />}
         {own && (isAsking ? <p class="before">{t("picture-before")}</p> : <Transport />)}
         {own && (
           <details class="key-to-picture" open={index === 0}>
             <summary>{t("picture-how-read-picture")}</summary>
-            <p>{t("picture-legend")}</p>
+            {lesson.picture !== "work" && <p>{t("picture-legend")}</p>}
             <button class="plain" onClick={stepIn}>
               {t("lesson-open-run")}
             </button>

@@ -1,10 +1,11 @@
 // The playground, where the user watches a cluster and injects faults.
 
-import { computed, effect, useSignal } from "@preact/signals";
+import { computed, effect, untracked, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 
 import { problem } from "./backend";
+import { ClusterForm, subjectWith } from "./cluster-form";
 import { Compare } from "./compare";
 import { contents } from "./contents";
 import { Controls } from "./controls";
@@ -25,7 +26,6 @@ import { Legend, Timeline } from "./timeline";
 
 /** The delay before the URL or the loaded traffic is updated after the cursor moves, in ms. */
 const REST = 300;
-const KAFKA_VERSION = "4.4-kraft";
 
 const isOver = computed(() => cursor.value === report.value.recording.end);
 
@@ -61,7 +61,7 @@ async function linkOf(query: string): Promise<Link> {
   if (scenario) return linkTo({ scenario });
   if (query === "files" && ownFiles.value.length > 0) return linkTo({ files: ownFiles.value });
   if (query === "" || query === "files") {
-    return { ...linkTo({ kafka: KAFKA_VERSION }), ...contents.served };
+    return { ...linkTo(subjectWith()), ...contents.served };
   }
   return decodeLink(query);
 }
@@ -123,6 +123,7 @@ export function Playground({ query }: { query: string }) {
         {runs.value.length > 1 && <Runs />}
         <Share />
       </div>
+      <ClusterForm subject={untracked(currentLink).subject} />
       <Live />
     </>
   );

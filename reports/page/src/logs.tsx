@@ -2,11 +2,13 @@
 // tail is drawn, starting from the last offset on which all replicas agree.
 
 import { useSignal } from "@preact/signals";
+import { useMemo } from "preact/hooks";
 
 import { t } from "./language";
 import { textWidth, useWidth } from "./measure";
 import { brokerColour, columnAt, grouped, lastBefore, seconds, valueAt } from "./report";
 import type { Partition, Report, Recording } from "./report";
+import { isInSelection, selectedNode, selectedPartition } from "./selection";
 import { cursor } from "./state";
 
 const ROW = 58;
@@ -15,7 +17,7 @@ const STRIP = 22;
 const RECORDS_MIN = 40;
 
 /** The state of a replica at the cursor. */
-interface Strip {
+export interface Strip {
   name: string;
   role: string;
   isDown: boolean;
@@ -32,21 +34,27 @@ export function Logs({ report: { recording } }: { report: Report }) {
 }
 
 function PartitionLogs({ recording }: { recording: Recording }) {
-  const chosen = useSignal(mostEventful(recording.partitions));
+  const chosen = useSignal("");
+  const partitions = useMemo(() => {
+    const isListed = ({ name }: Partition) => isInSelection([selectedPartition, name], recording);
+    const listed = recording.partitions.filter(isListed);
+    return listed.length > 0 ? listed : recording.partitions;
+  }, [recording, selectedNode.value, selectedPartition.value]);
+  const usual = useMemo(() => partitions[mostEventful(partitions)]!, [partitions]);
   const [element, width] = useWidth<HTMLDivElement>();
-  const partition = recording.partitions[chosen.value] ?? recording.partitions[0]!;
+  const partition = partitions.find(({ name }) => name === chosen.value) ?? usual;
   return (
     <section class="logs">
       <h3>
         {t("logs-title", { partition: partition.name, time: seconds(cursor.value) })}{" "}
-        {recording.partitions.length > 1 && (
+        {partitions.length > 1 && (
           <select
             aria-label={t("cluster-partition")}
-            value={chosen.value}
-            onChange={(event) => (chosen.value = Number(event.currentTarget.value))}
+            value={partition.name}
+            onChange={(event) => (chosen.value = event.currentTarget.value)}
           >
-            {recording.partitions.map((partition, index) => (
-              <option value={index}>{partition.name}</option>
+            {partitions.map((partition) => (
+              <option>{partition.name}</option>
             ))}
           </select>
         )}
@@ -108,7 +116,7 @@ function mostEventful(partitions: Partition[]): number {
   );
 }
 
-function stripsAt(recording: Recording, partition: Partition, time: number): Strip[] {
+export function stripsAt(recording: Recording, partition: Partition, time: number): Strip[] {
   const sample = lastBefore(recording.samples, time);
   const leaderOf = (epoch: number) => {
     const id = partition.state.is.find((state) => state?.epoch === epoch)?.leader;

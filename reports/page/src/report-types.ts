@@ -172,7 +172,7 @@ partition: Array<number>,
 /**
  * The direct causes of each event, as distances back from that event's index.
  */
-causes: Array<Array<number>>, };
+logger: Array<number>, causes: Array<Array<number>>, };
 
 export type Lane = { 
 /**
@@ -334,7 +334,7 @@ export type Report = { recording: Recording, lanes: Array<Lane>, headline: strin
 /**
  * The event chain of each diagnosis, as event indices.
  */
-chains: Array<Array<number>>, };
+chains: Array<Array<number>>, metrics: Metrics|null, requests: RequestLog|null, mitigations: Array<MitigatedRun> };
 
 /**
  * A ZooKeeper server.
@@ -421,3 +421,9 @@ tallies: Array<[number, number, Tally | null]>, };
  * The records `from..to` were removed from a log.
  */
 export type Truncation = { at: number, from: number, to: number, };
+export type MitigatedRun={change:string,lanes:Array<Lane>};
+export type RequestLog={exchanges:Array<Exchange>,dropped:number};
+export type Exchange={sent:number,ended:number|null,from:string,to:string,api:string,version:number|null,partitions:Array<string>,request:string,response:string|null,errors:Array<string>,repeats:number,last_sent:number};
+export type Metrics={from:number,interval:number,scrapes:number,ready_at:number|null,has_partitions:boolean,definitions:Array<MetricDefinition>,series:Array<Series>};
+export type MetricDefinition={name:string,description:string,is_counter:boolean};
+export type Series={metric:string,node:string,labels:Array<[string,string]>,changes:Array<[number,number|null]>};

@@ -1,7 +1,7 @@
 // Accessors for the recording of a run. Times are in µs. After `decodeReport`, a `Column` is a flat
 // list of pairs: a sample index and the value from that sample onwards.
 
-import type { Bar, Column, Events, Report, Track } from "./report-types";
+import type { Bar, Column, Events, Metrics, Report, Track } from "./report-types";
 
 export type * from "./report-types";
 
@@ -71,6 +71,11 @@ export function columnAt(column: Column, sample: number): number {
     else high = middle;
   }
   return low === 0 ? 0 : column[2 * low - 1]!;
+}
+
+/** The last scrape at or before `time`, or else the first one. */
+export function scrapeAt({ from, interval, scrapes }: Metrics, time: number): number {
+  return Math.max(0, Math.min(Math.floor((time - from) / interval), scrapes - 1));
 }
 
 /** The node, step, client or invariant that an event is about. */

@@ -32,7 +32,11 @@ function toggleProjector(): void {
 
 function parse(hash: string): string[] {
   const [page, ...rest] = hash.slice(1).split("/");
-  return [page || (contents.served ? "run" : "lessons"), rest[0] ?? "", rest[1] ?? ""];
+  return [
+    page || (contents.starts_in_playground ? "run" : "lessons"),
+    rest[0] ?? "",
+    rest[1] ?? "",
+  ];
 }
 
 export function Site() {

@@ -3,6 +3,8 @@
 
 import { useSignal, type Signal } from "@preact/signals";
 
+import { Checkbox } from "./cursor-list";
+import { asButton } from "./keys";
 import { modeOf, render, t } from "./language";
 import { fit, textWidth, useWidth } from "./measure";
 import {
@@ -12,14 +14,20 @@ import {
   seconds,
   type Bar,
   type Lane,
+  type MitigatedRun,
+  type Recording,
   type Report,
 } from "./report";
+import { isInSelection, selectedNode, selectedPartition, subjectOf, toggle } from "./selection";
 import { current, cursor, moveTo, report as shown } from "./state";
 
-const LANE = 24;
-const PARTITION_LANE = 53;
-const BAR = 16;
-const GROUP_GAP = 20;
+/** The heights of a lane, a partition's lane and a bar, and the gap between groups of lanes. */
+const ROOMY = { lane: 24, partitionLane: 53, bar: 16, gap: 20 };
+const DENSE = { lane: 19, partitionLane: 36, bar: 14, gap: 6 };
+/** A dense timeline with more lanes than this hides those in which nothing happens. */
+const DENSE_LANES_MAX = 14;
+/** In a dense timeline, group headings have their own column of this width. */
+const HEADINGS = 100;
 /** The height of a line of text. */
 const TEXT = 14;
 const AXIS = 26;
@@ -34,29 +42,35 @@ interface Layout {
   left: number;
   width: number;
   height: number;
+  bar: number;
+  /** The x coordinate of the lanes' names. */
+  indent: number;
   rows: { lane: Lane; y: number; height: number; name: string; heading: string }[];
   x: (time: number) => number;
 }
 
-function layOut(lanes: Lane[], end: number, width: number): Layout {
+function layOut(lanes: Lane[], end: number, width: number, isDense = false): Layout {
   const isNarrow = width < NARROW;
   const longest = Math.max(...lanes.map((lane) => textWidth(render(lane.name))));
-  const left = isNarrow ? 0 : Math.min(Math.max(NAMES, longest * 1.1 + 16), NAMES_MAX);
+  const sizes = isDense && !isNarrow ? DENSE : ROOMY;
+  const indent = sizes === DENSE ? HEADINGS : 0;
+  const names = Math.min(Math.max(NAMES - indent, longest * 1.1 + 16), NAMES_MAX - indent);
+  const left = isNarrow ? 0 : indent + names;
   let y = AXIS;
   let group = "";
   const rows = lanes.map((lane) => {
     const isFirst = render(lane.group) !== group;
-    if (isFirst && (group !== "" || lane.name)) y += GROUP_GAP;
+    if (isFirst && (group !== "" || lane.name)) y += sizes.gap;
     group = render(lane.group);
-    const name = render(lane.name) || (isFirst ? group : "");
-    const heading = isFirst && lane.name ? group : "";
+    const name = render(lane.name) || (isFirst && !indent ? group : "");
+    const heading = isFirst && (lane.name || indent) ? group : "";
     if (isNarrow && name) y += NAME_ABOVE;
-    const height = lane.minimum === undefined ? LANE : PARTITION_LANE;
+    const height = lane.minimum === undefined ? sizes.lane : sizes.partitionLane;
     y += height;
     return { lane, y: y - height, height, name, heading };
   });
   const x = (time: number) => left + ((width - left) * time) / end;
-  return { left, width, height: y + 6, rows, x };
+  return { left, width, height: y + 6, bar: sizes.bar, indent, rows, x };
 }
 
 interface TimelineProps {
@@ -67,6 +81,8 @@ interface TimelineProps {
   horizon?: Signal<number>;
   /** The time at which this run first differs from the compared run. */
   difference?: number;
+  /** Whether the timeline shares a window with other panels, and follows their selection. */
+  isDense?: boolean;
 }
 
 export function Legend({ report: { lanes, recording } }: { report: Report }) {
@@ -93,32 +109,86 @@ export function Legend({ report: { lanes, recording } }: { report: Report }) {
   );
 }
 
+/** Whether a lane shows no trouble, and no change after the first step. */
+function isQuiet({ bars }: Lane, { steps, end }: Recording): boolean {
+  const from = steps[0]?.at ?? end;
+  const isSteady = (bar: Bar) =>
+    bar.from < from && bar.to === end && ["works", "session", "led"].includes(bar.look);
+  return bars.every((bar) => isSteady(bar) || (bar.to < from && bar.look !== "failure"));
+}
+
+/** The lanes of a dense timeline: failures first, and only what is selected or eventful. */
+function focus(lanes: Lane[], recording: Recording): Lane[] {
+  const isFiltered = selectedNode.value || selectedPartition.value;
+  return lanes.filter((lane) => {
+    const subject = subjectOf(lane, recording);
+    if (isFiltered) return subject ? isInSelection(subject, recording) : lane.bars.length > 0;
+    const isCrowded = lanes.filter((lane) => !lane.is_folded).length > DENSE_LANES_MAX;
+    const isHidden = isCrowded && !lane.operation && (subject || lane.bars.length === 0);
+    return !lane.is_folded && !(isHidden && isQuiet(lane, recording));
+  });
+}
+
+/** Moves the lanes for failures to the top, and adds a mitigated run's lanes after the clients. */
+function arrange(lanes: Lane[], mitigation?: MitigatedRun): Lane[] {
+  const isFailure = (lane: Lane) => lane.bars[0]?.look === "failure";
+  const arranged = lanes.toSorted((a, b) => +isFailure(b) - +isFailure(a));
+  const mitigated = (mitigation?.lanes ?? []).map((lane) => ({
+    ...lane,
+    group: t("timeline-mitigated"),
+    name: lane.name || lane.group,
+  }));
+  const clients = render(mitigation?.lanes[0]?.group ?? "");
+  const after = arranged.findLastIndex((lane) => render(lane.group) === clients);
+  return arranged.toSpliced(after + 1, 0, ...mitigated);
+}
+
 export function Timeline(props: TimelineProps) {
+  const { report, isDense } = props;
   const [element, width] = useWidth<HTMLDivElement>();
   const showsAll = useSignal(false);
-  const all = props.report.lanes;
-  const folded = all.filter((lane) => lane.is_folded).length;
-  const lanes = all.filter((lane) => showsAll.value || !lane.is_folded);
+  const compared = useSignal(-1);
+  const all = report.lanes;
+  const usual = isDense ? focus(all, report.recording) : all.filter((lane) => !lane.is_folded);
+  let lanes = showsAll.value ? all : usual;
+  if (isDense) lanes = arrange(lanes, report.mitigations[compared.value]);
+  const unfold = usual.length < all.length && (
+    <Checkbox isOn={showsAll} label={t("timeline-all-lanes", { count: all.length })} />
+  );
   return (
-    <div class="timeline" ref={element}>
-      {folded > 0 && (
-        <label class="fold">
-          <input
-            type="checkbox"
-            checked={showsAll.value}
-            onChange={() => (showsAll.value = !showsAll.value)}
-          />{" "}
-          {t("timeline-all-clients", { count: folded })}
-        </label>
+    <div class="timeline">
+      <div ref={element}>
+        {width.value > 0 && <Picture {...props} lanes={lanes} width={width.value} />}
+      </div>
+      {(unfold || isDense) && (
+        <div class="tools">
+          {report.mitigations.length > 0 && (
+            <select
+              aria-label={t("timeline-compare")}
+              onChange={(event) => (compared.value = event.currentTarget.selectedIndex - 1)}
+            >
+              <option>{t("timeline-compare")}</option>
+              {report.mitigations.map(({ change }) => (
+                <option>{change}</option>
+              ))}
+            </select>
+          )}
+          {unfold}
+          {isDense && (
+            <details>
+              <summary>{t("timeline-legend")}</summary>
+              <Legend report={report} />
+            </details>
+          )}
+        </div>
       )}
-      {width.value > 0 && <Picture {...props} lanes={lanes} width={width.value} />}
     </div>
   );
 }
 
 function Picture(props: TimelineProps & { lanes: Lane[]; width: number }) {
   const { report, lanes, width, end = report.recording.end, horizon, difference } = props;
-  const layout = layOut(lanes, end, width);
+  const layout = layOut(lanes, end, width, props.isDense);
   const pointTo = (event: PointerEvent) => {
     const box = (event.currentTarget as Element).getBoundingClientRect();
     const share = (event.clientX - box.left - layout.left) / (width - layout.left);
@@ -130,12 +200,16 @@ function Picture(props: TimelineProps & { lanes: Lane[]; width: number }) {
       width={width}
       height={layout.height}
       onPointerDown={(event) => {
+        if ((event.target as Element).matches(".name[role]")) return;
         event.currentTarget.setPointerCapture(event.pointerId);
         pointTo(event);
       }}
-      onPointerMove={(event) => event.buttons === 1 && pointTo(event)}
+      onPointerMove={(event) =>
+        event.currentTarget.hasPointerCapture(event.pointerId) && pointTo(event)
+      }
     >
       <Lanes layout={layout} end={end} horizon={horizon} />
+      <Names layout={layout} recording={props.isDense ? report.recording : undefined} />
       {difference !== undefined && (
         <path
           class="difference"
@@ -197,18 +271,9 @@ function Lanes({
           </>
         );
       })}
-      {layout.rows.map(({ lane, y, height, name, heading }) => {
-        const isAbove = layout.left === 0;
+      {layout.rows.map(({ lane, y, height }) => {
         return (
           <>
-            {heading && (
-              <text class="group" x={0} y={isAbove ? y - NAME_ABOVE - 2 : y - 1}>
-                {heading}
-              </text>
-            )}
-            <text class="name" x={0} y={isAbove ? y - 3 : y + height / 2 + 4}>
-              {isAbove ? name : fit(name, layout.left / 1.1)}
-            </text>
             <line
               class="base"
               x1={layout.left}
@@ -229,6 +294,33 @@ function Lanes({
   );
 }
 
+/** The lanes' names and headings. With a `recording`, a name selects its node or partition. */
+function Names({ layout, recording }: { layout: Layout; recording?: Recording }) {
+  const { left, indent } = layout;
+  return layout.rows.map(({ lane, y, height, name, heading }) => {
+    const nameY = left === 0 ? y - 3 : y + height / 2 + 4;
+    const subject = recording && subjectOf(lane, recording);
+    return (
+      <>
+        {heading && (
+          <text class="group" x={0} y={indent ? nameY : left === 0 ? y - NAME_ABOVE - 2 : y - 1}>
+            {heading}
+          </text>
+        )}
+        <text
+          class="name"
+          x={indent}
+          y={nameY}
+          aria-pressed={subject && subject[0].value === subject[1]}
+          {...(subject && asButton(name, () => toggle(...subject)))}
+        >
+          {left === 0 ? name : fit(name, (left - indent) / 1.1)}
+        </text>
+      </>
+    );
+  });
+}
+
 /** The interval between axis ticks. */
 function tickGap(end: number, layout: Layout): number {
   const most = Math.max(2, Math.floor((layout.width - layout.left) / 90));
@@ -244,7 +336,7 @@ interface BarsProps {
 }
 
 function Bars({ lane, y, height, layout }: BarsProps) {
-  const full = lane.minimum === undefined ? BAR : height - 8;
+  const full = lane.minimum === undefined ? layout.bar : height - 8;
   const top = y + (height - full) / 2;
   const shapes = lane.bars.map((bar, index) => {
     const x = layout.x(bar.from);
@@ -310,7 +402,12 @@ function Shape({ bar, x, width, room, top, full, minimum, y, height }: ShapeProp
   const middle = bar.height === undefined ? top + full / 2 + 4 : top + full - above;
   return (
     <>
-      <rect class={`${bar.look}${broker}`} x={x} width={width} {...box}>
+      <rect
+        class={`${bar.look}${broker}${(bar.height ?? 1) < 1 ? " short" : ""}`}
+        x={x}
+        width={width}
+        {...box}
+      >
         <title>{`${seconds(bar.from)}: ${render(bar.text)}`}</title>
       </rect>
       {text && (

@@ -150,6 +150,54 @@ test("a teacher opens a custom lesson in projector mode", async ({ page }) => {
   await expect(page.locator(".answer b")).toHaveText("No");
 });
 
+testOf("learn")("five servers share the reads, but not the writes", async ({ page }) => {
+  await page.emulateMedia({ reducedMotion: "reduce" });
+  // A read takes two messages. For a write, the leader exchanges three with each follower, and
+  // two with the client or with the follower that forwards it.
+  for (const [step, counts] of [
+    [1, ["67", "67", "67"]],
+    [2, ["40", "40", "40", "40", "40"]],
+    [3, ["400", "400", "733"]],
+    [4, ["360", "360", "360", "360", "1,320"]],
+  ] as const) {
+    await page.evaluate((hash) => (location.hash = hash), `#lesson/are-five-faster/${step}`);
+    await expect(page.locator(".bars td")).toHaveText([...counts]);
+  }
+});
+
+testOf("learn")("a lesson's grid shows the truncated record", async ({ page }) => {
+  await page.emulateMedia({ reducedMotion: "reduce" });
+  await page.evaluate(() => (location.hash = "#lesson/truncation-needs-epochs/4"));
+  const row = page.locator(".offsets tr", { hasText: "kafka-3" });
+  await expect(row.locator(".is-committed")).toHaveCount(4);
+  await expect(row.locator("td").nth(4)).toHaveClass("was-truncated");
+  await expect(page.locator(".node:has(.highlight) .title")).toHaveText([/1/, /2/, /3/]);
+});
+
+testOf("learn")("the winner of an election is not shown without a quorum", async ({ page }) => {
+  await page.emulateMedia({ reducedMotion: "reduce" });
+  await page.evaluate(() => (location.hash = "#lesson/a-raft-election/3"));
+  await expect(page.locator(".node.is-leads")).toHaveCount(1);
+  const states = new Set<string>();
+  for (let notch = 100; notch <= 200; notch += 2) {
+    await page.getByRole("slider").fill(`${notch}`);
+    states.add((await page.locator(".gauges p").innerText()).split(/[:,] /)[1]!);
+    const leader = page.locator(".node.is-leads");
+    if (await leader.count()) expect(await leader.locator(".is-committed").count()).not.toBe(0);
+  }
+  expect([...states]).toEqual(["no leader", "a new leader is waiting for its followers", "quorum"]);
+});
+
+testOf("ui")("the playground's controls change its cluster", async ({ page }) => {
+  await page.getByLabel("Brokers").selectOption("2");
+  await expect(page.locator(".node.brokers")).toHaveCount(2);
+  await expect(page.getByLabel("Replication factor")).toHaveValue("2");
+  await page.getByRole("combobox", { name: /^Kafka/ }).selectOption("3.9-zookeeper");
+  await page.getByLabel("ZooKeeper servers").selectOption("5");
+  await expect(page.locator(".node.servers .title")).toHaveText(Array(5).fill(/^zk-/));
+  await expect(page.locator(".node.brokers")).toHaveCount(2);
+});
+
 const names = readdirSync(LESSONS).filter((name) => name.endsWith(".lesson.toml"));
 testOf("learn")("every lesson fits a phone, with its diagram above the fold", async ({ page }) => {
   await page.setViewportSize({ width: 390, height: 844 });
@@ -160,7 +208,7 @@ testOf("learn")("every lesson fits a phone, with its diagram above the fold", as
   expect(lessons).toHaveLength(names.length);
   for (const lesson of lessons) {
     await openStep(page, `${lesson}/1`);
-    await expect(page.locator(".node").first()).toBeInViewport();
+    await expect(page.locator(".node, .bars").first()).toBeInViewport();
     await expectToFit(page);
     await page.evaluate((hash) => (location.hash = hash), `${lesson}/end`);
     await expect(page.locator(".challenge")).toBeVisible();

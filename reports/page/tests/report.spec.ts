@@ -2,6 +2,10 @@ import { expect, test, type Page } from "@playwright/test";
 
 import { address } from "./make-reports";
 
+async function open(page: Page, tab: string): Promise<void> {
+  await page.getByRole("navigation", { name: "Panels" }).getByRole("button", { name: tab }).click();
+}
+
 /** The time label that each panel shows. */
 async function times(page: Page): Promise<string[]> {
   const texts = await page.locator(".cluster h3, .logs h3, .cursor text, output").allTextContents();
@@ -23,6 +27,7 @@ test("a passing run shows its summary without any interaction", async ({ page })
 
 test("the cursor moves all panels", async ({ page }) => {
   await page.goto(address("passing"));
+  await open(page, "Replicas");
   const timeline = page.locator(".timeline svg");
   const before = await times(page);
   expect(new Set(before).size).toBe(1);
@@ -31,6 +36,7 @@ test("the cursor moves all panels", async ({ page }) => {
   const after = await times(page);
   expect(new Set(after).size).toBe(1);
   expect(after[0]).not.toBe(before[0]);
+  await open(page, "Logs");
   await expect(page.locator("[aria-current=time]")).toContainText("sets the ISR");
 });
 
@@ -45,6 +51,7 @@ test("a killed broker is shown as down while its session is still open", async (
 
 test("an outage is explained by its causal chain", async ({ page }) => {
   await page.goto(address("passing"));
+  await open(page, "Logs");
   await page.getByRole("button", { name: /^Why: produce\(p1\) recovers/ }).click();
   const causes = page.getByRole("list", { name: "Causes" }).getByRole("button");
   const expected = [/kill kafka/, /expires session/, /dead brokers/, /the old leader is offline/];
@@ -67,6 +74,7 @@ test("a failing run shows the violated guarantee and the lost records", async ({
   const headline = await page.getByRole("heading", { level: 1 }).innerText();
   expect(headline).toMatch(/^\d+ acknowledged records were lost/);
   await page.locator("dt.failure + dd").getByRole("link").last().click();
+  await open(page, "Replicas");
   // The old leader has the lost records; the other two replicas do not.
   await expect(page.locator(".strips .lost")).toHaveCount(1);
   await expect(page.locator(".strips .missing")).toHaveCount(2);
@@ -87,21 +95,118 @@ test("everything works with the keyboard alone", async ({ page }) => {
   await page.keyboard.press("w");
   await expect(page.getByRole("list", { name: "Causes" })).toContainText("kill kafka");
   await page.keyboard.press("/");
-  await page.keyboard.type("controller");
+  await expect(page.getByRole("searchbox")).toBeFocused();
+  await page.keyboard.type("becomes the controller");
   await expect(page.locator(".event")).toHaveCount(1);
   await page.keyboard.press("Escape");
   await page.keyboard.press("End");
   expect((await times(page))[0]).toBe("90.000 s");
 });
 
-test("the report fits a 320-pixel screen", async ({ page }) => {
-  await page.setViewportSize({ width: 320, height: 640 });
-  for (const report of ["passing", "failing"] as const) {
+test("all panels are visible at 1440 × 900 without scrolling", async ({ page }) => {
+  await page.setViewportSize({ width: 1440, height: 900 });
+  for (const report of ["passing", "failing", "large"] as const) {
     await page.goto(address(report));
-    await expect(page.locator(".timeline svg")).toBeVisible();
-    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(320);
+    for (const panel of ["h1", ".timeline", ".cluster", ".tabs", ".cursor-bar"]) {
+      await expect(page.locator(panel)).toBeInViewport({ ratio: 1 });
+    }
+    expect((await page.locator(".tabs").boundingBox())!.height).toBeGreaterThan(300);
+    expect(await page.evaluate(() => document.documentElement.scrollHeight)).toBe(900);
   }
 });
+
+test("charts show the values at the cursor, and move the cursor", async ({ page }) => {
+  await page.goto(`${address("passing")}#t=10`);
+  await page.keyboard.press("2");
+  const chart = page.locator(".chart", { hasText: "UnderReplicatedPartitions" });
+  const values = chart.locator(".legend b");
+  await expect(values).toHaveText(["0", "0", "0"]);
+  // The dead leader reports nothing, and no other broker reports its partition yet.
+  await page.goto(`${address("passing")}#t=20`);
+  await expect(values.filter({ hasText: "–" })).toHaveCount(1);
+  await expect(values.filter({ hasText: "0" })).toHaveCount(2);
+  await chart.locator(".plot").click();
+  await expect(values.filter({ hasText: "1" })).toHaveCount(1);
+  expect(parseFloat((await times(page))[0]!)).toBeCloseTo(42, -1);
+});
+
+test("selecting a node or a partition filters every panel", async ({ page }) => {
+  await page.goto(address("passing"));
+  await page
+    .locator(".cluster")
+    .getByRole("button", { name: /^kafka-3/ })
+    .press("Enter");
+  await expect(page.locator(".timeline .name[role]")).toHaveText(["kafka-3", "orders-0"]);
+  const texts = async (tab: string, selector: string) => {
+    await open(page, tab);
+    await expect(page.locator(selector).first()).toBeVisible();
+    return page.locator(selector).allTextContents();
+  };
+  expect(new Set(await texts("Logs", ".event.kind- b"))).toEqual(new Set(["kafka-3"]));
+  for (const route of await texts("Requests", ".route")) expect(route).toContain("kafka-3");
+  expect((await texts("Metrics", ".chart .legend")).join()).not.toMatch(/kafka-[12]|p1/);
+
+  await page.keyboard.press("Escape");
+  await page.locator(".timeline").getByRole("button", { name: "orders-0" }).click();
+  await expect(page.getByLabel("Filter by node")).toHaveValue("");
+  await expect(page.locator(".timeline .name", { hasText: "zk-" })).toHaveCount(0);
+  expect(await texts("Metrics", ".chart h4")).toContain("kafka_topic_partition_in_sync_replica");
+  for (const line of await texts("Logs", ".event.kind-")) expect(line).toContain("orders-0");
+  expect(await texts("Requests", ".what b")).not.toContain("ApiVersions");
+});
+
+test("a request opens with its response", async ({ page }) => {
+  await page.goto(address("passing"));
+  await open(page, "Requests");
+  await page.getByLabel("only errors").check();
+  await page.getByRole("searchbox").fill("p1");
+  await page
+    .getByRole("button", { name: /connection refused/ })
+    .first()
+    .click();
+  await expect(page.locator(".node.is-down")).toHaveCount(1);
+  await page.getByLabel("only errors").uncheck();
+  await page
+    .getByRole("button", { name: /Produce/ })
+    .first()
+    .click();
+  await expect(page.locator(".requests dd")).toHaveText([/acks=-1/, /base_offset=/]);
+});
+
+test("the violation button shows the violation and its causes", async ({ page }) => {
+  await page.goto(`${address("failing")}#t=50`);
+  await page.getByRole("button", { name: /^Violation at/ }).click();
+  await expect(page.locator("[aria-current=time]")).toContainText("acknowledged-before-committed");
+  await expect(page.getByRole("list", { name: "Causes" })).toBeVisible();
+  expect(parseFloat((await times(page))[0]!)).toBeLessThan(5);
+});
+
+test("a mitigation is compared with the original run", async ({ page }) => {
+  await page.goto(address("passing"));
+  const widths = () =>
+    page
+      .locator(".timeline rect.stopped")
+      .evaluateAll((bars) => bars.map((bar) => Number(bar.getAttribute("width"))));
+  await expect.poll(widths).toHaveLength(2);
+  await page.getByLabel("Compare with a mitigation").selectOption({ index: 1 });
+  await expect.poll(widths).toHaveLength(4);
+  const [original, , mitigated] = await widths();
+  expect(mitigated).toBeLessThan(0.8 * original!);
+});
+
+for (const width of [320, 390]) {
+  test(`every tab fits a ${width}-pixel screen`, async ({ page }) => {
+    await page.setViewportSize({ width, height: 640 });
+    for (const report of ["passing", "failing"] as const) {
+      await page.goto(address(report));
+      await expect(page.locator(".timeline svg")).toBeVisible();
+      for (const tab of ["Summary", "Metrics", "Logs", "Requests", "Replicas"]) {
+        await open(page, tab);
+        expect(await page.evaluate(() => document.documentElement.scrollWidth), tab).toBe(width);
+      }
+    }
+  });
+}
 
 test.describe("without JavaScript", () => {
   test.use({ javaScriptEnabled: false });
@@ -115,21 +220,16 @@ test.describe("without JavaScript", () => {
 
 test("the report layout scales to a large cluster", async ({ page }) => {
   await page.goto(address("large"));
-  const { y } = (await page.locator(".timeline svg").boundingBox())!;
-  expect(y).toBeLessThan(2 * page.viewportSize()!.height);
   await expect(page.locator(".groups tr").first()).toContainText(
     "topic-0still unavailable at the end",
   );
+  await open(page, "Replicas");
   await expect(page.locator(".logs h3")).toContainText("Replicas of topic-");
-  const marks = page.locator(".node.brokers");
-  await page.goto(`${address("large")}#t=20`);
-  await expect(marks).toHaveCount(12);
-  const fills = await marks.evaluateAll((all) =>
-    all.map((node) => getComputedStyle(node).getPropertyValue("--broker")),
-  );
-  expect(new Set(fills).size).toBe(12);
+  await expect(page.locator(".tiles .brokers")).toHaveCount(12);
+  await expect(page.locator(".tiles .is-down")).toHaveText(/kafka-1/);
+  await expect(page.locator(".timeline .name", { hasText: "kafka-" })).toHaveText(["kafka-1"]);
   const lanes = page.locator(".timeline .name", { hasText: "produce(" });
   await expect(lanes).toHaveCount(0);
-  await page.getByLabel("a lane for each of the 41 clients").check();
+  await page.getByLabel(/all \d+ lanes/).check();
   await expect(lanes).toHaveCount(40);
 });

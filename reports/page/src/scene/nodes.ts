@@ -40,6 +40,8 @@ export interface Node {
   id: string;
   host: number;
   tier: "servers" | "brokers" | "clients";
+  /** Whether a server is a KRaft controller instead of a ZooKeeper server. */
+  isController?: boolean;
   /** The text inside the node's circle. */
   mark: string;
   look: "leads" | "follows" | "starting" | "paused" | "down" | "trouble";
@@ -167,6 +169,10 @@ function serverNode(server: Server, moment: Moment): Node {
     id: server.name,
     host: server.host,
     tier: "servers",
+    isController: moment.recording.ensembles.some(
+      ({ is_kraft, servers }) =>
+        is_kraft && servers.includes(moment.recording.servers.indexOf(server)),
+    ),
     mark: markOf(server.name),
     look: lookOf(state),
     role: t(`state-${state}`),
@@ -274,7 +280,14 @@ function isSplitBrain({ servers, events }: Recording, time: number): boolean {
 function serverLog(server: Server, { recording, time, sample }: Moment): Log {
   const peers = isSplitBrain(recording, time) ? [server] : sameKindAs(server, recording);
   const longest = Math.max(...peers.map((peer) => columnAt(peer.log_end, sample)));
-  const [end, committed] = [columnAt(server.log_end, sample), columnAt(server.committed, sample)];
+  const end = columnAt(server.log_end, sample);
+  // A new Raft leader has no high watermark yet, but its committed entries stay committed.
+  let committed = columnAt(server.committed, sample);
+  if (committed === 0 && valueAt(server.state, time) === "leading") {
+    const isEarlier = (value: number, index: number, column: number[]) =>
+      index % 2 === 1 && column[index - 1]! <= sample && value > 0;
+    committed = server.committed.findLast(isEarlier) ?? 0;
+  }
   const loss = lossOfQuorum(recording, time);
   return logOf(end, committed, longest, (offset) => {
     if (offset < end) return { isCommitted: offset < committed };

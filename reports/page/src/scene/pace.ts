@@ -24,6 +24,8 @@ export interface Scene {
   from: number;
   to: number;
   show: Purpose[];
+  /** The nodes to highlight. */
+  about: string[];
 }
 
 /** A message with its start and end in screen time. */
@@ -47,7 +49,7 @@ export class Pace {
   /** If `speed` is given, in simulated seconds per second, playback runs at that constant rate. */
   constructor(report: Report, scene: Scene | undefined, speed?: number) {
     const { recording } = report;
-    const { from, to, show } = scene ?? { from: 0, to: recording.end, show: ["votes"] };
+    const { from, to, show } = scene ?? { from: 0, to: recording.end, show: ["votes" as Purpose] };
     const flights = movementOf(recording).flights.filter(
       (flight) => flight.start >= from && flight.start < to,
     );

@@ -38,7 +38,7 @@ const CUTS_MAX = 24;
 export interface Hands {
   selected: string;
   onNode: (id: string) => void;
-  onLink: (from: string, to: string, isCut: boolean) => void;
+  onLink?: (from: string, to: string, isCut: boolean) => void;
 }
 
 interface PictureProps {
@@ -114,7 +114,7 @@ export function Picture({ report, pace, width, zoom, hands, onMessage }: Picture
   );
 }
 
-function describe({ id, role, note, look }: Node): string {
+export function describe({ id, role, note, look }: Node): string {
   const text = look === "down" ? t("state-down") : [role, note].filter(Boolean).join(", ");
   return `${id}: ${text}`;
 }
@@ -178,6 +178,7 @@ function NodeView({ node, place, hands }: NodeProps) {
           height={ring + textHeight}
         />
       )}
+      {scene.value?.about.includes(id) && <circle class="highlight" r={ring + 9} />}
       <circle class="target" r={ring + 3} />
       {timer && <circle class="track" r={ring} />}
       {timer && (
@@ -189,7 +190,7 @@ function NodeView({ node, place, hands }: NodeProps) {
           transform="rotate(-90)"
         />
       )}
-      <circle class="body" r={radius} />
+      <Body node={node} />
       <text class="mark" y={6}>
         {look === "down" ? "✕" : look === "paused" ? "❙❙" : node.mark}
       </text>
@@ -215,6 +216,15 @@ function NodeView({ node, place, hands }: NodeProps) {
       </g>
     </g>
   );
+}
+
+/** A broker is a square, a KRaft controller a diamond, and a ZooKeeper server a hexagon. */
+function Body({ node: { tier, isController } }: { node: Node }) {
+  if (tier === "clients") return <circle class="body" r={RADIUS.clients} />;
+  if (tier === "brokers")
+    return <rect class="body" x={-20} y={-20} width={40} height={40} rx={6} />;
+  const path = isController ? "M0 -26L26 0L0 26L-26 0z" : "M0 -25l22 12.5v25L0 25l-22 -12.5v-25z";
+  return <path class="body" d={path} stroke-linejoin="round" />;
 }
 
 function countText({ text, part, whole, isEnough }: NonNullable<Node["count"]>, room: number) {
@@ -285,7 +295,8 @@ interface LinksProps {
  * draws all of that node's links instead.
  */
 function Links({ nodes, places, tears, isCut, hands }: LinksProps) {
-  const selected = nodes.find((node) => node.id === hands?.selected);
+  const onLink = hands?.onLink;
+  const selected = onLink && nodes.find((node) => node.id === hands.selected);
   const links = (selected ? [selected] : nodes).flatMap((from) =>
     nodes.flatMap((to) => {
       const isShown = selected
@@ -304,16 +315,16 @@ function Links({ nodes, places, tears, isCut, hands }: LinksProps) {
     const hasArrow = selected !== undefined || !isCut(to, from);
     const [tip, before, middle] = [way.at(0.93), way.at(0.9), way.at(0.5)];
     const angle = (Math.atan2(tip.y - before.y, tip.x - before.x) * 180) / Math.PI;
-    const button = hands && asButton(label, () => hands.onLink(from.id, to.id, cut));
+    const button = onLink && asButton(label, () => onLink(from.id, to.id, cut));
     return (
       <g key={`${from.id} ${to.id}`} class={`link ${cut ? "cut" : ""}`} {...button}>
-        {hands && <title>{label}</title>}
-        {hands && !hasArrow && <path class="target" d={way.path} />}
+        {onLink && <title>{label}</title>}
+        {onLink && !hasArrow && <path class="target" d={way.path} />}
         <path d={way.path} />
         {cut && <Cross at={middle} />}
         {hasArrow && (
           <g transform={`translate(${tip.x} ${tip.y}) rotate(${angle})`}>
-            {hands && <circle r={10} />}
+            {onLink && <circle r={10} />}
             <path class="cross" d="M-2 -4l4 4l-4 4" />
           </g>
         )}

@@ -5,7 +5,7 @@ use locales::{Message, Phrase, message, phrase};
 use report::recording::{
     Broker, BrokerState, Ensemble, Loss, Partition, Recording, Server, ServerState, Step, StepKind,
 };
-use report::run::{Outage, Run};
+use report::run::{Outage, Run, Violation};
 use report::style::format_length;
 use report::time::Micros;
 use serde::Serialize;
@@ -114,6 +114,27 @@ pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
         let name = message!("and-more", "and {more} more");
         lanes.push(Lane { name, ..lane(PARTITIONS, "", Vec::new()) });
     }
+    lanes.extend(lost_records(recording));
+    lanes.extend(violations(run));
+    lanes
+}
+
+/// The lanes for outages and lost records. Violations are omitted, because a scenario's
+/// expectations do not apply to a changed run.
+pub fn impact_lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
+    let clients = clients(run, recording).into_iter().filter(|lane| !lane.is_folded);
+    let mut lanes = Vec::from_iter(clients.chain(lost_records(recording)));
+    for lane in &mut lanes {
+        lane.bars.retain(|bar| bar.look != "expected");
+        lane.bars
+            .iter_mut()
+            .filter(|bar| bar.look == "unexpected")
+            .for_each(|bar| bar.look = "stopped");
+    }
+    lanes
+}
+
+fn lost_records(recording: &Recording) -> Option<Lane> {
     let losses = recording.partitions.iter().flat_map(|partition| {
         let mark =
             |loss: &Loss| Bar::new(loss.at, loss.at, "failure", Message::verbatim(&partition.name));
@@ -121,17 +142,16 @@ pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
     });
     let mut losses: Vec<_> = losses.collect();
     losses.sort_by_key(|loss| loss.from);
-    lanes.extend((!losses.is_empty()).then(|| lane(LOST_RECORDS, "", losses)));
-    if !run.violations.is_empty() {
-        let failure =
-            |at: u64, invariant: &str| Bar::new(at, at, "failure", Message::verbatim(invariant));
-        let failures = run
-            .violations
-            .iter()
-            .map(|violation| failure(violation.at.micros(), &violation.invariant));
-        lanes.push(lane(VIOLATIONS, "", failures.collect()));
-    }
-    lanes
+    (!losses.is_empty()).then(|| lane(LOST_RECORDS, "", losses))
+}
+
+fn violations(run: &Run) -> Option<Lane> {
+    let mark = |violation: &Violation| {
+        let at = violation.at.micros();
+        Bar::new(at, at, "failure", Message::verbatim(&violation.invariant))
+    };
+    let marks = Vec::from_iter(run.violations.iter().map(mark));
+    (!marks.is_empty()).then(|| lane(VIOLATIONS, "", marks))
 }
 
 fn lane(group: Phrase, name: &str, bars: Vec<Bar>) -> Lane {

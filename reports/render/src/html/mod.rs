@@ -11,7 +11,9 @@ mod lanes;
 mod picture;
 
 use report::known::UNEXPLAINED;
+use report::metrics::Metrics;
 use report::recording::Recording;
+use report::requests::RequestLog;
 use report::run::{Outage, Run, Verdict};
 use report::run_data;
 use report::style::{format_length, format_seconds, pluralize};
@@ -21,7 +23,7 @@ use serde::Serialize;
 
 use crate::text;
 use client_groups::{ClientGroup, ClientRow, Impact};
-use lanes::{Lane, lanes};
+use lanes::{Lane, impact_lanes, lanes};
 
 /// The HTML template, built from `reports/page`.
 const PAGE: &str = include_str!("page.html");
@@ -40,6 +42,17 @@ pub struct PageData<'r> {
     headline: String,
     /// The event chain of each diagnosis, as event indices.
     chains: Vec<&'r [usize]>,
+    metrics: Option<Metrics>,
+    requests: Option<&'r RequestLog>,
+    mitigations: Vec<MitigatedRun<'r>>,
+}
+
+/// What clients see if the run is repeated with a mitigation.
+#[derive(Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+struct MitigatedRun<'r> {
+    change: &'r str,
+    lanes: Vec<Lane>,
 }
 
 impl<'r> PageData<'r> {
@@ -48,7 +61,23 @@ impl<'r> PageData<'r> {
         let recording = run_data::recording(run)?;
         let headline = findings::findings(run).headline;
         let chains = run.diagnoses.iter().map(|diagnosis| &diagnosis.chain[..]).collect();
-        Some(Self { recording, lanes: lanes(run, recording), headline, chains })
+        let mut metrics = run_data::metrics(run).cloned();
+        if let Some(metrics) = &mut metrics {
+            // These counts change at every scrape, and would be most of the report's size.
+            metrics.series.retain(|series| series.label("error") != Some("NONE"));
+        }
+        let mitigations = run_data::mitigated_runs(run).iter().filter_map(|(change, run)| {
+            Some(MitigatedRun { change, lanes: impact_lanes(run, run_data::recording(run)?) })
+        });
+        Some(Self {
+            recording,
+            lanes: lanes(run, recording),
+            headline,
+            chains,
+            metrics,
+            requests: run_data::requests(run),
+            mitigations: mitigations.collect(),
+        })
     }
 
     /// The timeline as SVG. The embedding page must include the report's stylesheet.
@@ -110,6 +139,15 @@ fn word(verdict: Verdict) -> &'static str {
 pub fn escape(text: &str) -> String {
     let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     text.replace('"', "&quot;")
+}
+
+/// Escapes text, and marks up the parts between backticks as code.
+fn with_code(text: &str) -> String {
+    let part = |(index, part): (usize, &str)| match index % 2 {
+        0 => part.to_owned(),
+        _ => format!("<code>{part}</code>"),
+    };
+    escape(text).split('`').enumerate().map(part).collect()
 }
 
 /// Writes the static content of the report.
@@ -198,7 +236,7 @@ impl Writer<'_> {
         self.known_issues();
         for fields in findings.fields.chunk_by(|field, other| field.0 == other.0) {
             let label = fields[0].0;
-            let fields: Vec<_> = fields.iter().map(|(_, field)| escape(field)).collect();
+            let fields: Vec<_> = fields.iter().map(|(_, field)| with_code(field)).collect();
             self.html.push_str(&format!("<dt>{label}</dt><dd>{}</dd>", fields.join("<br>")));
         }
         self.caveats();
@@ -329,8 +367,7 @@ impl Writer<'_> {
         }
         let more = self.run.violations.len().saturating_sub(VIOLATIONS_MAX);
         if more > 0 {
-            self.html
-                .push_str(&format!("<dt></dt><dd>and {more} more (see the events below)</dd>"));
+            self.html.push_str(&format!("<dt></dt><dd>and {more} more (see the logs)</dd>"));
         }
     }
 

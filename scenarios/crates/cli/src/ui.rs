@@ -66,7 +66,13 @@ pub struct ServerArgs {
 pub fn ui(args: &UiArgs) -> Exit {
     exit_of(load(args).and_then(|playground| {
         let options = args.target.import.without_secrets(&playground.cluster).words();
-        let backend = Backend { served: Some(playground), options, seed: args.seed };
+        let UiArgs { files, seed, target, .. } = args;
+        let is_default = files.is_empty()
+            && target.files().is_empty()
+            && target.kafka_versions.is_empty()
+            && seed.is_none();
+        let served = (!is_default).then_some(playground);
+        let backend = Backend { starts_in_playground: true, served, options, seed: *seed };
         args.server.serve(backend, library::lessons())
     }))
 }

@@ -21,7 +21,10 @@ pub(super) enum Language {
 #[serde(deny_unknown_fields)]
 pub(super) struct LessonFile {
     pub title: Text,
+    /// The title of the chapter that starts with this lesson.
+    pub chapter: Option<Text>,
     pub minutes: u32,
+    pub picture: Option<Picture>,
     /// The key takeaway of the lesson.
     pub rule: Text,
     pub source: Option<String>,
@@ -31,6 +34,18 @@ pub(super) struct LessonFile {
     /// from the file's source text.
     #[serde(default, skip_serializing, rename = "variants")]
     _variants: SortedMap<String, toml::Table>,
+}
+
+/// A picture that suits the lesson's subject.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Picture {
+    /// A grid of each replica's offsets and epochs.
+    Offsets,
+    /// The lag of consumer groups.
+    Lag,
+    /// The number of messages that each server handles. It replaces the cluster diagram.
+    Work,
 }
 
 /// A lesson step: one concept, and the time range of a run that illustrates it.
@@ -133,6 +148,7 @@ pub(super) struct Solution {
 impl LessonFile {
     pub fn texts(&self) -> Vec<&Text> {
         let mut texts = vec![&self.title, &self.rule];
+        texts.extend(&self.chapter);
         for step in &self.steps {
             texts.push(&step.text);
             texts.extend(

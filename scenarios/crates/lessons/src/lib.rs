@@ -7,10 +7,10 @@ pub mod playground;
 
 use cluster::diagnostic::Diagnostic;
 use import::Source;
-use machine::Instant;
+use machine::{Duration, Instant};
 use report::run::Run;
 use report::run_data;
-use runner::{RunObserver, TrafficWindow};
+use runner::{RunObserver, ScrapeOptions, TrafficWindow};
 use scenario::ScenarioError;
 
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ use toml::de::DeTable;
 
 use crate::playground::{Fork, Playground};
 use examiner::Examiner;
-use file::{Challenge, LessonFile, LessonStep, quoted};
+use file::{Challenge, LessonFile, LessonStep, Picture, quoted};
 
 /// The two files of a lesson.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -126,6 +126,11 @@ impl Lesson {
         let traffic = Some(TrafficWindow::complete(Instant::ZERO));
         let mut observer =
             RunObserver { builds_recording: true, traffic, ..RunObserver::default() };
+        if self.file.picture == Some(Picture::Lag) {
+            let interval = Duration::from_millis(200);
+            observer.scrapes =
+                Some(ScrapeOptions { interval, skips_startup: false, has_partitions: true });
+        }
         let (run, _) = playground.run(&Fork::default(), seed, &mut observer)?;
         let traffic = run_data::recording(&run).and_then(|recording| recording.traffic.as_ref());
         let end = Instant::from_micros(traffic.expect("the run was recorded").until);

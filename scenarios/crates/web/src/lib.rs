@@ -17,7 +17,6 @@ use render::html::{self, PageData};
 use report::run::Run;
 use report::run_data;
 use runner::{RunObserver, TrafficWindow};
-use scenario::kafka_variant::KafkaVariant;
 use scenario::{ScenarioError, record};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -67,8 +66,6 @@ enum Request {
 enum Subject {
     /// The scenario that `rehearsal ui` loaded, if it depends on local files.
     Served,
-    /// The default cluster of `rehearsal ui`, on this Kafka version.
-    Kafka(String),
     Scenario(String),
     Files(Vec<Source>),
     Challenge {
@@ -91,7 +88,9 @@ pub struct Contents {
 /// Handles requests from the web UI.
 #[derive(Debug, Default)]
 pub struct Backend {
-    /// The scenario that `rehearsal ui` loaded.
+    /// Whether the first page is the playground instead of the lessons.
+    pub starts_in_playground: bool,
+    /// The scenario that `rehearsal ui` loaded. Without one, the page sets up its own cluster.
     pub served: Option<Playground>,
     /// The command-line options needed to import the served cluster files.
     pub options: Vec<String>,
@@ -107,8 +106,11 @@ impl Backend {
     pub fn page(&self, contents: &Contents) -> Result<String, ScenarioError> {
         let lesson = |source| {
             let lesson = json!(Lesson::parse(source)?);
-            let [name, title, minutes] = ["name", "title", "minutes"].map(|key| &lesson[key]);
-            Ok(json!({ "name": name, "title": title, "minutes": minutes, "source": source }))
+            let mut entry = json!({ "source": source });
+            for key in ["name", "title", "chapter", "minutes"] {
+                entry[key] = lesson[key].clone();
+            }
+            Ok(entry)
         };
         let library_entry = |source: &String| {
             let scenario = scenario::parse(source, "library")?;
@@ -134,12 +136,14 @@ impl Backend {
         });
         let site = json!({
             "version": env!("CARGO_PKG_VERSION"),
+            "starts_in_playground": self.starts_in_playground,
             "served": subject,
             "simulator": contents.simulator,
             "lessons": lessons,
             "library": library,
         });
-        Ok(html::served_page(served.map_or("Lessons", |name| name), &json!({ "site": site })))
+        let first_page = if self.starts_in_playground { "Playground" } else { "Lessons" };
+        Ok(html::served_page(served.map_or(first_page, |name| name), &json!({ "site": site })))
     }
 
     /// Handles a JSON request and returns a JSON response. Errors are returned as `{"error":
@@ -233,12 +237,6 @@ impl Backend {
         match subject {
             Subject::Served => {
                 self.served.clone().ok_or_else(|| invalid("this link needs `rehearsal ui`"))
-            }
-            Subject::Kafka(name) => {
-                let kafka_variant = name
-                    .parse::<KafkaVariant>()
-                    .map_err(|_| invalid(format!("unknown Kafka version `{name}`")))?;
-                Playground::of_cluster(&[], None)?.on_kafka(kafka_variant)
             }
             Subject::Scenario(source) => Playground::of_scenario(&source, "scenario.toml"),
             Subject::Files(files) => match &files[..] {

@@ -6,9 +6,10 @@ use cluster::{Cluster, Origin, Property};
 use invariants::blockers::Blocker;
 use machine::{Duration, SortedMap, SortedSet};
 use report::diagnosis::{Diagnosis, Mitigation, Outcome, Subject};
-use report::run::ExecutedStep;
+use report::run::{ExecutedStep, Run};
 use report::style::format_bytes;
 use report::time::Micros;
+use runner::RunObserver;
 use runner::deploy::PlatformKill;
 use runner::invariant_list::EXPECT;
 use scenario::action::ActionKind;
@@ -22,7 +23,7 @@ use super::rules::{self, DecidingBlocker, MIN_IN_SYNC, REPLICA_LAG, Setting, UNC
 
 /// Something that an operator can change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Change {
+pub(super) enum Change {
     /// The step performs a controlled shutdown instead of killing its nodes.
     ControlledShutdown {
         step: String,
@@ -91,7 +92,7 @@ pub(super) fn find(
     diagnosis: &Diagnosis,
     deciding_blockers: &[DecidingBlocker],
     reruns: &mut Reruns<'_>,
-) -> Vec<Mitigation> {
+) -> Vec<(Mitigation, Change)> {
     let run = reruns.run;
     let steps: Vec<_> = diagnosis.steps().into_iter().map(|index| &run.steps[index]).collect();
     let mut deciding_blockers: Vec<_> = deciding_blockers.iter().collect();
@@ -158,10 +159,20 @@ pub(super) fn find(
             && !causes_new_violation(&rerun, &original, &change)
             && is_robust(&change, diagnosis.subject, reruns) == Some(true)
         {
-            mitigations.push(Mitigation::new(description, before, after, change.trade_off()));
+            let mitigation = Mitigation::new(description, before, after, change.trade_off());
+            mitigations.push((mitigation, change));
         }
     }
     mitigations
+}
+
+/// Runs the plan with a change, and records the run for comparison in the HTML report.
+pub(super) fn record(change: &Change, plan: &Plan, cluster: &Cluster) -> (String, Run) {
+    let mut plan = plan.clone();
+    let mut cluster = cluster.clone();
+    change.apply(&mut plan, &mut cluster);
+    let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
+    (change.to_string(), runner::run(&plan, &cluster, &mut observer))
 }
 
 /// Whether a change is no worse with other seeds, and harmless in a fault-free run. Returns `None`

@@ -17,6 +17,7 @@ use cluster::Cluster;
 use machine::Instant;
 use report::diagnosis::{Diagnosis, Reason, Subject};
 use report::run::Run;
+use report::run_data;
 use report::time::{Micros, duration};
 use runner::deploy::Deployment;
 use runner::{RunObserver, outages};
@@ -44,6 +45,8 @@ pub fn diagnose(run: &mut Run, plan: &Plan, cluster: &Cluster, deployment: Deplo
 
     let mut reruns = Reruns::new(run, plan, cluster);
     let mut diagnoses = Vec::new();
+    let mut mitigated_runs = Vec::new();
+    let is_for_report = run_data::recording(run).is_some() && run_data::metrics(run).is_some();
     for (subject, mut deciding_blockers) in subjects.into_iter().zip(deciding_blockers) {
         let reason = |blocker: &DecidingBlocker| {
             Reason::new(blocker.rule.clone(), duration(blocker.lasted.as_micros()))
@@ -53,10 +56,16 @@ pub fn diagnose(run: &mut Run, plan: &Plan, cluster: &Cluster, deployment: Deplo
             mitigations::retain_deciding(&mut deciding_blockers, subject, &mut reruns);
         diagnosis.reasons = deciding_blockers.iter().map(reason).collect();
         diagnosis.chain = chain::of(&diagnosis, run);
-        diagnosis.mitigations = mitigations::find(&diagnosis, &deciding_blockers, &mut reruns);
+        for (mitigation, change) in mitigations::find(&diagnosis, &deciding_blockers, &mut reruns) {
+            diagnosis.mitigations.push(mitigation);
+            if is_for_report && Some(subject) == run.main_subject() {
+                mitigated_runs.push(mitigations::record(&change, plan, cluster));
+            }
+        }
         diagnoses.push(diagnosis);
     }
     run.diagnoses = diagnoses;
+    *run_data::mitigated_runs_mut(run) = mitigated_runs;
 }
 
 /// The outages and violations to diagnose. The most important one comes first, in case the re-run
