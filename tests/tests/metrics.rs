@@ -205,6 +205,22 @@ fn an_isolated_node_reports_stale_values_and_a_dead_node_reports_nothing() {
 }
 
 #[test]
+fn a_period_in_which_nobody_reports_a_metric_is_not_a_pass() {
+    for (during, verdict) in [("5s..end", Verdict::Inconclusive), ("5s..9s", Verdict::Pass)] {
+        let source = format!(
+            "name = 'gap'\nduration = '20s'\ncluster.controllers = 1\n\
+             timeline.steps = [{{ at = '10s', do = 'pause', nodes = 'controllers', for = '1s' }}]\n\
+             expect.never = [{{ condition = 'sum(ActiveControllerCount) != 1', \
+             during = '{during}' }}]"
+        );
+        let run = run_source(&source, "gap", 1);
+        assert_eq!(run.verdict, verdict, "{during}: {}", problems(&run));
+    }
+    let negative = format!("{ISOLATED_LEADER}never = ['min(current-leader) < 1']");
+    assert!(scenario::parse(&negative, "negative").is_err());
+}
+
+#[test]
 fn conditions_aggregate_the_metrics_of_running_nodes() {
     for (expectation, verdict) in [
         (r#"finally = ["sum(ActiveControllerCount) = 1"]"#, Verdict::Pass),

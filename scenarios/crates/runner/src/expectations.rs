@@ -32,6 +32,10 @@ struct Observations {
     values: String,
     /// The unknown value that left the condition undecided at its last evaluation.
     unknown: Option<NumericExpr>,
+    /// Whether any evaluation so far had all its values.
+    had_values: bool,
+    /// When no node first reported one of Kafka's metrics. Its real value could have been anything.
+    gap: Option<(Instant, NumericExpr)>,
 }
 
 #[derive(Debug, Default)]
@@ -99,6 +103,13 @@ impl ExpectationTracker {
                     // A value that becomes unknown only because of the step that closes the window
                     // does not invalidate the whole window.
                     seen.unknown = expected.condition.unknown_value(view).cloned();
+                    seen.had_values |= seen.unknown.is_none();
+                    // No node reports anything until the cluster has started.
+                    if let Some(metric @ NumericExpr::NodeMetric { .. }) = &seen.unknown
+                        && (seen.had_values || time_of(&window.from, view) != Some(Instant::ZERO))
+                    {
+                        seen.gap.get_or_insert_with(|| (now, metric.clone()));
+                    }
                 }
             }
         }
@@ -189,6 +200,8 @@ impl Observations {
             Some(format!("the run ended at {end} without entering {window}"))
         } else if !has_closed {
             Some(format!("the run ended at {end}, before the end of {window}"))
+        } else if let Some((at, metric)) = &self.gap {
+            Some(format!("{metric} is unknown at {at}, because no running node reports it"))
         } else {
             let number = self.unknown.as_ref()?;
             Some(format!("{number} is unknown at the end of {window}"))

@@ -153,12 +153,16 @@ impl Aggregation {
         [("sum", Self::Sum), ("min", Self::Min), ("max", Self::Max)];
 }
 
-/// The metrics that a condition can use: Kafka's own, except the error counts, which need labels,
-/// and the metadata lag, which grows between the events at which conditions are evaluated.
+/// The metrics that a condition can use: Kafka's own, except three. Error counts need labels, the
+/// metadata lag grows between the events at which conditions are evaluated, and the quorum's leader
+/// can be negative, which numbers in conditions cannot.
 pub fn condition_metrics() -> impl Iterator<Item = Metric> {
     Metric::ALL.iter().copied().filter(|metric| {
         matches!(metric.source(), MetricSource::MBean(_) | MetricSource::Attribute(_))
-            && !matches!(metric, Metric::Errors | Metric::LastAppliedRecordLag)
+            && !matches!(
+                metric,
+                Metric::Errors | Metric::LastAppliedRecordLag | Metric::CurrentLeader
+            )
     })
 }
 
@@ -469,7 +473,6 @@ impl NumericExpr {
                     Aggregation::Min => i64::min,
                     Aggregation::Max => i64::max,
                 };
-                // An unknown leader is reported as -1, which counts as no value.
                 return values.reduce(combine)?.try_into().ok();
             }
             Self::OfflinePartitions => cluster.offline_partition_count(),
