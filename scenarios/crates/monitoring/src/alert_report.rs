@@ -56,7 +56,7 @@ pub struct OutageAlerts {
     pub operation: String,
     #[serde(serialize_with = "seconds")]
     pub from: Duration,
-    /// `None` if the outage lasts until the end of the scenario.
+    /// `None` if the outage lasts until the end of the continued run.
     #[serde(serialize_with = "optional_seconds")]
     pub to: Option<Duration>,
     /// Excludes alerts that also fire on a healthy cluster.

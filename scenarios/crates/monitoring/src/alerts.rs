@@ -15,6 +15,7 @@ use scenario::{Scenario, ScenarioError};
 
 use crate::alert_report::{AlertCase, AlertReport, Firing, OutageAlerts, SkippedRule};
 use crate::exporter::{Exporter, Naming, series_id};
+use crate::history::with_history;
 use crate::promtool::{self, Evaluation};
 use crate::rules::{Rule, Rules};
 
@@ -33,6 +34,13 @@ pub struct FaultCase<'a> {
     pub cluster: &'a Cluster,
     /// The scenario's finished run.
     pub run: &'a Run,
+}
+
+/// A run that was continued until every rule had had time to fire.
+struct Observation {
+    metrics: Metrics,
+    outages: Vec<Outage>,
+    evaluation: Evaluation,
 }
 
 /// Evaluates one set of rules.
@@ -91,6 +99,9 @@ impl<'a> AlertTester<'a> {
     }
 
     fn obstacle(&self, index: usize) -> Option<String> {
+        if self.with_dependencies(index).iter().any(|rule| rule.is_limited) {
+            return Some("`limit` on a group is not supported".to_owned());
+        }
         let naming = self.exporter.naming;
         let mut inputs = self.inputs_of(index);
         let Some(missing) = inputs.find(|selector| self.metric_named(&selector.name).is_none())
@@ -135,14 +146,16 @@ impl<'a> AlertTester<'a> {
         Vec::from_iter(BTreeSet::from_iter(inputs.map(|selector| &*selector.text)))
     }
 
-    /// Runs a scenario until every rule has had time to fire, and evaluates the rules.
+    /// Runs a scenario until every rule has had time to fire, and evaluates the rules. The run's
+    /// past is taken from `healthy`, or else from the run itself.
     fn observe(
         &self,
         scenario: &Scenario,
         cluster: &Cluster,
         seed: u64,
+        healthy: Option<&Metrics>,
         on_progress: &mut dyn FnMut(Instant),
-    ) -> Result<(Metrics, Evaluation), ScenarioError> {
+    ) -> Result<Observation, ScenarioError> {
         let inputs = self.usable_rules().flat_map(|index| self.inputs_of(index));
         let needed =
             BTreeSet::from_iter(inputs.filter_map(|selector| self.metric_named(&selector.name)));
@@ -150,22 +163,36 @@ impl<'a> AlertTester<'a> {
         let interval = self.scrape_interval;
         let options = ScrapeOptions { interval, skips_startup: true, has_partitions: true };
         let plan = make_plan(scenario, cluster, seed);
-        let extension = delay + interval.saturating_mul(3);
-        let metrics = runner::scrape_beyond_end(&plan, cluster, options, extension, on_progress);
+        let kept = self.usable_rules().map(|index| self.rules[index].keep_firing_time).max();
+        let extension =
+            delay + kept.unwrap_or_default().min(DELAY_MAX) + interval.saturating_mul(3);
+        let (metrics, outages) =
+            runner::scrape_beyond_end(&plan, cluster, options, extension, on_progress);
         if metrics.scrapes == 0 {
             let message = "alerts cannot be tested, because the cluster never finishes starting";
             return Err(ScenarioError::new("", message, "inject the first fault later"));
         }
+        let lookback = |index| {
+            self.with_dependencies(index)
+                .into_iter()
+                .map(|it| it.selection.lookback.as_micros())
+                .sum::<u64>()
+        };
+        let lookback = self.usable_rules().map(lookback).max().unwrap_or(0);
+        let past_scrapes = lookback.div_ceil(interval.as_micros()) as u32;
+        let extended = with_history(&metrics, healthy.unwrap_or(&metrics), past_scrapes);
         let mut input = Vec::new();
-        for series in &metrics.series {
+        for series in &extended.series {
             let metric = Metric::named(series.metric).filter(|metric| needed.contains(metric));
             if let Some(name) = metric.and_then(|metric| self.exporter.naming.name_of(metric)) {
                 input.push((series_id(&name, &self.exporter.labels_of(series)), series));
             }
         }
         let rules = Vec::from_iter(self.usable_rules().map(|index| (index, &self.rules[index])));
-        let evaluation = promtool::evaluate(&rules, &self.required_selectors(), &input, &metrics)?;
-        Ok((metrics, evaluation))
+        let mut evaluation =
+            promtool::evaluate(&rules, &self.required_selectors(), &input, &extended)?;
+        evaluation.firing.drain(..past_scrapes as usize);
+        Ok(Observation { metrics, outages, evaluation })
     }
 
     /// Evaluates the rules for each case, and for the first case's cluster and clients without
@@ -187,22 +214,20 @@ impl<'a> AlertTester<'a> {
             let message = "alerts cannot be tested on a scenario with an `[application]`";
             return Err(ScenarioError::new("", message, "use simulated clients instead"));
         }
-        let observe = |name: &str, scenario, cluster| {
-            self.observe(scenario, cluster, run.seed, &mut |at| on_progress(name, at))
+        let observe = |name: &str, scenario, cluster, healthy: Option<&Metrics>| {
+            self.observe(scenario, cluster, run.seed, healthy, &mut |at| on_progress(name, at))
         };
         let healthy =
             Scenario { steps: Vec::new(), expect: Default::default(), ..scenario.clone() };
         let restart = rolling_restart(&healthy, cluster)?;
-        let mut observed = vec![
-            observe("healthy cluster", &healthy, cluster)?,
-            observe("rolling restart", &restart, cluster)?,
-        ];
-        for case in cases {
-            observed.push(observe(&case.name, case.scenario, case.cluster)?);
+        let mut observed = vec![observe("healthy cluster", &healthy, cluster, None)?];
+        observed.push(observe("rolling restart", &restart, cluster, Some(&observed[0].metrics))?);
+        for FaultCase { name, scenario, cluster, .. } in cases {
+            observed.push(observe(name, scenario, cluster, Some(&observed[0].metrics))?);
         }
 
         let obstacles = self.obstacles_after(&observed);
-        let mut firings = observed.iter().map(|(metrics, evaluation)| {
+        let mut firings = observed.iter().map(|Observation { metrics, evaluation, .. }| {
             let evaluated = (0..self.rules.len()).filter(|index| obstacles[*index].is_none());
             let mut firings = Vec::from_iter(
                 evaluated
@@ -213,8 +238,9 @@ impl<'a> AlertTester<'a> {
         });
         let healthy = firings.next().unwrap_or_default();
         let rolling_restart = firings.next().unwrap_or_default();
-        let cases = cases.iter().zip(firings).map(|(case, firings)| {
-            let outages = case.run.impact.outages.iter();
+        let cases = cases.iter().zip(&observed[2..]).zip(firings).map(|((case, seen), firings)| {
+            // An outage that is open at the scenario's end may close before any alert fires.
+            let outages = seen.outages.iter().filter(|outage| outage.from <= case.run.end());
             let outages =
                 outages.map(|outage| self.alerts_for(outage, &firings, &healthy)).collect();
             let first_fault =
@@ -245,22 +271,22 @@ impl<'a> AlertTester<'a> {
     }
 
     /// Adds the rules with a selector that matched no series in any run to the known obstacles.
-    fn obstacles_after(&self, observed: &[(Metrics, Evaluation)]) -> Vec<Option<String>> {
+    fn obstacles_after(&self, observed: &[Observation]) -> Vec<Option<String>> {
         let selectors = self.required_selectors();
         let is_unmatched = |text: &str| {
             let index = selectors.iter().position(|known| *known == text);
             index.is_some_and(|index| {
-                observed.iter().all(|(_, found)| !found.matched.contains(&index))
+                observed.iter().all(|seen| !seen.evaluation.matched.contains(&index))
             })
         };
         let obstacle = |index: usize| {
             let selector = self.inputs_of(index).find(|selector| is_unmatched(&selector.text))?;
             let metric = self.metric_named(&selector.name)?;
-            let mut series = observed.iter().flat_map(|(metrics, _)| &metrics.series);
+            let mut series = observed.iter().flat_map(|seen| &seen.metrics.series);
             Some(match series.find(|series| series.metric == metric.name()) {
                 None => format!("nothing in this cluster reports `{}`", selector.name),
                 Some(series) => format!(
-                    "`{}` matches no series, so the rule cannot work with these labels: {}. If \
+                    "`{}` matches no series in these runs, whose labels look like {}. If \
                      yours differ, pass them with --label",
                     selector.text,
                     series_id("", &self.exporter.labels_of(series))

@@ -12,6 +12,7 @@
 mod alert_report;
 mod alerts;
 mod exporter;
+mod history;
 mod open_metrics;
 mod promtool;
 mod rules;

@@ -27,6 +27,8 @@ pub(crate) struct Rule {
     /// `for` and `keep_firing_for`.
     pub pending_time: Duration,
     pub keep_firing_time: Duration,
+    /// Whether the rule's group has a `limit`, above which Prometheus drops all its results.
+    pub is_limited: bool,
     pub labels: BTreeMap<String, String>,
     file: (String, Arc<str>),
     expression_span: Range<usize>,
@@ -77,8 +79,11 @@ impl Rules {
             for document in documents.iter().chain(items) {
                 let groups =
                     document.items_of("groups").iter().chain(document.items_at("spec.groups"));
-                for node in groups.flat_map(|group| group.items_of("rules")) {
-                    rules.push(read_rule(node, &file)?);
+                for group in groups {
+                    let is_limited = group.get_text("limit").is_some_and(|limit| limit != "0");
+                    for node in group.items_of("rules") {
+                        rules.push(Rule { is_limited, ..read_rule(node, &file)? });
+                    }
                 }
             }
             if rules.len() == before {
@@ -127,6 +132,7 @@ fn read_rule(node: &YamlNode, file: &(&str, Arc<str>)) -> Result<Rule, ScenarioE
         selection: selectors::analyse(text),
         pending_time: duration("for")?,
         keep_firing_time: duration("keep_firing_for")?,
+        is_limited: false,
         labels: labels.collect(),
         file: (file.0.to_owned(), file.1.clone()),
         expression_span: expression.span.clone(),

@@ -18,7 +18,7 @@ use invariants::InvariantFailure;
 use locales::{Message, message};
 use machine::{Duration, Event, Instant, Level};
 use report::metrics::Metrics;
-use report::run::{InconclusiveKind, Run};
+use report::run::{InconclusiveKind, Outage, Run};
 use report::run_data;
 use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
@@ -94,14 +94,14 @@ pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
 }
 
 /// Scrapes a run, and lets the cluster and its clients continue for `extension` after its end.
-/// Alerts with a long `for` need this to fire.
+/// Alerts with a long `for` need this to fire. Also returns the outages, including the extension.
 pub fn scrape_beyond_end(
     plan: &Plan,
     cluster: &Cluster,
     options: ScrapeOptions,
     extension: Duration,
     on_progress: &mut dyn FnMut(Instant),
-) -> Metrics {
+) -> (Metrics, Vec<Outage>) {
     let mut on_progress = |at| on_progress(at);
     let mut observer = RunObserver {
         scrapes: Some(options),
@@ -111,7 +111,10 @@ pub fn scrape_beyond_end(
     let mut runner = run_to_end(plan, cluster, &mut observer);
     let until = runner.now() + extension;
     while runner.step_regardless(until) == StepOutcome::Progressed {}
-    runner.recorder.finish_monitoring(&runner.deployment).0.expect("the run was scraped")
+    runner.deployment.history.now = runner.now();
+    let (metrics, _) = runner.recorder.finish_monitoring(&runner.deployment);
+    let view = runner.steps.view(&runner.plan, &runner.deployment);
+    (metrics.expect("the run was scraped"), crate::outages::evaluate(&view).outages)
 }
 
 fn run_to_end<'w>(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'w>) -> Runner<'w> {

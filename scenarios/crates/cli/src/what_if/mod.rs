@@ -231,7 +231,8 @@ fn test_alerts(
         cases.push(FaultCase { name: name.clone(), scenario, cluster, run });
     }
     let load = "every topic has one slow producer and one consumer without a group. To test alerts \
-         on lag or throughput, use `rehearsal run` with your own clients";
+         on lag or throughput, use `rehearsal run` with your own clients. A rule \
+         for a topic that was left out matches no series";
     let notes = note.into_iter().chain([load.to_owned()]).collect();
     args.monitoring.test_alerts(rules, &cases, notes, args.json)
 }

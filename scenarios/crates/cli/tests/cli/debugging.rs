@@ -146,11 +146,12 @@ spec:
         - { alert: Always, expr: "kafka_server_kafkaserver_brokerstate == 3" }
         - { alert: Absent, expr: "absent(container_last_seen)" }
         - { alert: OtherLabel, expr: 'up{env="prod"} == 0' }
+    - { name: limited, limit: 1, rules: [{ alert: Limited, expr: "up == 0" }] }
 "#,
     );
     let line = format!("run {NO_CONTROLLERS} --alerts {rules}");
     let report = alert_report(&line);
-    assert_eq!(alert_names(&report["not_evaluated"]), ["Absent", "OtherLabel"]);
+    assert_eq!(alert_names(&report["not_evaluated"]), ["Absent", "Limited", "OtherLabel"]);
     assert_eq!(alert_names(&report["healthy"]), ["Always"]);
     assert_eq!(report["cases"][0]["outages"][0]["alerts"], json!([]));
     let labelled = alert_report(&format!("{line} --label env=prod"));
@@ -173,4 +174,39 @@ fn what_if_creates_no_topic_that_could_raise_an_alert() {
         alert_report(&format!("what-if {cluster} --lose kafka-3 --seed 1 --alerts {rules}"));
     assert_eq!(report["healthy"], json!([]));
     assert_eq!(alert_names(&report["cases"][0]["firings"]), ["Down"]);
+}
+
+#[test]
+#[ignore = "full suite"]
+fn an_outage_that_ends_after_the_scenario_gets_no_credit_for_later_alerts() {
+    let (_directory, file) = scenario(&LEADER_KILLED.replace("30s", "15s"));
+    let report = alert_report(&format!("run {file} --alerts scenarios/alerts/corrected.yaml"));
+    assert_eq!(alert_names(&report["cases"][0]["firings"]), ["UnderReplicatedPartitions"]);
+    let outage = &report["cases"][0]["outages"][0];
+    assert!(outage["to"].as_f64().is_some_and(|to| to < 25.0), "{outage}");
+    assert_eq!(outage["alerts"], json!([]));
+}
+
+#[test]
+#[ignore = "full suite"]
+fn rules_see_a_healthy_past() {
+    let (_directory, rules) = scenario(
+        r#"
+groups:
+  - name: kafka
+    rules:
+      - { alert: Fewer, expr: "kafka_brokers < kafka_brokers offset 4m", for: 15s }
+      - { alert: MostlyDown, expr: "avg_over_time(up[4m]) < 0.6" }
+      - alert: Idle
+        expr: changes(kafka_topic_partition_current_offset{topic="t"}[1m]) == 0
+      - alert: Reset
+        expr: resets(kafka_topic_partition_current_offset{topic="t"}[1m]) > 0
+"#,
+    );
+    let source =
+        LEADER_KILLED.replace("30s", "70s").replace("\"kafka-1\"", "'kafka-1', for = '50s'");
+    let (_other_directory, file) = scenario(&source);
+    let report = alert_report(&format!("run {file} --alerts {rules}"));
+    assert_eq!(report["healthy"], json!([]));
+    assert_eq!(alert_names(&report["cases"][0]["firings"]), ["Fewer"]);
 }
