@@ -41,6 +41,21 @@ fn successful_produce_requests_add_up_to_the_acknowledged_records() {
 }
 
 #[test]
+fn an_incremental_fetch_without_partitions_is_not_mistaken_for_a_raft_fetch() {
+    let (_, all) = exchanges(
+        "name = 'idle'\nduration = '20s'\n\
+         cluster = { zookeeper = 1, brokers = 2, kafka-version = '3.9', \
+         topics = [{ name = 't', replicas = [[1, 2]] }] }\n\
+         clients = [{ id = 'p', produce = { topic = 't', every = '2s' } }, \
+         { id = 'c', consume = { topic = 't' } }]",
+        RequestFilter { apis: vec!["fetch".to_owned()], ..everything() },
+    );
+    let woken = all.iter().filter(|it| it.from == "c" && !it.request.contains("t-0"));
+    let responses = Vec::from_iter(woken.filter_map(|exchange| exchange.response.as_ref()));
+    assert!(responses.iter().any(|response| response.contains("records=1")), "{responses:?}");
+}
+
+#[test]
 fn merging_repeats_keeps_every_request_and_every_kind_of_failure() {
     let zookeeper = include_str!(
         "../../scenarios/library/lose-two-of-three-zookeepers-then-a-leader-broker.toml"

@@ -29,7 +29,7 @@ export function MetricsPanel({ metrics }: { metrics: Metrics }) {
   const showsSteady = useSignal(false);
   const { changing, steady } = useMemo(() => {
     // Every metric changes while the cluster starts.
-    const ready = scrapeAt(metrics, metrics.ready_at ?? 0);
+    const ready = scrapeAt(metrics, (metrics.ready_at ?? 0) + metrics.interval);
     const kind = (chart: Chart) => (changesAfter(chart, ready) ? "changing" : "steady");
     return Object.groupBy(chartsOf(metrics, node, partition), kind);
   }, [metrics, node, partition]);

@@ -339,7 +339,8 @@ function Bars({ lane, y, height, layout }: BarsProps) {
   const full = lane.minimum === undefined ? layout.bar : height - 8;
   const top = y + (height - full) / 2;
   const shapes = lane.bars.map((bar, index) => {
-    const x = layout.x(bar.from);
+    // A mark at the end of the run must stay visible next to the cursor.
+    const x = Math.min(layout.x(bar.from), layout.width - 4);
     const width = Math.max(layout.x(bar.to) - x, 2);
     const next = lane.bars[index + 1];
     const room = next && next.from >= bar.to ? layout.x(next.from) - x : layout.width - x;

@@ -50,7 +50,7 @@ for (const { language, device, command, yes, no, ...texts } of LEARNERS) {
     async ({ page }) => {
       const press = DEVICES[device];
       if (language !== "English") await press(button(page, language));
-      await expect(page.locator(".contents li")).toHaveCount(21);
+      await expect(page.locator(".contents li")).toHaveCount(22);
       await press(page.getByRole("link", { name: texts.title }));
       for (const [step, answer] of [undefined, undefined, yes, no, yes, no].entries()) {
         await expect(page.locator(".steps a").nth(step)).toHaveAttribute("aria-current", "step");

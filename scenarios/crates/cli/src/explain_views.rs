@@ -349,6 +349,9 @@ impl<'a> Viewer<'a> {
         text.pop();
         if !state.topics.is_empty() {
             text += &(heading("kafka-topics --describe") + &state.topics);
+            if !self.args.verbose && self.args.partition.is_empty() {
+                text += "Internal topics are omitted; --verbose shows them.\n";
+            }
         }
         for (title, rows) in [
             ("kafka-metadata-quorum describe --replication", state.quorum),

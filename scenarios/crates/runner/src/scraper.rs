@@ -17,6 +17,7 @@ use crate::deploy::Deployment;
 /// An automatic interval gives a run about this many scrapes.
 const SCRAPES_PER_RUN: u64 = 600;
 const INTERVAL_STEP: Duration = Duration::from_millis(100);
+const APPLICATION_RUN_LENGTH: Duration = Duration::from_secs(300);
 /// A report omits the metrics of individual partitions if the plan has more partitions than this.
 const REPORTED_PARTITIONS_MAX: i32 = 100;
 
@@ -33,7 +34,9 @@ pub struct ScrapeOptions {
 impl ScrapeOptions {
     /// Enough detail for a chart of the whole run.
     pub fn for_charts(plan: &Plan) -> Self {
-        let steps = plan.duration.as_micros().div_ceil(SCRAPES_PER_RUN * INTERVAL_STEP.as_micros());
+        // An application's run usually ends long before its `duration`.
+        let length = plan.application.as_ref().map_or(plan.duration, |_| APPLICATION_RUN_LENGTH);
+        let steps = length.as_micros().div_ceil(SCRAPES_PER_RUN * INTERVAL_STEP.as_micros());
         let partitions: i32 = plan.topics.iter().map(|topic| topic.partitions).sum();
         Self {
             interval: INTERVAL_STEP.saturating_mul(steps.max(1)),

@@ -8,7 +8,7 @@ use super::{Finished, assert_has, rehearsal, root, scenario};
 fn all_built_in_lessons_pass_their_check() {
     let output = rehearsal(&["learn", "--check"]);
     assert_eq!(output.code, Some(0), "{}{}", output.out, output.err);
-    assert_eq!(output.out.matches("PASS").count(), 21);
+    assert_eq!(output.out.matches("PASS").count(), 22);
 }
 
 /// A lesson is rejected unless every text has the same languages as the title, so checking the

@@ -177,7 +177,7 @@ impl Describer<'_> {
                     write!(out, "records={count}")?;
                 }
                 _ => {
-                    write!(out, "{name}=")?;
+                    write!(out, "{}=", name.trim_start_matches("r#"))?;
                     self.write_value(value, topic, out)?;
                 }
             }

@@ -43,7 +43,12 @@ pub(super) fn request(frame: Bytes) -> Option<(i32, Body, Header)> {
 /// Returns `None` if the request is not for the metadata log.
 fn raft_request(api: QuorumApi, body: &mut Reader) -> Option<(&'static str, Value)> {
     Some(match api {
-        QuorumApi::Fetch => ("Fetch", read::<raft::RaftFetchRequest>(body)?),
+        QuorumApi::Fetch => {
+            // An incremental fetch of ordinary partitions may list none, and then also parses.
+            let request = raft::RaftFetchRequest::read(body)?;
+            request.partition.0.as_ref()?;
+            ("Fetch", request.to_value(body.encoding.version))
+        }
         QuorumApi::Vote => ("Vote", read::<raft::VoteRequest>(body)?),
         QuorumApi::BeginQuorumEpoch => {
             ("BeginQuorumEpoch", read::<raft::BeginQuorumEpochRequest>(body)?)
