@@ -170,9 +170,59 @@ rule: Array<number>, rules: Array<Localizable>,
  */
 partition: Array<number>, 
 /**
+ * The logger of each event, as an index into `names`, or -1 for the simulator's own events.
+ */
+logger: Array<number>, 
+/**
  * The direct causes of each event, as distances back from that event's index.
  */
-logger: Array<number>, causes: Array<Array<number>>, };
+causes: Array<Array<number>>, };
+
+/**
+ * A request and its response, or a failed connection attempt. Times are in µs.
+ */
+export type Exchange = { sent: number, 
+/**
+ * When the response arrived or the connection ended; `None` if neither happened.
+ */
+ended: number | null, from: string, 
+/**
+ * The receiving node or, if no node ever listened there, the address.
+ */
+to: string, 
+/**
+ * The name of a Kafka API or ZooKeeper operation, or `Connect`.
+ */
+api: string, 
+/**
+ * The version of a Kafka API.
+ */
+version: number | null, 
+/**
+ * The partitions that the request or the response mentions.
+ */
+partitions: Array<string>, 
+/**
+ * The request's fields, as `name=value` pairs.
+ */
+request: string, 
+/**
+ * The response's fields; `None` if there was no response.
+ */
+response: string | null, 
+/**
+ * The names of the errors in the response or, if an expected response is missing, the reason.
+ */
+errors: Array<string>, 
+/**
+ * The number of later exchanges that this one stands for, because they had the same nodes, API
+ * and outcome.
+ */
+repeats: number, 
+/**
+ * When the last of them was sent.
+ */
+last_sent: number, };
 
 export type Lane = { 
 /**
@@ -227,6 +277,43 @@ name: string, is_answer: boolean,
  * The error name, if the message is an error response.
  */
 error: string | null, };
+
+export type MetricDefinition = { 
+/**
+ * The name in JMX or, for a metric that Kafka does not report itself, in Prometheus.
+ */
+name: string, description: string, is_counter: boolean, };
+
+export type Metrics = { 
+/**
+ * The time of the first scrape, in µs.
+ */
+from: number, 
+/**
+ * The time between two scrapes, in µs.
+ */
+interval: number, scrapes: number, 
+/**
+ * The time at which the cluster had started, in µs; `None` if it never did.
+ */
+ready_at: number | null, 
+/**
+ * Whether the metrics with one series per partition were scraped.
+ */
+has_partitions: boolean, 
+/**
+ * The metrics that have a series, in display order.
+ */
+definitions: Array<MetricDefinition>, 
+/**
+ * The series, ordered by metric, node and labels.
+ */
+series: Array<Series>, };
+
+/**
+ * What clients see if the run is repeated with a mitigation.
+ */
+export type MitigatedRun = { change: string, lanes: Array<Lane>, };
 
 export type Partition = { 
 /**
@@ -334,7 +421,32 @@ export type Report = { recording: Recording, lanes: Array<Lane>, headline: strin
 /**
  * The event chain of each diagnosis, as event indices.
  */
-chains: Array<Array<number>>, metrics: Metrics|null, requests: RequestLog|null, mitigations: Array<MitigatedRun> };
+chains: Array<Array<number>>, metrics: Metrics | null, requests: RequestLog | null, mitigations: Array<MitigatedRun>, };
+
+export type RequestLog = { 
+/**
+ * The exchanges, ordered by send time.
+ */
+exchanges: Array<Exchange>, 
+/**
+ * The number of exchanges that were left out because the log was full.
+ */
+dropped: number, };
+
+export type Series = { 
+/**
+ * See [`MetricDefinition::name`].
+ */
+metric: string, 
+/**
+ * The node, client or group that the series belongs to; empty for the whole cluster.
+ */
+node: string, labels: Array<[string, string]>, 
+/**
+ * Each value with the number of the scrape from which it applies. `None` means that the series
+ * is absent, as it is before the first entry.
+ */
+changes: Array<[number, number | null]>, };
 
 /**
  * A ZooKeeper server.
@@ -421,9 +533,3 @@ tallies: Array<[number, number, Tally | null]>, };
  * The records `from..to` were removed from a log.
  */
 export type Truncation = { at: number, from: number, to: number, };
-export type MitigatedRun={change:string,lanes:Array<Lane>};
-export type RequestLog={exchanges:Array<Exchange>,dropped:number};
-export type Exchange={sent:number,ended:number|null,from:string,to:string,api:string,version:number|null,partitions:Array<string>,request:string,response:string|null,errors:Array<string>,repeats:number,last_sent:number};
-export type Metrics={from:number,interval:number,scrapes:number,ready_at:number|null,has_partitions:boolean,definitions:Array<MetricDefinition>,series:Array<Series>};
-export type MetricDefinition={name:string,description:string,is_counter:boolean};
-export type Series={metric:string,node:string,labels:Array<[string,string]>,changes:Array<[number,number|null]>};
