@@ -51,7 +51,7 @@ for (const { language, device, command, yes, no, ...texts } of LEARNERS) {
       const press = DEVICES[device];
       if (language !== "English") await press(button(page, language));
       await expect(page.locator(".contents li")).toHaveCount(22);
-      await press(page.getByRole("link", { name: texts.title }));
+      await press(page.locator(".contents").getByRole("link", { name: texts.title }));
       for (const [step, answer] of [undefined, undefined, yes, no, yes, no].entries()) {
         await expect(page.locator(".steps a").nth(step)).toHaveAttribute("aria-current", "step");
         if (answer) {
@@ -83,7 +83,7 @@ for (const { language, device, command, yes, no, ...texts } of LEARNERS) {
       await expect(page.getByRole("status").first()).toHaveText(texts.solved);
 
       await press(page.getByRole("link", { name: texts.all, exact: true }));
-      await expect(page.locator(".contents")).toContainText(texts.score);
+      await expect(page.locator(".course")).toContainText(texts.score);
       const file = await downloaded(page, () => press(button(page, texts.save)));
       expect(readFileSync(file, "utf8")).toMatch(/"quorum","4",.*,"true","false","false"/);
     },
