@@ -17,7 +17,7 @@ use machine::{DiskError, SortedMap, defect};
 
 use super::Log;
 use super::files::{self, create_empty_file, ignore_not_found, read_whole_file};
-use super::index::{Index, OffsetPosition};
+use super::index::{AbortedTxn, Index, OffsetPosition};
 use super::leader_epoch_cache::LeaderEpochCache;
 use super::log_segment::LogSegment;
 use super::old_bytes::OldBytes;
@@ -468,7 +468,11 @@ fn load_indexes(
     }
     if let Some(path) = segment.txn_index_path() {
         let index = read_whole_file(path, cx)?.and_then(|bytes| Index::load(path, &bytes));
-        let Some(index) = index else { return Ok(false) };
+        // `TransactionIndex.sanityCheck`, which detects a file that a power loss filled with zeros.
+        let is_sane = |index: &Index<AbortedTxn>| {
+            index.entries().iter().all(|aborted| aborted.last_offset >= segment.base_offset)
+        };
+        let Some(index) = index.filter(is_sane) else { return Ok(false) };
         segment.txn_index = index;
     }
     segment.offset_index = offset_index;

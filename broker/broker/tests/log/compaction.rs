@@ -223,6 +223,12 @@ fn run(seed: u64, compacts: bool, operations: Vec<Operation>) {
                     harness.bounds().1
                         >= if matches!(operation, Operation::LosePower) { synced } else { end }
                 );
+                // The file of a first segment that was never synced can vanish while a later one
+                // survives. As in Kafka's `LogLoader`, the log then starts at the later one.
+                if harness.bounds().0 > 0 {
+                    assert!(matches!(operation, Operation::LosePower) && synced == 0);
+                    return;
+                }
                 // A real replica would refetch the same records rather than receive different ones.
                 if harness.bounds().1 < committed {
                     return;
@@ -231,6 +237,41 @@ fn run(seed: u64, compacts: bool, operations: Vec<Operation>) {
         }
         appended.retain(|(offset, _)| *offset < harness.bounds().1);
     }
+}
+
+#[test]
+fn a_transaction_index_filled_with_zeros_is_rebuilt() {
+    let mut harness = LogHarness::new(&[("log.segment.bytes", "160")]);
+    let (producer, epoch) = (ProducerIdAndEpoch { id: 0, epoch: 0 }, LeaderEpoch(0));
+    for (key, commits) in [("a", true), ("b", false), ("c", true)] {
+        let result = TransactionResult::from_committed(commits);
+        let marker = EndTransactionMarker { result, coordinator_epoch: epoch };
+        let records = in_transaction(&keyed(0, key), producer, 0);
+        for batch in [records, marker.to_batch(producer, EPOCH_MS)] {
+            let appended = harness.with_log(|log, cx| {
+                log.append_as_leader(&batch, epoch, AppendOrigin::Coordinator, cx)
+            });
+            appended.expect("the batch is valid");
+        }
+    }
+    harness.close();
+    let index = "/data/t-0/00000000000000000002.txnindex";
+    harness.disk().change(index, |bytes| bytes.fill(0));
+    let mut harness = harness.restart();
+    harness.create_log(|_| {});
+    harness.commit(6);
+    assert_eq!(read_committed(&mut harness), [(0, 'a'), (4, 'c')]);
+}
+
+#[test]
+fn a_power_loss_can_remove_a_first_segment_that_was_never_synced() {
+    use Operation::{Append, Commit, End, Kill, LosePower};
+    let append = |keys: &str| Append(0, keys.to_owned());
+    let mut operations = vec![Commit(16), Commit(16), Commit(45), Commit(4), append("A")];
+    operations.extend([Commit(33), append("a"), Commit(27), Commit(31), Kill, append("a")]);
+    operations.extend([End(0, false), append("A"), append("a"), LosePower]);
+    operations.extend(std::iter::repeat_n(append("a"), 15));
+    run(9_972_331_140_180_294_882, false, operations);
 }
 
 proptest! {
