@@ -295,6 +295,7 @@ isr-write-conflict = rejects the ISR { $isr } for { $partition }: its znode has 
 join-without-response = { $who } has ended the rebalance of group { $group } without responding to JoinGroup
 key-violation = { $partition }:{ $offset } with key { $key } { $what }
 kill = kill { $nodes }
+lane-application = Application
 lane-brokers = Brokers
 lane-clients = Clients
 lane-controllers = Controllers

@@ -295,6 +295,7 @@ isr-write-conflict = { $partition }의 ISR { $isr } 거부: znode가 바뀌었�
 join-without-response = { $who }: JoinGroup에 응답하지 않고 그룹 { $group }의 리밸런스를 끝냄
 key-violation = { $partition }:{ $offset }(키 { $key }): { $what }
 kill = { $nodes } 강제 종료
+lane-application = 애플리케이션
 lane-brokers = 브로커
 lane-clients = 클라이언트
 lane-controllers = 컨트롤러

@@ -224,6 +224,15 @@ repeats: number,
  */
 last_sent: number, };
 
+/**
+ * A process of the application under test.
+ */
+export type Instance = { name: string, 
+/**
+ * The state from its first start onwards.
+ */
+state: Track<ClientState>, };
+
 export type Lane = { 
 /**
  * The heading above the first lane of a group.
@@ -373,7 +382,11 @@ controller: Track<number | null>,
 /**
  * All partitions that ever existed.
  */
-partitions: Array<Partition>, clients: Array<Client>, steps: Array<Step>, cuts: Array<Cut>, 
+partitions: Array<Partition>, clients: Array<Client>, 
+/**
+ * The processes of the application under test.
+ */
+instances: Array<Instance>, steps: Array<Step>, cuts: Array<Cut>, 
 /**
  * The sample times that each [`Column`] refers to.
  */

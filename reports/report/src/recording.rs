@@ -33,6 +33,8 @@ pub struct Recording {
     /// All partitions that ever existed.
     pub partitions: Vec<Partition>,
     pub clients: Vec<Client>,
+    /// The processes of the application under test.
+    pub instances: Vec<Instance>,
     pub steps: Vec<Step>,
     pub cuts: Vec<Cut>,
     /// The sample times that each [`Column`] refers to.
@@ -44,6 +46,15 @@ pub struct Recording {
     /// The network traffic, if requested. While traffic is recorded, a sample is taken at every log
     /// change.
     pub traffic: Option<Traffic>,
+}
+
+/// A process of the application under test.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Instance {
+    pub name: String,
+    /// The state from its first start onwards.
+    pub state: Track<ClientState>,
 }
 
 /// A ZooKeeper server.

@@ -3,7 +3,8 @@
 
 use locales::{Message, Phrase, message, phrase};
 use report::recording::{
-    Broker, BrokerState, Ensemble, Loss, Partition, Recording, Server, ServerState, Step, StepKind,
+    Broker, BrokerState, ClientState, Ensemble, Instance, Loss, Partition, Recording, Server,
+    ServerState, Step, StepKind,
 };
 use report::run::{Outage, Run, Violation};
 use report::style::format_length;
@@ -20,6 +21,7 @@ const PARTITIONS_MAX: usize = 12;
 const INTERNAL_PARTITIONS_MAX: usize = 2;
 
 const STEPS: Phrase = phrase!("lane-steps", "Steps");
+const APPLICATION: Phrase = phrase!("lane-application", "Application");
 const CLIENTS: Phrase = phrase!("lane-clients", "Clients");
 const CONTROLLERS: Phrase = phrase!("lane-controllers", "Controllers");
 const ZOOKEEPER: Phrase = phrase!("lane-zookeeper", "ZooKeeper");
@@ -81,6 +83,9 @@ impl Bar {
 
 pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
     let mut lanes = steps(recording);
+    let instances = recording.instances.iter();
+    lanes
+        .extend(instances.map(|node| lane(APPLICATION, &node.name, instance(node, recording.end))));
     lanes.extend(clients(run, recording));
     let several = recording.ensembles.iter().filter(|ensemble| !ensemble.is_kraft).count() > 1;
     for (index, ensemble) in recording.ensembles.iter().enumerate() {
@@ -344,6 +349,18 @@ fn quorum(ensemble: &Ensemble, recording: &Recording) -> Vec<Bar> {
         }
     }
     bars
+}
+
+fn instance(instance: &Instance, end: u64) -> Vec<Bar> {
+    let bars = instance.state.intervals(end).map(|(from, to, state)| {
+        let (look, text) = match state {
+            ClientState::Running => ("works", Message::default()),
+            ClientState::Paused => ("paused", message!("bar-paused", "paused")),
+            ClientState::Down | ClientState::Ended => ("down", message!("bar-down", "down")),
+        };
+        Bar::new(from, to, look, text)
+    });
+    bars.collect()
 }
 
 fn server(server: &Server, end: u64) -> Vec<Bar> {

@@ -13,8 +13,8 @@ use locales::Message;
 use machine::{Duration, Instant, SortedMap};
 use report::recording::{
     Broker, BrokerState, Client, ClientState, Cut, Destination, Ensemble, EnsembleState, Events,
-    Loss, Marker, Partition, PartitionState, RECORDING_VERSION, Recording, Replica, Server,
-    ServerState, Step, StepKind, Track, Truncation,
+    Instance, Loss, Marker, Partition, PartitionState, RECORDING_VERSION, Recording, Replica,
+    Server, ServerState, Step, StepKind, Track, Truncation,
 };
 use report::timeline::Timeline;
 use scenario::action::{ActionKind, DiskAction};
@@ -37,6 +37,7 @@ pub(crate) struct RecordingBuilder {
     /// The KRaft controller nodes in [`Recording::servers`].
     controllers: Vec<NodeId>,
     clients: Vec<NodeId>,
+    instances: Vec<NodeId>,
     /// The offset up to which each replica has acknowledged records, by partition and replica.
     acknowledged: SortedMap<(usize, usize), i64>,
     /// Indices into [`Client::sends`], keyed by client and partition.
@@ -143,6 +144,10 @@ impl RecordingBuilder {
             assigned: Default::default(),
             expected: Vec::new(),
         });
+        let instance = |node: &NodeId| Instance {
+            name: world.name_of(*node).to_owned(),
+            state: Track::default(),
+        };
         let zones = cluster
             .nodes_by_zone()
             .into_iter()
@@ -158,6 +163,7 @@ impl RecordingBuilder {
             controller: Default::default(),
             partitions: Vec::new(),
             clients: clients.collect(),
+            instances: deployment.instances.iter().map(instance).collect(),
             steps: Vec::new(),
             cuts: Vec::new(),
             samples: Vec::new(),
@@ -170,6 +176,7 @@ impl RecordingBuilder {
             roles,
             controllers,
             clients: deployment.clients.clone(),
+            instances: deployment.instances.clone(),
             acknowledged: SortedMap::new(),
             destinations: SortedMap::new(),
             sample_interval: Duration::from_micros(plan.duration.as_micros() / SAMPLES),
@@ -299,16 +306,14 @@ impl RecordingBuilder {
             self.record_service(now, index, state, world);
         }
         for (client, node) in self.recording.clients.iter_mut().zip(&self.clients) {
-            let is_dead = world.machine(*node).is_none();
-            let state = match world.exit_of(*node) {
-                _ if world.is_up(*node) || world.incarnation(*node) == 0 => ClientState::Running,
-                _ if !is_dead => ClientState::Paused,
-                Some((0, _)) => ClientState::Ended,
-                _ => ClientState::Down,
-            };
-            client.state.set(at, state);
-            if is_dead && client.assigned.last().is_some() {
+            client.state.set(at, client_state(*node, world));
+            if world.machine(*node).is_none() && client.assigned.last().is_some() {
                 client.assigned.set(at, Vec::new());
+            }
+        }
+        for (instance, node) in self.recording.instances.iter_mut().zip(&self.instances) {
+            if world.incarnation(*node) > 0 {
+                instance.state.set(at, client_state(*node, world));
             }
         }
         self.sample(now, state);
@@ -801,10 +806,28 @@ fn step_kind(action: &ActionKind) -> StepKind {
     }
 }
 
+fn client_state(node: NodeId, world: &World<Node>) -> ClientState {
+    match world.exit_of(node) {
+        _ if world.is_up(node) || world.incarnation(node) == 0 => ClientState::Running,
+        _ if world.machine(node).is_some() => ClientState::Paused,
+        Some((0, _)) => ClientState::Ended,
+        _ => ClientState::Down,
+    }
+}
+
 /// Returns the time at which the fault injected by a step ended.
 fn end_of_step(recording: &Recording, actions: &[ActionKind], index: usize) -> u64 {
     let step = &recording.steps[index];
+    if let ActionKind::Request { lasts, .. } = actions[index] {
+        return step.at.saturating_add(lasts.as_micros()).min(recording.end);
+    }
     let repaired = |name: &String| {
+        let instances =
+            recording.instances.iter().map(|instance| (&instance.name, &instance.state));
+        let clients = recording.clients.iter().map(|client| (&client.name, &client.state));
+        if let Some((_, state)) = instances.chain(clients).find(|(known, _)| *known == name) {
+            return end_of(state, |state| *state != ClientState::Running, step.at, recording.end);
+        }
         let server = recording.servers.iter().find(|server| server.name == *name);
         let broker = recording.brokers.iter().find(|broker| broker.name == *name);
         let is_down = |state: &_| matches!(state, ServerState::Down | ServerState::Paused);
