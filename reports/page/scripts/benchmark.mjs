@@ -31,7 +31,7 @@ for (let round = 0; round < 5; round++) {
 }
 
 await page.getByRole("button", { name: tab, exact: true }).click();
-const categories = ["blink.user_timing", "toplevel", "disabled-by-default-devtools.timeline"];
+const categories = ["blink.user_timing", "disabled-by-default-devtools.timeline"];
 await browser.startTracing(page, { categories });
 const { x, y, width } = await page.locator(".timeline svg").boundingBox();
 await page.mouse.move(x + width * 0.3, y + 60);
@@ -51,7 +51,7 @@ const marks = trace.traceEvents.filter(
 const thread = marks[0];
 const tasks = trace.traceEvents.filter(
   ({ name, ph, pid, tid }) =>
-    name.endsWith("RunTask") && ph === "X" && pid === thread.pid && tid === thread.tid,
+    name === "RunTask" && ph === "X" && pid === thread.pid && tid === thread.tid,
 );
 const work = marks.slice(1).map(({ ts }, index) => {
   const within = tasks.filter((task) => task.ts >= marks[index].ts && task.ts < ts);

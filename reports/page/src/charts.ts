@@ -9,6 +9,8 @@ export type Values = (number | null)[];
 export interface Chart {
   title: string;
   description: string;
+  /** Whether the chart gets a row of its own. */
+  isWide?: boolean;
   lines: { name: string; node: string; values: Values }[];
 }
 
@@ -96,6 +98,7 @@ export function chartsOf(metrics: Metrics, node: string, partition: string): Cha
   if (progress.length > 0) {
     charts.unshift({
       title: "application progress",
+      isWide: true,
       description: progress.map(({ description }) => description).join(" "),
       lines: progress.map(({ title, lines }) => ({
         ...lines[0]!,

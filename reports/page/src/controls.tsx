@@ -54,6 +54,7 @@ export function Controls({ children }: { children?: ComponentChildren }) {
     <div class="panels">
       <Cluster
         report={report.value}
+        isDense={!children}
         hands={{
           selected: selected.value,
           onNode: (name) => (selected.value = selected.value === name ? "" : name),

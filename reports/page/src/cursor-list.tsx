@@ -1,14 +1,17 @@
 // A list that follows the cursor. Only the items around the current one are rendered.
 
-import type { Signal } from "@preact/signals";
+import { useSignal, type Signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 
 import { t } from "./language";
 import { grouped, lastBefore } from "./report";
 
-/** The number of items shown on either side of the current item. */
-const AROUND = 20;
+/** The number of items before and after the current one, while the cursor rests and moves. */
+const RESTING = { before: 60, after: 60 };
+const MOVING = { before: 5, after: 12 };
+/** The cursor rests once it has stayed on an item for this long, in ms. */
+const REST = 200;
 
 interface CursorListProps {
   /** The indices of the listed items, in ascending order. */
@@ -22,15 +25,21 @@ interface CursorListProps {
 export function CursorList({ items, current, onChoose, children }: CursorListProps) {
   const list = useRef<HTMLOListElement>(null);
   const place = lastBefore(items, current);
-  const first = Math.max(0, place - AROUND);
-  const shown = items.slice(first, place + AROUND + 1);
-  const later = items.length - first - shown.length;
   const now = items[place];
+  const rested = useSignal(now);
   useEffect(() => {
+    const timer = setTimeout(() => (rested.value = now), REST);
+    return () => clearTimeout(timer);
+  }, [now]);
+  const { before, after } = rested.value === now ? RESTING : MOVING;
+  const first = Math.max(0, place - before);
+  const shown = items.slice(first, Math.max(place, before) + after + 1);
+  const later = items.length - first - shown.length;
+  useLayoutEffect(() => {
     const item = list.current!.querySelector<HTMLElement>("[aria-current]");
     // Scroll the list, but never the page.
     list.current!.scrollTop = item ? item.offsetTop - list.current!.clientHeight / 3 : 0;
-  }, [now, items]);
+  }, [now, items, first]);
   const more = (item: number, text: string) => (
     <li class="more">
       <button onClick={() => onChoose(item)}>{text}</button>

@@ -1,25 +1,18 @@
 // A report as one window: the timeline, the cluster and tabs, all showing the state at the cursor.
 
-import { batch, effect, signal } from "@preact/signals";
+import { batch, effect } from "@preact/signals";
 import { render } from "preact";
 
 import { Cluster } from "./cluster";
 import { CursorBar } from "./cursor-bar";
-import { EventList } from "./event-list";
-import { useKeys } from "./keys";
 import { t } from "./language";
-import { Logs } from "./logs";
-import { MetricsPanel } from "./metrics";
 import { isPlaying } from "./playback";
 import { seconds, type Report } from "./report";
-import { Requests } from "./requests";
-import { Filters, selectedNode, selectedPartition, toggle } from "./selection";
+import { clearFilters, Filters, selectedNode, toggle } from "./selection";
 import { choose, cursor, explained, moveTo, report } from "./state";
+import { tab, Tabs } from "./tabs";
 import { Timeline } from "./timeline";
 
-type Tab = "summary" | "metrics" | "logs" | "requests" | "replicas";
-
-const tab = signal<Tab>("summary");
 /** The static text of the report, without its verdict and headline. */
 const summary = document.createElement("div");
 
@@ -45,8 +38,6 @@ export function explore(run: Report): void {
     clearTimeout(waiting);
     waiting = window.setTimeout(() => history.replaceState(null, "", `#t=${time}`), 300);
   });
-  // Reveal the causes of an event when they are requested with the keyboard.
-  effect(() => void (explained.value >= 0 && (tab.value = "logs")));
 }
 
 /** Links in the text point to a time: `#t=25.5`. */
@@ -71,10 +62,6 @@ function watch(): void {
   moveTo(report.value.recording.traffic!.from);
   isPlaying.value = true;
   document.querySelector(".picture")?.scrollIntoView({ block: "nearest" });
-}
-
-function clearFilters(): void {
-  selectedNode.value = selectedPartition.value = "";
 }
 
 function explain(event: number): void {
@@ -106,7 +93,7 @@ function Window() {
       </div>
       <Timeline report={report.value} isDense />
       <SelectableCluster />
-      <Tabs />
+      <Tabs summary={summary} />
       <CursorBar />
     </>
   );
@@ -115,42 +102,4 @@ function Window() {
 function SelectableCluster() {
   const onNode = (name: string) => toggle(selectedNode, name);
   return <Cluster report={report.value} hands={{ selected: selectedNode.value, onNode }} isDense />;
-}
-
-function Tabs() {
-  const { metrics, requests, recording } = report.value;
-  const has = { summary, metrics, logs: true, requests, replicas: recording.partitions.length };
-  const tabs = (Object.keys(has) as Tab[]).filter((name) => has[name]);
-  useKeys({
-    ...Object.fromEntries(tabs.map((name, index) => [index + 1, () => (tab.value = name)])),
-    Escape: clearFilters,
-    "/": () => {
-      if (tab.value !== "requests") tab.value = "logs";
-      queueMicrotask(() => document.getElementById("search")?.focus());
-    },
-  });
-  return (
-    <div class="tabs">
-      <nav aria-label={t("window-panels")}>
-        {tabs.map((name, index) => (
-          <button
-            aria-pressed={tab.value === name}
-            aria-keyshortcuts={`${index + 1}`}
-            onClick={() => (tab.value = name)}
-          >
-            {t(`tab-${name}`)}
-          </button>
-        ))}
-      </nav>
-      <div
-        class="summary"
-        hidden={tab.value !== "summary"}
-        ref={(element) => void (summary.isConnected || element?.append(summary))}
-      />
-      {tab.value === "metrics" && <MetricsPanel metrics={metrics!} />}
-      {tab.value === "logs" && <EventList />}
-      {tab.value === "requests" && <Requests />}
-      {tab.value === "replicas" && <Logs report={report.value} />}
-    </div>
-  );
 }

@@ -10,19 +10,19 @@ import { Compare } from "./compare";
 import { contents } from "./contents";
 import { Controls } from "./controls";
 import { CursorBar } from "./cursor-bar";
-import { EventList } from "./event-list";
 import { activate, activeIndex, compareOrReturn, currentLink, extend } from "./forks";
 import { hasTraffic, isComparing, loadTraffic, open, runs } from "./forks";
 import { useKeys } from "./keys";
 import { modeOf, t } from "./language";
 import { decodeLink, encodeLink, linkTo, type Link } from "./link";
-import { Logs } from "./logs";
 import { ownFiles } from "./own-files";
 import { isPlaying } from "./playback";
 import { columnAt, lastBefore, stoppedSince, valueAt } from "./report";
+import { clearFilters, Filters } from "./selection";
 import { hasOwnFiles, Share } from "./share";
 import { cursor, horizon, report } from "./state";
-import { Legend, Timeline } from "./timeline";
+import { Tabs } from "./tabs";
+import { Timeline } from "./timeline";
 
 /** The delay before the URL or the loaded traffic is updated after the cursor moves, in ms. */
 const REST = 300;
@@ -120,10 +120,10 @@ export function Playground({ query }: { query: string }) {
         <p>
           <span>{name}</span> <span>{t("live-seed", { seed })}</span>
         </p>
+        <ClusterForm subject={untracked(currentLink).subject} />
         {runs.value.length > 1 && <Runs />}
         <Share />
       </div>
-      <ClusterForm subject={untracked(currentLink).subject} />
       <Live />
     </>
   );
@@ -133,13 +133,14 @@ export function Playground({ query }: { query: string }) {
 export function Live({ children }: { children?: ComponentChildren }) {
   useKeys({ c: compareOrReturn });
   useEffect(() => () => void (isPlaying.value = false), []);
+  useEffect(() => clearFilters, []);
   const lacksTraffic = !hasTraffic.value;
   useEffect(() => {
     const waiting = lacksTraffic ? window.setTimeout(loadTraffic, REST) : 0;
     return () => clearTimeout(waiting);
   }, [lacksTraffic]);
   return (
-    <div class="live">
+    <div class={children || isComparing.value ? "live" : "live window"}>
       {isComparing.value ? <Compare /> : <Watch>{children}</Watch>}
       <CursorBar />
     </div>
@@ -175,12 +176,13 @@ function Watch({ children }: { children?: ComponentChildren }) {
             {t("live-run-for-another-minute")}
           </button>
         )}
+        <div class="actions">
+          <Filters recording={report.value.recording} />
+        </div>
       </div>
       <Controls>{children}</Controls>
-      <Timeline report={report.value} horizon={horizon} />
-      <Legend report={report.value} />
-      <Logs report={report.value} />
-      <EventList />
+      <Timeline report={report.value} horizon={horizon} isDense />
+      <Tabs />
     </>
   );
 }

@@ -10,11 +10,11 @@ import { t } from "./language";
 import { useWidth } from "./measure";
 import { brokerColour, grouped, scrapeAt, type Metrics, type Recording } from "./report";
 import { selectedNode, selectedPartition } from "./selection";
-import { cursor, moveTo, report } from "./state";
+import { cursor, horizon, moveTo, report } from "./state";
 
 const HEIGHT = 104;
 /** The width of the value axis, and the space to the right of the plot. */
-const [LEFT, RIGHT] = [40, 12];
+const [LEFT, RIGHT] = [40, 18];
 const LEGEND_MAX = 6;
 const COMPACT = new Intl.NumberFormat("en-GB", { notation: "compact" });
 
@@ -120,18 +120,25 @@ function ChartView({ chart, metrics }: { chart: Chart; metrics: Metrics }) {
     if (event.buttons === 1) moveTo((recording.end * offset) / plotWidth);
   };
   return (
-    <figure class="chart">
+    <figure class={chart.isWide ? "chart wide" : "chart"}>
       <h4 title={chart.description}>{chart.title}</h4>
       <div class="plot" ref={element} onPointerDown={pointTo} onPointerMove={pointTo}>
         <div ref={canvas} style={{ height: `${HEIGHT}px` }} />
         {recording.steps.slice(0, 20).map((step) => (
           <i class="step" style={{ left: `${x(step.at)}px` }} />
         ))}
+        <Future x={x} />
         <CursorLine x={x} />
       </div>
       <Values chart={chart} />
     </figure>
   );
+}
+
+/** Covers the part of a live run that has not been played yet. */
+function Future({ x }: { x: (time: number) => number }) {
+  if (horizon.value >= report.value.recording.end) return null;
+  return <i class="future" style={{ left: `${x(horizon.value)}px` }} />;
 }
 
 function CursorLine({ x }: { x: (time: number) => number }) {

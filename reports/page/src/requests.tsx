@@ -6,7 +6,7 @@ import { Checkbox, CursorList, Search } from "./cursor-list";
 import { t } from "./language";
 import { grouped, lastBefore, seconds, type Exchange } from "./report";
 import { selectedNode, selectedPartition } from "./selection";
-import { cursor, moveTo, report } from "./state";
+import { cursor, horizon, moveTo, report } from "./state";
 
 const search = signal("");
 const showsOnlyErrors = signal(false);
@@ -27,6 +27,12 @@ const matching = computed(() => {
   return exchanges.value.flatMap((exchange, index) => (matches(exchange) ? [index] : []));
 });
 
+/** The number of matching exchanges that were sent up to the horizon. */
+const known = computed(
+  () => lastBefore(matching.value, lastBefore(sendTimes.value, horizon.value)) + 1,
+);
+const listed = computed(() => matching.value.slice(0, known.value));
+
 /** The opened exchange if it was sent at the cursor, otherwise the last one up to the cursor. */
 const current = computed(() =>
   sendTimes.value[opened.value] === cursor.value
@@ -44,7 +50,7 @@ export function Requests() {
         {dropped > 0 && <label>{t("requests-dropped", { count: grouped(dropped) })}</label>}
       </div>
       <CursorList
-        items={matching.value}
+        items={listed.value}
         current={current.value}
         onChoose={(index) => moveTo(sendTimes.value[index]!)}
       >

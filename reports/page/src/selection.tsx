@@ -14,8 +14,13 @@ export function toggle(selection: Signal<string>, name: string): void {
   selection.value = selection.value === name ? "" : name;
 }
 
-function nodeNames({ servers, brokers, clients }: Recording): string[] {
-  return [...new Set([...servers, ...brokers, ...clients].map((node) => node.name))];
+export function clearFilters(): void {
+  selectedNode.value = selectedPartition.value = "";
+}
+
+function nodeNames({ servers, brokers, clients, instances }: Recording): string[] {
+  const nodes = [...instances, ...servers, ...brokers, ...clients];
+  return [...new Set(nodes.map((node) => node.name))];
 }
 
 /** The node or the partition that a lane shows, if it shows exactly one. */

@@ -85,7 +85,7 @@ interface TimelineProps {
   isDense?: boolean;
 }
 
-export function Legend({ report: { lanes, recording } }: { report: Report }) {
+function Legend({ report: { lanes, recording } }: { report: Report }) {
   const has = (look: string) => lanes.some((lane) => lane.bars.some((bar) => bar.look === look));
   const keys = [
     ["works", t("legend-available")],
@@ -118,12 +118,12 @@ function isQuiet({ bars }: Lane, { steps, end }: Recording): boolean {
 }
 
 /** The lanes of a dense timeline: failures first, and only what is selected or eventful. */
-function focus(lanes: Lane[], recording: Recording): Lane[] {
+function focus(lanes: Lane[], recording: Recording, lanesMax: number): Lane[] {
   const isFiltered = selectedNode.value || selectedPartition.value;
+  const isCrowded = lanes.filter((lane) => !lane.is_folded).length > lanesMax;
   return lanes.filter((lane) => {
     const subject = subjectOf(lane, recording);
     if (isFiltered) return subject ? isInSelection(subject, recording) : lane.bars.length > 0;
-    const isCrowded = lanes.filter((lane) => !lane.is_folded).length > DENSE_LANES_MAX;
     const isHidden = isCrowded && !lane.operation && (subject || lane.bars.length === 0);
     return !lane.is_folded && !(isHidden && isQuiet(lane, recording));
   });
@@ -149,7 +149,11 @@ export function Timeline(props: TimelineProps) {
   const showsAll = useSignal(false);
   const compared = useSignal(-1);
   const all = report.lanes;
-  const usual = isDense ? focus(all, report.recording) : all.filter((lane) => !lane.is_folded);
+  // In a live run, it is not known yet in which lanes something will happen.
+  const lanesMax = props.horizon ? Infinity : DENSE_LANES_MAX;
+  const usual = isDense
+    ? focus(all, report.recording, lanesMax)
+    : all.filter((lane) => !lane.is_folded);
   let lanes = showsAll.value ? all : usual;
   if (isDense) lanes = arrange(lanes, report.mitigations[compared.value]);
   const unfold = usual.length < all.length && (
@@ -399,7 +403,7 @@ function Shape({ bar, x, width, room, top, full, minimum, y, height }: ShapeProp
   const text = labelOf(bar, (isOutside ? room - width : width) - 10);
   // A short bar's label is drawn above it, and no label crosses the min ISR line.
   const isLow = tall < TEXT;
-  const above = isLow ? tall + 3 : minimum < TEXT ? minimum + 4 : 3;
+  const above = isLow ? tall + 3 : minimum < TEXT ? Math.min(minimum + 4, tall - TEXT + 2) : 3;
   const middle = bar.height === undefined ? top + full / 2 + 4 : top + full - above;
   return (
     <>

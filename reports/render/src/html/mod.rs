@@ -106,6 +106,30 @@ pub fn served_page(title: &str, data: &serde_json::Value) -> String {
     fill(PAGE, "'self'; worker-src 'self' blob:", &format!("{title} · rehearsal"), body, data)
 }
 
+/// A page that summarises many runs, in the same design as their reports. `body` is HTML, and can
+/// use the classes of `reports/page/src/overview.css`.
+pub fn overview_page(title: &str, body: &str) -> String {
+    let (_, rest) = PAGE.split_once("<style>").expect("the page has a style sheet");
+    let (style, _) = rest.split_once("</style>").expect("the element has an end");
+    format!(
+        "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
+         <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; \
+         style-src 'unsafe-inline'; img-src data:; script-src 'unsafe-inline'\">\n\
+         <title>{}</title>\n<style>{style}</style>\n\
+         <main class=\"overview\">\n{body}\n</main>\n</html>\n",
+        escape(title)
+    )
+}
+
+/// The first two lines of an overview page: the verdict with its subject, and the headline.
+pub fn overview_header(verdict: Verdict, subject: &str, headline: &str) -> String {
+    let (word, subject, headline) = (word(verdict), escape(subject), with_code(headline));
+    format!(
+        "<p class=\"verdict {word}\"><b>{word}</b> <span>{subject}</span></p><h1>{headline}</h1>"
+    )
+}
+
 /// Fills in the template. `connect` lists the sources that the content security policy lets the
 /// page connect to.
 fn fill(template: &str, connect: &str, title: &str, body: &str, data: &impl Serialize) -> String {
@@ -142,7 +166,7 @@ pub fn escape(text: &str) -> String {
 }
 
 /// Escapes text, and marks up the parts between backticks as code.
-fn with_code(text: &str) -> String {
+pub fn with_code(text: &str) -> String {
     let part = |(index, part): (usize, &str)| match index % 2 {
         0 => part.to_owned(),
         _ => format!("<code>{part}</code>"),

@@ -149,9 +149,32 @@ impl Playground {
         seed: u64,
         observer: &mut RunObserver<'_>,
     ) -> Result<(Run, String), ScenarioError> {
+        self.run_plan(fork, seed, |plan| runner::run(plan, &self.cluster, observer))
+    }
+
+    /// Like [`Self::run`], but also records everything that an HTML report shows.
+    ///
+    /// # Errors
+    /// The same as for [`Self::run`].
+    pub fn run_with_report(
+        &self,
+        fork: &Fork,
+        seed: u64,
+        observer: RunObserver<'_>,
+    ) -> Result<(Run, String), ScenarioError> {
+        self.run_plan(fork, seed, |plan| {
+            runner::run(plan, &self.cluster, &mut observer.with_report(plan))
+        })
+    }
+
+    fn run_plan(
+        &self,
+        fork: &Fork,
+        seed: u64,
+        run: impl FnOnce(&plan::Plan) -> Run,
+    ) -> Result<(Run, String), ScenarioError> {
         let scenario = self.scenario_with(fork)?;
-        let plan = plan::make_plan(&scenario, &self.cluster, seed);
-        let mut run = runner::run(&plan, &self.cluster, observer);
+        let mut run = run(&plan::make_plan(&scenario, &self.cluster, seed));
         add_cluster_errors(&mut run, &self.cluster);
         let file =
             record::saved_text(&record::record(&scenario, &self.cluster, &run, &self.imported));

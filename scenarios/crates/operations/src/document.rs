@@ -1,6 +1,7 @@
 //! A document that can be rendered as Markdown or as a self-contained HTML page.
 
-use render::html::escape;
+use render::html::{escape, overview_header, overview_page, with_code};
+use report::run::Verdict;
 
 /// Text in which backticks mark code, optionally linked to the HTML report of a run.
 pub struct Text {
@@ -16,6 +17,15 @@ impl From<String> for Text {
 }
 
 pub enum Block {
+    /// The document's title and its result. `label` is the verdict as the terminal shows it.
+    Header {
+        title: String,
+        verdict: Verdict,
+        label: &'static str,
+        headline: String,
+    },
+    /// Short facts, each with a label.
+    Facts(Vec<(&'static str, Text)>),
     /// A heading with its level, starting at 1.
     Heading(usize, String),
     Paragraph(Text),
@@ -38,7 +48,7 @@ impl Text {
     }
 
     fn html(&self, has_links: bool) -> String {
-        let words = what_if::matrix::sentence_as_html(&self.words);
+        let words = with_code(&self.words);
         match self.run.as_ref().filter(|_| has_links) {
             Some(run) => format!("<a href=\"{}.html\">{words}</a>", escape(run)),
             None => words,
@@ -52,6 +62,12 @@ fn join<T>(items: &[T], separator: &str, format: impl Fn(&T) -> String) -> Strin
 
 pub fn to_markdown(blocks: &[Block]) -> String {
     let block = |block: &Block| match block {
+        Block::Header { title, label, headline, .. } => {
+            format!("# {title}\n\n**{label}: {}**\n", Text::from(headline.clone()).markdown())
+        }
+        Block::Facts(facts) => {
+            join(facts, "", |(label, text)| format!("- {label}: {}\n", text.markdown()))
+        }
         Block::Heading(level, title) => format!("{} {title}\n", "#".repeat(*level)),
         Block::Paragraph(text) => format!("{}\n", text.markdown()),
         Block::Warning(words) => format!("**{}**\n", Text::from(words.clone()).markdown()),
@@ -70,9 +86,17 @@ pub fn to_markdown(blocks: &[Block]) -> String {
 pub fn to_html(title: &str, blocks: &[Block], has_links: bool) -> String {
     let text = |text: &Text| text.html(has_links);
     let block = |block: &Block| match block {
+        Block::Header { title, verdict, headline, .. } => {
+            overview_header(*verdict, title, headline)
+        }
+        Block::Facts(facts) => {
+            let fact =
+                |(label, fact): &(&str, Text)| format!("<dt>{label}</dt><dd>{}</dd>", text(fact));
+            format!("<dl>{}</dl>", join(facts, "", fact))
+        }
         Block::Heading(level, title) => format!("<h{level}>{}</h{level}>", escape(title)),
         Block::Paragraph(words) => format!("<p>{}</p>", text(words)),
-        Block::Warning(words) => format!("<p><b>{}</b></p>", text(&words.clone().into())),
+        Block::Warning(words) => format!("<p class=\"stop\">{}</p>", text(&words.clone().into())),
         Block::List(items) => {
             format!("<ul>{}</ul>", join(items, "", |item| format!("<li>{}</li>", text(item))))
         }
@@ -97,13 +121,5 @@ pub fn to_html(title: &str, blocks: &[Block], has_links: bool) -> String {
         }
         Block::Code(_, code) => format!("<pre>{}</pre>", escape(code)),
     };
-    format!(
-        "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-         <title>{}</title>\n<style>\n{}th {{ text-align: left; \
-         }}\n</style>\n<main>\n{}\n</main>\n</html>\n",
-        escape(title),
-        what_if::matrix::STYLE,
-        join(blocks, "\n", block)
-    )
+    overview_page(title, &join(blocks, "\n", block))
 }

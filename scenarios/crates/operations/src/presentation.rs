@@ -379,14 +379,14 @@ impl OperationReport {
         let section = |(title, items): (&str, Vec<Text>)| {
             [Block::Heading(2, title.to_owned()), Block::List(items)]
         };
-        let labelled = |(label, text): (&str, Text)| Text {
-            words: format!("{label}: {}", text.words),
-            ..text
-        };
         let mut blocks = vec![
-            Block::Heading(1, self.title()),
-            Block::Warning(format!("{}: {}", self.verdict_label().1, self.headline())),
-            Block::List(self.overview().into_iter().map(labelled).collect()),
+            Block::Header {
+                title: self.title(),
+                verdict: self.verdict(),
+                label: self.verdict_label().1,
+                headline: self.headline(),
+            },
+            Block::Facts(self.overview()),
         ];
         blocks.extend(self.findings().into_iter().flat_map(section));
         let runbook = &self.runbook;

@@ -210,13 +210,12 @@ impl Backend {
         let minutes = fork.extra_minutes as f64;
         let length = playground.scenario.duration.as_micros() as f64 + minutes * 60e6;
         let mut on_progress = |now: Instant| progress(now.as_micros() as f64 / length);
-        let mut observer = RunObserver {
-            builds_recording: true,
+        let observer = RunObserver {
             traffic: Some(traffic),
             on_progress: Some(&mut on_progress),
             ..RunObserver::default()
         };
-        let (run, scenario) = playground.run(fork, seed, &mut observer)?;
+        let (run, scenario) = playground.run_with_report(fork, seed, observer)?;
         let name = &playground.scenario.name.value;
         let mut command = vec![format!("rehearsal run {name}.toml")];
         if is_served {

@@ -15,7 +15,6 @@ use serde::Serialize;
 
 pub use self::capacity::{CapacityFinding, Resource};
 
-pub use page::{STYLE, sentence_as_html};
 pub use summary::{LostTolerance, StopImpact};
 pub use verdict::alternatives;
 

@@ -1,33 +1,25 @@
-//! Renders a fault-tolerance analysis as a self-contained HTML report: the verdict, the zones, the
-//! matrix and the fixes. Clicking a cell shows its details and its simulated run.
+//! Renders a fault-tolerance analysis as a self-contained HTML report: the verdict, the matrix, the
+//! zones and the fixes. Clicking a cell shows its details and its simulated run.
 
 use std::collections::BTreeMap;
 
-use render::html::escape;
+use render::html::{escape, overview_page, with_code};
 use report::style::pluralize;
 
 use super::verdict::seconds;
 use super::{Column, MatrixNode, Row, SubjectImpact, SubjectKind, ToleranceMatrix};
 
-/// The style sheet of the report.
-pub const STYLE: &str = include_str!("page.css");
-const TEMPLATE: &str = include_str!("page.html");
+/// The dialog that shows a cell, and its script.
+const DIALOG: &str = include_str!("dialog.html");
+const TITLE: &str = "Fault-tolerance analysis";
 /// The maximum number of failures to list per cell, and of topics to list per failure. The rest
 /// appear only as a count.
 const LISTED_MAX: usize = 8;
 
-/// Escapes text for HTML and turns backtick spans into `<code>` elements.
-pub fn sentence_as_html(text: &str) -> String {
-    let part = |(index, part): (usize, &str)| {
-        if index % 2 == 1 { format!("<code>{part}</code>") } else { part.to_owned() }
-    };
-    escape(text).split('`').enumerate().map(part).collect()
-}
-
 fn definitions(lines: &[(&str, String)]) -> String {
     let line = |(label, text): &(&str, String)| {
         let class = label.to_lowercase().replace(' ', "-");
-        format!("<dt class=\"{class}\">{label}</dt><dd>{}</dd>", sentence_as_html(text))
+        format!("<dt class=\"is-{class}\">{label}</dt><dd>{}</dd>", with_code(text))
     };
     format!("<dl>{}</dl>\n", lines.iter().map(line).collect::<String>())
 }
@@ -38,10 +30,10 @@ impl ToleranceMatrix {
     pub fn to_page(&self, runs: &[((usize, usize), String)]) -> String {
         let columns = self.shown_columns(true);
         let mut body =
-            format!("<h1>Fault-tolerance analysis</h1>\n<p>{}</p>\n", escape(&self.inventory()));
+            format!("<p class=\"verdict\">{}</p>\n<h1>{TITLE}</h1>\n", escape(&self.inventory()));
         body += &format!("<section id=\"verdict\">{}</section>\n", definitions(&self.verdict()));
-        body += &self.picture();
         body += &self.table(&columns);
+        body += &self.picture();
         if !self.capacity.is_empty() {
             body += &format!("<h2>Capacity</h2>\n{}", definitions(&self.capacity_lines()));
         }
@@ -68,9 +60,7 @@ impl ToleranceMatrix {
         let data = serde_json::json!({ "lines": lines, "pages": pages })
             .to_string()
             .replace('<', "\\u003c");
-        let (head, rest) = TEMPLATE.split_once("{body}").expect("the template has a body");
-        let head = head.replacen("{style}", STYLE, 1);
-        format!("{head}{body}{}", rest.replacen("{runs}", &data, 1))
+        overview_page(TITLE, &(body + &DIALOG.replacen("{runs}", &data, 1)))
     }
 
     /// The CSS class and a short impact summary for the named single failure.
@@ -219,7 +209,7 @@ impl ToleranceMatrix {
         {
             html += &format!("<h3>{}</h3><ul>", escape(&loss.name));
             for entry in impacts.iter().take(LISTED_MAX) {
-                html += &format!("<li>{}</li>", sentence_as_html(&self.describe_impact(entry)));
+                html += &format!("<li>{}</li>", with_code(&self.describe_impact(entry)));
             }
             if impacts.len() > LISTED_MAX {
                 html += &format!("<li>and {} more topics</li>", impacts.len() - LISTED_MAX);
