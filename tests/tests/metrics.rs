@@ -206,11 +206,17 @@ fn an_isolated_node_reports_stale_values_and_a_dead_node_reports_nothing() {
 
 #[test]
 fn a_period_in_which_nobody_reports_a_metric_is_not_a_pass() {
-    for (during, verdict) in [("5s..end", Verdict::Inconclusive), ("5s..9s", Verdict::Pass)] {
+    for (keyword, operator, during, verdict) in [
+        ("never", "!=", "5s..end", Verdict::Inconclusive),
+        ("never", "!=", "5s..9s", Verdict::Pass),
+        ("always", "=", "5s..end", Verdict::Inconclusive),
+        ("always", "=", "5s..9s", Verdict::Pass),
+        ("always", ">", "10s..end", Verdict::Fail),
+    ] {
         let source = format!(
             "name = 'gap'\nduration = '20s'\ncluster.controllers = 1\n\
              timeline.steps = [{{ at = '10s', do = 'pause', nodes = 'controllers', for = '1s' }}]\n\
-             expect.never = [{{ condition = 'sum(ActiveControllerCount) != 1', \
+             expect.{keyword} = [{{ condition = 'sum(ActiveControllerCount) {operator} 1', \
              during = '{during}' }}]"
         );
         let run = run_source(&source, "gap", 1);
@@ -218,6 +224,30 @@ fn a_period_in_which_nobody_reports_a_metric_is_not_a_pass() {
     }
     let negative = format!("{ISOLATED_LEADER}never = ['min(current-leader) < 1']");
     assert!(scenario::parse(&negative, "negative").is_err());
+}
+
+#[test]
+fn conditions_see_each_partition_and_the_lag_of_a_broker_that_is_catching_up() {
+    let source = r#"
+name     = "catching-up"
+duration = "40s"
+clients  = [{ id = "p", produce = { topic = "t", acks = "1", rate = "10/s" } }]
+timeline.steps = [{ at = "5s", do = "stop", nodes = "kafka-2", for = "5s" }]
+expect.finally = ["max(UnderMinIsr) = 1", "sum(UnderMinIsr) = 2", "max(MaxLag) = 0"]
+
+[cluster]
+controllers   = 1
+brokers       = 2
+catch-up-time = "2m"
+topics        = [{ name = "t", replicas = [[1, 2], [1, 2]], min-insync-replicas = 2 }]
+"#;
+    // Below min.insync.replicas the high watermark stands still, so the follower does not lag.
+    let run = run_source(source, "below-min-isr", 1);
+    assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
+    let source = source.replace("replicas = 2", "replicas = 1");
+    let expected = r#"expect.finally = ["max(MaxLag) > 150 and max(MaxLag) < 200"] #"#;
+    let run = run_source(&source.replace("expect.finally", expected), "lagging", 1);
+    assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
 }
 
 #[test]

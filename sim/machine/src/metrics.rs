@@ -234,6 +234,9 @@ pub struct Scrape {
     pub wall_time: WallTime,
     /// Whether to add the metrics that have one series per partition.
     pub has_partitions: bool,
+    /// Set by a broker whose followers wait for the scenario's catch-up time instead of fetching.
+    /// Such a broker does not know its lag, although a real one would.
+    pub is_catching_up: bool,
     /// The samples so far.
     pub samples: Vec<Sample>,
 }
@@ -241,7 +244,7 @@ pub struct Scrape {
 impl Scrape {
     /// Creates a scrape without samples.
     pub fn new(wall_time: WallTime, has_partitions: bool) -> Self {
-        Self { wall_time, has_partitions, samples: Vec::new() }
+        Self { wall_time, has_partitions, is_catching_up: false, samples: Vec::new() }
     }
 
     /// Adds a sample without labels. A value beyond `i64::MAX` is clamped.

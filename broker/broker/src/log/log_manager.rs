@@ -190,6 +190,11 @@ impl LogManager {
         (until > now).then_some(until)
     }
 
+    /// Whether the last input arrived during the catch-up period.
+    pub fn is_catching_up(&self) -> bool {
+        self.catches_up_until(self.now).is_some()
+    }
+
     /// Starts a clean shutdown: [`LogEvent::Closed`] follows. Writes nothing if the logs are not
     /// loaded.
     pub fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {

@@ -212,6 +212,7 @@ impl ReplicaManager {
         self.isr_changes.scrape(scrape);
         let lag = self.fetcher_manager.max_lag();
         scrape.add_labelled(Metric::MaxLag, MetricLabels::ReplicaFetcher, lag);
+        scrape.is_catching_up = self.log_manager.is_catching_up();
         scrape.add(Metric::OfflineLogDirectoryCount, self.log_dir_offline);
     }
 

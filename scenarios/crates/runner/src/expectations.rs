@@ -89,7 +89,11 @@ impl ExpectationTracker {
         for (seen, ((expected, window), keyword, required)) in throughout {
             if seen.decided_at.is_none() && is_in_window(now, window, view) {
                 let is_first = !std::mem::replace(&mut seen.was_evaluated, true);
-                if expected.condition.is_true(view) != required {
+                let lacks_metric = || {
+                    let unknown = expected.condition.unknown_value(view);
+                    matches!(unknown, Some(NumericExpr::NodeMetric { .. }))
+                };
+                if expected.condition.is_true(view) != required && !lacks_metric() {
                     seen.decided_at = Some(now);
                     seen.values = actual_values(expected, view);
                     let (window, values) = (&window.value, &seen.values);

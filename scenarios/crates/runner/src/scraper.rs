@@ -60,6 +60,11 @@ pub(crate) fn scrape_node(
     if is_up && let Some(machine) = world.machine(node) {
         machine.scrape(&mut scrape);
     }
+    if scrape.is_catching_up
+        && let Some(lag) = scrape.samples.iter_mut().find(|it| it.metric == Metric::MaxLag)
+    {
+        lag.value = true_max_lag(node, deployment);
+    }
     if let Some(server) = deployment.history.servers.get(&node) {
         scrape.add(Metric::ZooKeeperUp, is_up);
         if is_up {
@@ -70,6 +75,18 @@ pub(crate) fn scrape_node(
         }
     }
     scrape.samples
+}
+
+/// The most records by which a follower on this broker is behind its leader's high watermark.
+fn true_max_lag(node: NodeId, deployment: &Deployment) -> i64 {
+    let kafka = &deployment.history.kafka;
+    let broker = kafka.brokers.iter().position(|broker| broker.node == node);
+    let lag = |partition: &ObservedPartition| {
+        let replica = partition.replicas.get(broker?)?;
+        let end = served_high_watermark(partition, deployment)?;
+        matches!(replica.role, ReplicaRole::Following(_)).then(|| end - replica.log.end().0)
+    };
+    kafka.active_partitions().filter_map(|(_, partition)| lag(partition)).fold(0, i64::max)
 }
 
 /// The metrics of danielqsj/kafka_exporter, which is a client: it omits a series if the broker that
@@ -124,18 +141,15 @@ pub(crate) fn served_high_watermark(
     serves.then_some(replica.high_watermark.0)
 }
 
-/// The sum of a metric's series on each of `nodes` that has any, for a condition.
+/// The value of each series of a metric on these nodes, for a condition.
 pub(crate) fn current_values(
     metric: Metric,
     nodes: impl Iterator<Item = NodeId>,
     deployment: &Deployment,
 ) -> Vec<i64> {
     let has_partitions = matches!(metric, Metric::UnderMinIsr | Metric::LastStableOffsetLag);
-    let total = |samples: Vec<Sample>| {
-        let own = samples.into_iter().filter(|sample| sample.metric == metric);
-        own.map(|sample| sample.value).reduce(i64::saturating_add)
-    };
-    nodes.filter_map(|node| total(scrape_node(node, has_partitions, deployment))).collect()
+    let samples = nodes.flat_map(|node| scrape_node(node, has_partitions, deployment));
+    samples.filter(|sample| sample.metric == metric).map(|sample| sample.value).collect()
 }
 
 /// The owner of a series.

@@ -164,7 +164,7 @@ pub trait ClusterQuery: KafkaQuery {
     /// The high watermark and log end offset of this KRaft node's metadata log.
     fn metadata_offsets(&self, node: &str) -> Option<(u64, u64)>;
 
-    /// The current value of a metric on each of these nodes that reports it, or on all nodes.
+    /// The current value of each series of a metric on these nodes, or on all nodes.
     fn metric_values(&self, _metric: Metric, _nodes: Option<&[String]>) -> Vec<i64> {
         Vec::new()
     }
