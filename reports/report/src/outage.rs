@@ -33,6 +33,18 @@ pub struct Outage {
     pub expected: Option<String>,
 }
 
+/// An outage that an analysis of many runs found, and that no client of one run need have seen.
+#[derive(Clone, Debug)]
+pub struct InferredOutage {
+    /// What is unavailable, such as `consumer groups`.
+    pub operation: String,
+    pub from: Duration,
+    /// `None` if the outage does not end.
+    pub to: Option<Duration>,
+    /// Whether the run's cluster was in the state that causes the outage.
+    pub is_reproduced: bool,
+}
+
 impl Outage {
     /// Creates an unexpected outage that has no topic and lasts until the end of the run.
     pub fn new(operation: String, from: Duration, work: Work, symptom: Symptom) -> Self {

@@ -13,7 +13,7 @@ use crate::impact::Impact;
 use crate::known::{KnownIssueInfo, ViolationKind};
 use crate::metrics::Metrics;
 use crate::not_simulated::NotSimulated;
-pub use crate::outage::{Outage, Symptom, Work};
+pub use crate::outage::{InferredOutage, Outage, Symptom, Work};
 use crate::recording::Recording;
 use crate::requests::RequestLog;
 use crate::style::Style;

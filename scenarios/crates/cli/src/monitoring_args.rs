@@ -108,7 +108,7 @@ impl MonitoringArgs {
                 .set_message(format!("testing alerts: {name}, {} s", at.as_micros() / 1_000_000));
         };
         let mut report = tester.test(cases, &on_progress)?;
-        report.notes = notes;
+        report.notes.extend(notes);
         progress.finish_and_clear();
         if is_json {
             terminal::print_json(ObjectType::Alerts, &report);

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use cluster::Cluster;
+use cluster::{Cluster, StartTime};
 use machine::{Duration, Instant, Metric, MetricSource};
 use report::metrics::Metrics;
-use report::run::{Outage, Run};
+
+use report::run::{InferredOutage, Outage, Run};
+use report::style::first_names;
 use report::time::{Micros, duration};
 use runner::ScrapeOptions;
 use scenario::build::{self, Builder};
@@ -23,7 +25,8 @@ use crate::rules::{Rule, Rules};
 const DELAY_MAX: Duration = Duration::from_secs(3_600);
 /// In the rolling restart, each node is down for this long, which is typical of a pod or a JVM.
 const RESTART_DOWNTIME: Duration = Duration::from_secs(30);
-/// The time between a node's start and the next node's stop, in addition to the catch-up time.
+/// The time between a node's start and the next node's stop, in addition to the times for
+/// starting and catching up.
 const RESTART_PAUSE: Duration = Duration::from_secs(45);
 
 /// A run with faults, for which alerts should fire.
@@ -34,6 +37,7 @@ pub struct FaultCase<'a> {
     pub cluster: &'a Cluster,
     /// The scenario's finished run.
     pub run: &'a Run,
+    pub inferred_outages: &'a [InferredOutage],
 }
 
 /// A run that was continued until every rule had had time to fire.
@@ -99,8 +103,9 @@ impl<'a> AlertTester<'a> {
     }
 
     fn obstacle(&self, index: usize) -> Option<String> {
-        if self.with_dependencies(index).iter().any(|rule| rule.is_limited) {
-            return Some("`limit` on a group is not supported".to_owned());
+        let rules = self.with_dependencies(index);
+        if let Some(setting) = rules.iter().find_map(|rule| rule.unsupported_setting) {
+            return Some(format!("`{setting}` on a group is not supported"));
         }
         let naming = self.exporter.naming;
         let mut inputs = self.inputs_of(index);
@@ -188,6 +193,12 @@ impl<'a> AlertTester<'a> {
                 input.push((series_id(&name, &self.exporter.labels_of(series)), series));
             }
         }
+        let mut ids = BTreeSet::new();
+        if let Some((id, _)) = input.iter().find(|(id, _)| !ids.insert(id)) {
+            let message = format!("several nodes would have the same series, `{id}`");
+            let help = "a label must tell the nodes apart, as in --label instance={node}";
+            return Err(ScenarioError::new("", message, help));
+        }
         let rules = Vec::from_iter(self.usable_rules().map(|index| (index, &self.rules[index])));
         let mut evaluation =
             promtool::evaluate(&rules, &self.required_selectors(), &input, &extended)?;
@@ -214,16 +225,22 @@ impl<'a> AlertTester<'a> {
             let message = "alerts cannot be tested on a scenario with an `[application]`";
             return Err(ScenarioError::new("", message, "use simulated clients instead"));
         }
-        let observe = |name: &str, scenario, cluster, healthy: Option<&Metrics>| {
-            self.observe(scenario, cluster, run.seed, healthy, &mut |at| on_progress(name, at))
+        let observe = |name: &str, scenario, cluster, seed, healthy: Option<&Metrics>| {
+            self.observe(scenario, cluster, seed, healthy, &mut |at| on_progress(name, at))
         };
         let healthy =
             Scenario { steps: Vec::new(), expect: Default::default(), ..scenario.clone() };
         let restart = rolling_restart(&healthy, cluster)?;
-        let mut observed = vec![observe("healthy cluster", &healthy, cluster, None)?];
-        observed.push(observe("rolling restart", &restart, cluster, Some(&observed[0].metrics))?);
-        for FaultCase { name, scenario, cluster, .. } in cases {
-            observed.push(observe(name, scenario, cluster, Some(&observed[0].metrics))?);
+        let mut observed = vec![observe("healthy cluster", &healthy, cluster, run.seed, None)?];
+        let past = Some(&observed[0].metrics);
+        observed.push(observe("rolling restart", &restart, cluster, run.seed, past)?);
+        for FaultCase { name, scenario, cluster, run: own, .. } in cases {
+            // Another seed may place the replicas differently, so it needs its own past.
+            let other = (own.seed != run.seed)
+                .then(|| observe("healthy cluster", &healthy, cluster, own.seed, None))
+                .transpose()?;
+            let past = Some(&other.as_ref().unwrap_or(&observed[0]).metrics);
+            observed.push(observe(name, scenario, cluster, own.seed, past)?);
         }
 
         let obstacles = self.obstacles_after(&observed);
@@ -241,8 +258,15 @@ impl<'a> AlertTester<'a> {
         let cases = cases.iter().zip(&observed[2..]).zip(firings).map(|((case, seen), firings)| {
             // An outage that is open at the scenario's end may close before any alert fires.
             let outages = seen.outages.iter().filter(|outage| outage.from <= case.run.end());
-            let outages =
-                outages.map(|outage| self.alerts_for(outage, &firings, &healthy)).collect();
+            let own = outages.map(|it| (&it.operation, it.from, it.to, &firings[..]));
+            let inferred = case.inferred_outages.iter().map(|it| {
+                (&it.operation, it.from, it.to, if it.is_reproduced { &firings[..] } else { &[] })
+            });
+            let outages = own.chain(inferred).map(|(operation, from, to, firings)| {
+                let alerts = self.alerts_between(from, to, firings, &healthy);
+                OutageAlerts { operation: operation.clone(), from, to, alerts }
+            });
+            let outages = outages.collect();
             let first_fault =
                 case.run.steps.iter().find(|step| step.had_effect()).map(|step| step.at);
             AlertCase {
@@ -266,7 +290,22 @@ impl<'a> AlertTester<'a> {
             cases: cases.collect(),
             healthy,
             rolling_restart,
-            notes: Vec::new(),
+            notes: Vec::from_iter(self.exporter_note(&obstacles)),
+        })
+    }
+
+    /// Names the evaluated alerts that work only if a separate exporter is deployed.
+    fn exporter_note(&self, obstacles: &[Option<String>]) -> Option<String> {
+        let needs_exporter = |index: &usize| {
+            let mut metrics = self.inputs_of(*index).filter_map(|it| self.metric_named(&it.name));
+            metrics.any(|metric| metric.source() == MetricSource::Exporter && metric != Metric::Up)
+        };
+        let evaluated = (0..self.rules.len()).filter(|index| obstacles[*index].is_none());
+        let rules = evaluated.filter(needs_exporter).map(|index| &self.rules[index]);
+        let names = BTreeSet::from_iter(rules.filter(|it| it.is_alert).map(|it| &*it.name));
+        let names = first_names(&Vec::from_iter(names), 5);
+        (!names.is_empty()).then(|| {
+            format!("these alerts need kafka_exporter or zookeeper-exporter, which is assumed to be deployed: {names}")
         })
     }
 
@@ -299,16 +338,20 @@ impl<'a> AlertTester<'a> {
 
     /// The alerts that fire during an outage or at the scrape after it. An alert that also fires on
     /// a healthy cluster says nothing about the outage.
-    fn alerts_for(&self, outage: &Outage, firings: &[Firing], healthy: &[Firing]) -> OutageAlerts {
-        let latest = outage.to.map(|to| duration(to.micros() + self.scrape_interval.as_micros()));
+    fn alerts_between(
+        &self,
+        from: std::time::Duration,
+        to: Option<std::time::Duration>,
+        firings: &[Firing],
+        healthy: &[Firing],
+    ) -> Vec<String> {
+        let latest = to.map(|to| duration(to.micros() + self.scrape_interval.as_micros()));
         let during = firings.iter().filter(|firing| {
             latest.is_none_or(|latest| firing.from <= latest)
-                && firing.to.is_none_or(|to| to > outage.from)
+                && firing.to.is_none_or(|to| to > from)
                 && healthy.iter().all(|noise| noise.rule != firing.rule)
         });
-        let alerts = BTreeSet::from_iter(during.map(|firing| firing.alert.clone()));
-        let Outage { operation, from, to, .. } = outage.clone();
-        OutageAlerts { operation, from, to, alerts: Vec::from_iter(alerts) }
+        Vec::from_iter(BTreeSet::from_iter(during.map(|firing| firing.alert.clone())))
     }
 }
 
@@ -342,11 +385,18 @@ fn rolling_restart(healthy: &Scenario, cluster: &Cluster) -> Result<Scenario, Sc
     let servers = cluster.zookeepers.iter().map(|server| &server.name);
     let nodes = servers.chain(cluster.kafka_nodes().map(|node| &node.name));
     let mut scenario = Builder::from(healthy.clone());
-    let mut at = RESTART_PAUSE;
+    let hardware = &cluster.hardware;
+    let start_times =
+        [hardware.zookeeper_start_time, hardware.controller_start_time, hardware.broker_start_time];
+    let longest = |(StartTime::Always(_, max) | StartTime::Restarts(_, max))| max;
+    let start_time = start_times.map(longest).into_iter().max().unwrap_or_default();
+    // A start has no effect on a broker that is still stopping.
+    let until_start = hardware.broker_stop_time + RESTART_DOWNTIME;
+    let mut at = RESTART_PAUSE + start_time + hardware.start_spread;
     for node in nodes.filter(|node| !cluster.new_nodes.contains(*node)) {
-        let stop = build::stop(Selector::node(node)).at(at).lasting(RESTART_DOWNTIME);
+        let stop = build::stop(Selector::node(node)).at(at).lasting(until_start);
         scenario = scenario.step(stop.best_effort(true));
-        at = at + RESTART_DOWNTIME + RESTART_PAUSE + cluster.hardware.catch_up_time;
+        at = at + until_start + start_time + hardware.catch_up_time + RESTART_PAUSE;
     }
     scenario.duration(at).try_into()
 }

@@ -27,8 +27,8 @@ pub(crate) struct Rule {
     /// `for` and `keep_firing_for`.
     pub pending_time: Duration,
     pub keep_firing_time: Duration,
-    /// Whether the rule's group has a `limit`, above which Prometheus drops all its results.
-    pub is_limited: bool,
+    /// A setting of the rule's group that changes its results and is not passed to `promtool`.
+    pub unsupported_setting: Option<&'static str>,
     pub labels: BTreeMap<String, String>,
     file: (String, Arc<str>),
     expression_span: Range<usize>,
@@ -80,9 +80,12 @@ impl Rules {
                 let groups =
                     document.items_of("groups").iter().chain(document.items_at("spec.groups"));
                 for group in groups {
-                    let is_limited = group.get_text("limit").is_some_and(|limit| limit != "0");
+                    let is_set = |key: &&str| {
+                        group.get_text(key).is_some_and(|it| !matches!(it, "0" | "0s"))
+                    };
+                    let unsupported_setting = ["limit", "query_offset"].into_iter().find(is_set);
                     for node in group.items_of("rules") {
-                        rules.push(Rule { is_limited, ..read_rule(node, &file)? });
+                        rules.push(Rule { unsupported_setting, ..read_rule(node, &file)? });
                     }
                 }
             }
@@ -132,7 +135,7 @@ fn read_rule(node: &YamlNode, file: &(&str, Arc<str>)) -> Result<Rule, ScenarioE
         selection: selectors::analyse(text),
         pending_time: duration("for")?,
         keep_firing_time: duration("keep_firing_for")?,
-        is_limited: false,
+        unsupported_setting: None,
         labels: labels.collect(),
         file: (file.0.to_owned(), file.1.clone()),
         expression_span: expression.span.clone(),

@@ -108,7 +108,13 @@ impl RunOutput {
             self.clear();
             let run = &finished.run;
             let (scenario, cluster) = &self.jobs.scenarios[0].at_seed(run.seed);
-            let case = FaultCase { name: "This run".to_owned(), scenario, cluster, run };
+            let case = FaultCase {
+                name: "This run".to_owned(),
+                scenario,
+                cluster,
+                run,
+                inferred_outages: &[],
+            };
             let args = &self.jobs.args;
             self.errors
                 .extend(args.monitoring.test_alerts(rules, &[case], Vec::new(), args.json).err());

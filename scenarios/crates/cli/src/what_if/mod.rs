@@ -227,11 +227,11 @@ fn test_alerts(
     note: Option<String>,
 ) -> Result<(), ScenarioError> {
     let mut cases = Vec::new();
-    for WholeRun { name, scenario, cluster, run } in runs {
-        cases.push(FaultCase { name: name.clone(), scenario, cluster, run });
+    for WholeRun { name, scenario, cluster, run, inferred_outages } in runs {
+        cases.push(FaultCase { name: name.clone(), scenario, cluster, run, inferred_outages });
     }
-    let load = "every topic has one slow producer and one consumer without a group. To test alerts \
-         on lag or throughput, use `rehearsal run` with your own clients. A rule \
+    let load = "every topic has one slow producer and one consumer, and there is one group. To \
+         test alerts on lag or throughput, use `rehearsal run` with your own clients. A rule \
          for a topic that was left out matches no series";
     let notes = note.into_iter().chain([load.to_owned()]).collect();
     args.monitoring.test_alerts(rules, &cases, notes, args.json)
@@ -322,7 +322,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
         html.write(page)?;
     }
     if let Some(rules) = &rules {
-        test_alerts(args, rules, &[what_if::run_whole(&question, &source)?], None)?;
+        test_alerts(args, rules, &[what_if::run_whole(&question, &source, &answer)?], None)?;
     }
     let verdict = match answer.verdict {
         _ if source.cluster.errors().next().is_some() => Verdict::Fail,

@@ -146,12 +146,13 @@ spec:
         - { alert: Always, expr: "kafka_server_kafkaserver_brokerstate == 3" }
         - { alert: Absent, expr: "absent(container_last_seen)" }
         - { alert: OtherLabel, expr: 'up{env="prod"} == 0' }
+    - { name: late, query_offset: 5m, rules: [{ alert: Late, expr: "up == 0" }] }
     - { name: limited, limit: 1, rules: [{ alert: Limited, expr: "up == 0" }] }
 "#,
     );
     let line = format!("run {NO_CONTROLLERS} --alerts {rules}");
     let report = alert_report(&line);
-    assert_eq!(alert_names(&report["not_evaluated"]), ["Absent", "Limited", "OtherLabel"]);
+    assert_eq!(alert_names(&report["not_evaluated"]), ["Absent", "Late", "Limited", "OtherLabel"]);
     assert_eq!(alert_names(&report["healthy"]), ["Always"]);
     assert_eq!(report["cases"][0]["outages"][0]["alerts"], json!([]));
     let labelled = alert_report(&format!("{line} --label env=prod"));
@@ -174,6 +175,65 @@ fn what_if_creates_no_topic_that_could_raise_an_alert() {
         alert_report(&format!("what-if {cluster} --lose kafka-3 --seed 1 --alerts {rules}"));
     assert_eq!(report["healthy"], json!([]));
     assert_eq!(alert_names(&report["cases"][0]["firings"]), ["Down"]);
+}
+
+/// The operations with a lasting outage in any case, each with its alerts.
+fn lasting_outages(report: &Value) -> Vec<(&str, &Value)> {
+    let cases = report["cases"].as_array().expect("it is a list");
+    let outages = cases.iter().flat_map(|case| case["outages"].as_array().expect("it is a list"));
+    let lasting = outages.filter(|outage| outage["to"].is_null());
+    lasting.map(|it| (it["operation"].as_str().expect("it is text"), &it["alerts"])).collect()
+}
+
+#[test]
+#[ignore = "full suite"]
+fn what_if_tests_alerts_against_every_kind_of_outage_that_it_reports() {
+    let (_directory, cluster) = scenario(
+        "[cluster]\ncontrollers = 1\nbrokers = 4\n\
+         kafka-config = { 'offsets.topic.replication.factor' = 1, \
+         'offsets.topic.num.partitions' = 4 }\n\
+         topics = [{ name = 't', partitions = 1, replication-factor = 1 }]",
+    );
+    let (_other_directory, rules) = scenario(
+        "groups: [{ name: g, rules: [{ alert: Offline, expr:
+           'kafka_controller_kafkacontroller_offlinepartitionscount > 0' }] }]",
+    );
+    let offline = json!(["Offline"]);
+    // The topic's only replica is on another broker with each seed.
+    for broker in ["kafka-1", "kafka-2"] {
+        let line = format!("what-if {cluster} --lose {broker} --seeds 1..10 --alerts {rules}");
+        let report = alert_report(&line);
+        let outages = lasting_outages(&report);
+        assert!(outages.contains(&("produce(producer)", &offline)), "{report}");
+        assert!(outages.contains(&("consumer groups", &offline)), "{report}");
+    }
+    let silent = ("admin commands", &json!([]));
+    let report = alert_report(&format!("what-if {cluster} --lose controllers --alerts {rules}"));
+    assert!(lasting_outages(&report).contains(&silent), "{report}");
+    let table = alert_report(&format!("what-if {cluster} --alerts {rules}"));
+    for outage in [silent, ("produce(producer)", &offline), ("consumer groups", &offline)] {
+        assert!(lasting_outages(&table).contains(&outage), "{outage:?}: {table}");
+    }
+}
+
+#[test]
+#[ignore = "full suite"]
+fn the_rolling_restart_waits_for_slow_brokers_and_targets_must_differ() {
+    let slow = "broker-stop-time = '40s'\nbroker-start-time = '50s..60s'\n";
+    let source = format!("{LEADER_KILLED}{slow}").replace("30s", "130s").replace("10s", "100s");
+    let (_directory, file) = scenario(&source);
+    let (_other_directory, rules) = scenario(
+        "groups: [{ name: g, rules: [{ alert: TwoDown, expr: 'sum(1 - up) > 1' },
+           { alert: NoCopy, expr: 'kafka_topic_partition_in_sync_replica < 2' }] }]",
+    );
+    let report = alert_report(&format!("run {file} --alerts {rules}"));
+    assert_eq!(report["rolling_restart"], json!([]));
+    assert!(report["notes"][0].as_str().is_some_and(|note| note.ends_with(": NoCopy")), "{report}");
+
+    let same = ["instance", "pod", "kubernetes_pod_name"].map(|name| format!("--label={name}=x"));
+    let output = run(command(&["run", &file, "--alerts", &rules]).args(same));
+    assert_eq!(output.code, Some(3));
+    assert_has(&output.err, &["the same series"]);
 }
 
 #[test]
