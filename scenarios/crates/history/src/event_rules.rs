@@ -254,7 +254,8 @@ fn broker_rule(event: &BrokerEvent) -> Option<Phrase> {
             phrase!(
                 "rule-replica-lag",
                 "The leader removes followers that have lagged for replica.lag.time.max.ms, \
-                     and adds those that have caught up."
+                     and adds those that have caught up. In KRaft mode, it also adopts the \
+                     controller's changes."
             )
         }
         BrokerEvent::IsrUpdatePending { .. } => {

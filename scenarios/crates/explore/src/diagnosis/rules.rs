@@ -232,7 +232,7 @@ impl Rules<'_> {
             Blocker::NotEnoughReplicas { in_sync, configured, refuses } => {
                 let setting = self.topic_setting(MIN_IN_SYNC, topic_name);
                 let effect = if refuses {
-                    "writes with acks=all stall and then fail with NOT_ENOUGH_REPLICAS"
+                    "writes with acks=all stall, or fail with NOT_ENOUGH_REPLICAS"
                 } else {
                     "consumers get no new records (since Kafka 3.7)"
                 };

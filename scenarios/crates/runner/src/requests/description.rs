@@ -18,10 +18,11 @@ const PARTITION_FIELDS: [&str; 3] = ["partition", "partition_index", "index"];
 const PARTITION_LIST_FIELDS: [&str; 2] = ["partitions", "partition_indexes"];
 
 /// The APIs that nodes call continuously while nothing changes.
-const ROUTINE_APIS: [&str; 16] = [
+const ROUTINE_APIS: [&str; 17] = [
     "AddOffsetsToTxn",
     "AddPartitionsToTxn",
     "ApiVersions",
+    "BeginQuorumEpoch",
     "BrokerHeartbeat",
     "ConsumerGroupHeartbeat",
     "EndTxn",
