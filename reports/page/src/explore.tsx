@@ -20,6 +20,7 @@ const summary = document.createElement("div");
 export function explore(run: Report): void {
   report.value = run;
   moveTo(mostInteresting());
+  if (run.recording.instances.length > 0) tab.value = "metrics";
   followLink(location.href);
   addEventListener("hashchange", (event) => followLink(event.newURL));
 
@@ -31,7 +32,9 @@ export function explore(run: Report): void {
   main.classList.add("window");
   render(<Window />, main.appendChild(document.createElement("div")));
 
-  // Keep the cursor time in the URL, so that the link can be shared.
+  // Keep the cursor time in the URL, so that the link can be shared. A report that is embedded in
+  // an overview page has no URL of its own.
+  if (location.protocol === "about:") return;
   let waiting = 0;
   effect(() => {
     const time = Math.round(cursor.value) / 1e6;

@@ -56,6 +56,25 @@ for (const [device, press] of Object.entries(DEVICES)) {
   });
 }
 
+test("the playground is one window, and its tabs hide the future", async ({ page }) => {
+  await page.setViewportSize({ width: 1440, height: 900 });
+  await wait(page, 1);
+  await button(page, "Metrics").click();
+  for (const panel of [".timeline", ".picture", ".controls", ".plot .future", ".cursor-bar"]) {
+    await expect(page.locator(panel).first()).toBeInViewport({ ratio: 0.99 });
+  }
+  await button(page, LEADER).click();
+  await button(page, "Kill").click();
+  await expect(page.locator(".history li")).toHaveCount(1);
+  await button(page, "Requests").click();
+  await page.getByLabel("only errors").check();
+  const refused = page.locator(".requests").getByText("connection refused");
+  await expect(refused).toHaveCount(0);
+  await page.getByRole("heading", { level: 1 }).focus();
+  await wait(page, 1);
+  await expect(refused.first()).toBeVisible();
+});
+
 test("a link blocked in one direction stays blocked after a reload", async ({ page }) => {
   await wait(page, 1);
   await button(page, /^kafka-1:/).click();

@@ -16,6 +16,13 @@ const REPORTS = {
   large: [resolve(directory, "large.toml"), 0, 1],
 } as const;
 
+const SMALL = resolve(directory, "small.toml");
+/** The commands that write an overview page, with their exit codes. */
+const OVERVIEWS = {
+  "what-if": [["what-if", SMALL, "--lose", "any broker"], 0],
+  plan: [["plan", "restart", SMALL], 1],
+} as const;
+
 /** 40 topics on 12 brokers, with a consumer group. Killing a broker takes one topic offline. */
 function largeScenario(): string {
   const topics = [];
@@ -32,7 +39,7 @@ clients = [${clients}]
 timeline.steps = [{ at = "25s", do = "kill", nodes = "kafka-1" }]`;
 }
 
-export function address(report: keyof typeof REPORTS): string {
+export function address(report: keyof typeof REPORTS | keyof typeof OVERVIEWS): string {
   return pathToFileURL(resolve(directory, `${report}.html`)).href;
 }
 
@@ -42,5 +49,10 @@ export default function makeReports(): void {
   for (const [name, [scenario, exit, seed]] of Object.entries(REPORTS)) {
     const file = resolve(directory, `${name}.html`);
     rehearsal(["run", scenario, "--seed", `${seed}`, "--html", file, "--force"], exit);
+  }
+  const topics = `[{ name = "t", replicas = [[1, 2]], min-insync-replicas = 2 }]`;
+  writeFileSync(SMALL, `cluster = { controllers = 1, brokers = 3, topics = ${topics} }`);
+  for (const [name, [command, exit]] of Object.entries(OVERVIEWS)) {
+    rehearsal([...command, "--html", resolve(directory, `${name}.html`), "--force"], exit);
   }
 }

@@ -36,7 +36,7 @@ pub struct Outage {
 /// An outage that an analysis of many runs found, and that no client of one run need have seen.
 #[derive(Clone, Debug)]
 pub struct InferredOutage {
-    /// What is unavailable, such as `consumer groups`.
+    /// What is unavailable, such as `a consumer group`.
     pub operation: String,
     pub from: Duration,
     /// `None` if the outage does not end.

@@ -450,14 +450,15 @@ function replicaLog(partition: Partition, broker: number, shown: Partition[], mo
 
 /**
  * A short label that distinguishes a partition: its number if unique, otherwise the first letter of
- * its topic.
+ * its topic, and its number if the topic has several.
  */
 function initialOf({ name }: Partition, shown: Partition[]): string | undefined {
   if (shown.length === 1) return undefined;
   const numberOf = (name: string) => name.replace(/.*-/, "");
   const isUnique =
     new Set(shown.map((partition) => numberOf(partition.name))).size === shown.length;
-  return isUnique ? numberOf(name) : name[0];
+  const hasSibling = shown.some((other) => other.name !== name && other.name[0] === name[0]);
+  return isUnique ? numberOf(name) : name[0] + (hasSibling ? numberOf(name) : "");
 }
 
 function clientNode(client: Client, report: Report, { time, sample }: Moment): Node {

@@ -16,7 +16,7 @@ use super::experiment::{Experiment, PlannedLoss, TestTopic, is_state_reproducibl
 use super::measurement::{FinalState, Measurement};
 use super::outages::{self, ClientWork, Operation, OperationOutage, list_topics};
 use super::question::{FailureMode, Question};
-use crate::matrix::{Row, ToleranceMatrix};
+use crate::matrix::{Row, SubjectKind, ToleranceMatrix};
 
 /// The shortest delay that is reported for an operation without an outage.
 const NOTICED_WAIT_MS: u64 = 200;
@@ -80,6 +80,8 @@ pub struct Answer {
 pub struct CoordinatorEffect {
     /// Either `consumer groups` or `transactions`.
     pub subject: String,
+    #[serde(skip)]
+    pub(super) kind: SubjectKind,
     /// Which groups or transactions become unavailable, and why; `None` if all recover.
     pub stops: Option<String>,
     /// Whether the groups or transactions are unavailable even before the failure.
@@ -101,6 +103,7 @@ impl CoordinatorEffect {
             .max_by_key(|impacts| impacts.reject_writes.len());
         Self {
             subject: tolerance.title(row),
+            kind: subject.kind,
             stops: worst.map(|impacts| tolerance.describe_stop(impacts)),
             never_works: row.cells[0].stop_writing > 0,
             longest_outage_ms: row

@@ -27,9 +27,6 @@ use crate::tolerance::FULL_PARTITIONS_MAX;
 
 /// The number of further seeds to try if no run has a lasting outage that the analysis found.
 const EXTRA_SEEDS: u64 = 8;
-const ADMIN_COMMANDS: &str = "admin commands";
-const GROUPS: &str = "consumer groups";
-const TRANSACTIONS: &str = "transactions";
 
 /// One failure and its run.
 pub struct WholeRun {
@@ -47,9 +44,9 @@ struct Findings {
     /// Whether writes to a topic stop for good.
     stops_a_topic: bool,
     /// The outages of groups, transactions and admin commands, each with its length if it ends.
-    services: Vec<(String, Option<Duration>)>,
-    /// Those of [`GROUPS`] and [`TRANSACTIONS`] that work before the failure.
-    coordinators: Vec<String>,
+    services: Vec<(SubjectKind, Option<Duration>)>,
+    /// Groups and transactions, if they work before the failure.
+    coordinators: Vec<SubjectKind>,
 }
 
 /// Runs the failure of an answer, with the seed that has the worst outages.
@@ -66,21 +63,21 @@ pub fn run_whole(
         let length = outage.duration_ms.map(|(_, longest)| Duration::from_millis(longest));
         findings.stops_a_topic |= outage.work == ClientWork::Produce && length.is_none();
         if outage.work == ClientWork::Admin {
-            findings.services.push((ADMIN_COMMANDS.to_owned(), length));
+            findings.services.push((SubjectKind::Metadata, length));
         }
     }
     for effect in &answer.coordinators {
-        findings.coordinators.extend((!effect.never_works).then(|| effect.subject.clone()));
-        findings.add_service(&effect.subject, effect.stops.is_some(), effect.longest_outage_ms);
+        findings.coordinators.extend((!effect.never_works).then_some(effect.kind));
+        findings.add_service(effect.kind, effect.stops.is_some(), effect.longest_outage_ms);
     }
     run_worst_seed(question, source, &findings)
 }
 
 impl Findings {
-    fn add_service(&mut self, name: &str, stops: bool, outage_ms: u64) {
+    fn add_service(&mut self, kind: SubjectKind, stops: bool, outage_ms: u64) {
         if stops || outage_ms > 0 {
             let length = (!stops).then_some(Duration::from_millis(outage_ms));
-            self.services.push((name.to_owned(), length));
+            self.services.push((kind, length));
         }
     }
 
@@ -91,20 +88,16 @@ impl Findings {
             let stops = loss.impacts.iter().any(|impact| {
                 !impact.reject_writes.is_empty() && subjects().any(|it| it.name == impact.subject)
             });
-            let name = match matrix.subjects[row.subjects[0]].kind {
-                SubjectKind::Topic => {
-                    findings.stops_a_topic |= stops;
-                    continue;
-                }
-                SubjectKind::Groups => GROUPS,
-                SubjectKind::Transactions => TRANSACTIONS,
-                SubjectKind::Metadata => ADMIN_COMMANDS,
-            };
-            if name != ADMIN_COMMANDS && row.cells[0].stop_writing == 0 {
-                findings.coordinators.push(name.to_owned());
+            let kind = matrix.subjects[row.subjects[0]].kind;
+            if kind == SubjectKind::Topic {
+                findings.stops_a_topic |= stops;
+                continue;
+            }
+            if kind != SubjectKind::Metadata && row.cells[0].stop_writing == 0 {
+                findings.coordinators.push(kind);
             }
             let outage_ms = row.cells[column].write_pause_ms.min(loss.longest_outage_ms);
-            findings.add_service(name, stops, outage_ms);
+            findings.add_service(kind, stops, outage_ms);
         }
         findings
     }
@@ -128,8 +121,8 @@ fn run_worst_seed(
     experiment.admin_steps.clear();
     // Alerts count the partitions of the internal topics too, which exist only once they are used.
     if let Some(tested) = experiment.topics.first() {
-        for service in &findings.coordinators {
-            let is_transactional = service == TRANSACTIONS;
+        for kind in &findings.coordinators {
+            let is_transactional = *kind == SubjectKind::Transactions;
             experiment.coordinated.push(CoordinatedClient {
                 name: CoordinatedClient::name_for(is_transactional, 0, 1),
                 is_transactional,
@@ -174,11 +167,22 @@ fn run_worst_seed(
         to: length.map(|length| from + duration(length.as_micros())),
         is_reproduced,
     };
-    let services = findings.services.iter();
-    let mut inferred_outages =
-        Vec::from_iter(services.map(|(name, length)| inferred(name, *length, true)));
+    let longest = run.impact.outages.iter().filter_map(|it| Some(it.to? - it.from)).max();
+    let mut inferred_outages = Vec::new();
+    for (kind, length) in &findings.services {
+        // A failover that the run's own clients also see says nothing new.
+        if length.is_some_and(|length| Some(duration(length.as_micros())) <= longest) {
+            continue;
+        }
+        let operation = match kind {
+            SubjectKind::Groups => "a consumer group",
+            SubjectKind::Transactions => "a transactional producer",
+            SubjectKind::Topic | SubjectKind::Metadata => "the admin API",
+        };
+        inferred_outages.push(inferred(operation, *length, true));
+    }
     if findings.stops_a_topic && !stops_a_topic(&run) {
-        inferred_outages.push(inferred("produce (in a case that no run reproduced)", None, false));
+        inferred_outages.push(inferred("a topic (in a case that no run reproduced)", None, false));
     }
     let event = match question.how {
         FailureMode::Wipe => "Loss of the disk of",
@@ -195,8 +199,9 @@ fn worst_losses<'m>(matrix: &ToleranceMatrix, column: &'m Column) -> Vec<&'m Los
     let mut losses = Vec::from_iter(&column.losses);
     losses.sort_by_key(|loss| std::cmp::Reverse((loss.impacts.len(), loss.longest_outage_ms)));
     let mut worst = Vec::from_iter(losses.first().copied());
-    use SubjectKind::{Groups, Metadata, Topic, Transactions};
-    for kind in [Topic, Groups, Transactions, Metadata] {
+    for kind in
+        [SubjectKind::Topic, SubjectKind::Groups, SubjectKind::Transactions, SubjectKind::Metadata]
+    {
         let subjects = matrix.subjects.iter().filter(|subject| subject.kind == kind);
         let names = BTreeSet::from_iter(subjects.map(|subject| &subject.name));
         let stops = |loss: &&LossOutcome| {
@@ -244,7 +249,7 @@ pub fn run_worst_cases(
         };
         let findings = Findings {
             stops_a_topic: false,
-            services: vec![(ADMIN_COMMANDS.to_owned(), question.returns_after())],
+            services: vec![(SubjectKind::Metadata, question.returns_after())],
             coordinators: failures.first().map(|it| it.3.coordinators.clone()).unwrap_or_default(),
         };
         failures.push((name.to_owned(), voters.to_owned(), question.how, findings));

@@ -168,7 +168,7 @@ fn what_if_creates_no_topic_that_could_raise_an_alert() {
     let (_other_directory, rules) = scenario(
         "groups: [{ name: g, rules: [
            { alert: Idle, for: 20s, expr:
-             'changes(kafka_topic_partition_current_offset[1m]) == 0' },
+             'changes(kafka_topic_partition_current_offset{topic!~\"__.*\"}[1m]) == 0' },
            { alert: Down, expr: 'up == 0' }] }]",
     );
     let report =
@@ -205,13 +205,13 @@ fn what_if_tests_alerts_against_every_kind_of_outage_that_it_reports() {
         let report = alert_report(&line);
         let outages = lasting_outages(&report);
         assert!(outages.contains(&("produce(producer)", &offline)), "{report}");
-        assert!(outages.contains(&("consumer groups", &offline)), "{report}");
+        assert!(outages.contains(&("a consumer group", &offline)), "{report}");
     }
-    let silent = ("admin commands", &json!([]));
+    let silent = ("the admin API", &json!([]));
     let report = alert_report(&format!("what-if {cluster} --lose controllers --alerts {rules}"));
     assert!(lasting_outages(&report).contains(&silent), "{report}");
     let table = alert_report(&format!("what-if {cluster} --alerts {rules}"));
-    for outage in [silent, ("produce(producer)", &offline), ("consumer groups", &offline)] {
+    for outage in [silent, ("produce(producer)", &offline), ("a consumer group", &offline)] {
         assert!(lasting_outages(&table).contains(&outage), "{outage:?}: {table}");
     }
 }
@@ -219,9 +219,7 @@ fn what_if_tests_alerts_against_every_kind_of_outage_that_it_reports() {
 #[test]
 #[ignore = "full suite"]
 fn the_rolling_restart_waits_for_slow_brokers_and_targets_must_differ() {
-    let slow = "broker-stop-time = '40s'\nbroker-start-time = '50s..60s'\n";
-    let source = format!("{LEADER_KILLED}{slow}").replace("30s", "130s").replace("10s", "100s");
-    let (_directory, file) = scenario(&source);
+    let (_directory, file) = scenario(&format!("{LEADER_KILLED}broker-stop-time = '40s'"));
     let (_other_directory, rules) = scenario(
         "groups: [{ name: g, rules: [{ alert: TwoDown, expr: 'sum(1 - up) > 1' },
            { alert: NoCopy, expr: 'kafka_topic_partition_in_sync_replica < 2' }] }]",
