@@ -150,8 +150,7 @@ test("the live page fits a 320-pixel screen", async ({ page }) => {
   await page.setViewportSize({ width: 320, height: 640 });
   await wait(page, 2);
   await page.keyboard.press(",");
-  // Use the keyboard, because a message may cover the centre of such a small node.
-  await button(page, LEADER).press("Enter");
+  await button(page, LEADER).click();
   await expectToFit(page);
   await button(page, "Kill").click();
   await button(page, "Compare").click();

@@ -69,6 +69,7 @@ export function Picture({ report, pace, width, zoom, hands, onMessage }: Picture
   const tallest = useRef({ width, height: 0 });
   const kept = tallest.current.width === width ? tallest.current.height : 0;
   const { height } = (tallest.current = { width, height: Math.max(kept, layout.height) });
+  const buttons = hands ? [...places.values()] : [];
   const moving = flights.filter((shown) => shown.isFeatured && screen < shown.end).length;
   return (
     <svg
@@ -103,7 +104,7 @@ export function Picture({ report, pace, width, zoom, hands, onMessage }: Picture
           flight.to === shown.flight.to &&
           shown.start - start < TOGETHER;
         const rank = shown.isFeatured ? flights.filter(isBeside).length : 0;
-        const props = { shown, screen, rank, recording, tears: layout.tears, onMessage };
+        const props = { shown, screen, rank, recording, tears: layout.tears, buttons, onMessage };
         const hasLabel = shown.isFeatured && moving <= LABELS_MAX;
         const key = shown.flight.index;
         return (
@@ -353,8 +354,13 @@ interface MessageProps {
   /** The number of concurrent messages on the same link whose labels are stacked above this one. */
   rank: number;
   recording: Recording;
+  /** The centres of the nodes that can be clicked. */
+  buttons: { x: number; y: number }[];
   onMessage: (flight: Flight) => void;
 }
+
+/** A message within this distance of a clickable node lets clicks through to the node. */
+const NODE_REACH = 56;
 
 function Message(props: MessageProps) {
   const { shown, screen, from, to, tears, hasLabel, rank, recording, onMessage } = props;
@@ -371,11 +377,13 @@ function Message(props: MessageProps) {
       </g>
     );
   }
+  const coversNode = props.buttons.some(({ x, y }) => Math.hypot(x - at.x, y - at.y) < NODE_REACH);
   const isRefusal = flight.kind === "refusal" || flight.kind === "no";
   const look = `is-${isRefusal ? "refusal" : flight.purpose} ${flight.is_answer ? "answer" : ""}`;
   return (
     <g
       class={`message ${look} ${isFeatured ? "featured" : ""}`}
+      pointer-events={coversNode ? "none" : undefined}
       onPointerDown={() => onMessage(flight)}
     >
       <title>{sentenceOf(flight, recording)}</title>
