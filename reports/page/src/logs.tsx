@@ -264,7 +264,7 @@ function Row({ strip, losses, x, width, first, y }: RowProps) {
       <text class="title" x={0} y={y + 13}>
         {strip.name}
       </text>
-      <text x={textWidth(strip.name) * 1.1 + 8} y={y + 13}>
+      <text x={textWidth(strip.name) * 1.25 + 8} y={y + 13}>
         {strip.role}
       </text>
       <text class="count" x={width} y={y + 13} text-anchor="end">

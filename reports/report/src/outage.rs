@@ -41,7 +41,8 @@ pub struct InferredOutage {
     pub from: Duration,
     /// `None` if the outage does not end.
     pub to: Option<Duration>,
-    /// Whether the run's cluster was in the state that causes the outage.
+    /// Whether the run's cluster is known to have been in the state that causes the outage, at
+    /// these times.
     pub is_reproduced: bool,
 }
 

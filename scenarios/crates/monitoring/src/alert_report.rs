@@ -59,6 +59,9 @@ pub struct OutageAlerts {
     /// `None` if the outage lasts until the end of the continued run.
     #[serde(serialize_with = "optional_seconds")]
     pub to: Option<Duration>,
+    /// False if the analysis found the outage, but no run had it. Its times are then approximate,
+    /// and `alerts` is empty.
+    pub is_tested: bool,
     /// Excludes alerts that also fire on a healthy cluster.
     pub alerts: Vec<String>,
 }
@@ -93,17 +96,25 @@ fn by_rule(firings: &[Firing]) -> Vec<Vec<&Firing>> {
 
 impl AlertReport {
     fn headline(&self) -> String {
-        let outages = || self.cases.iter().flat_map(|case| &case.outages);
+        let all = || self.cases.iter().flat_map(|case| &case.outages);
+        let outages = || all().filter(|outage| outage.is_tested);
+        let untested = all().count() - outages().count();
         let silent = outages().filter(|outage| outage.alerts.is_empty()).count();
         let alerts = |count: usize| pluralize(count as u64, "alert fires", "alerts fire");
         let mut sentences = vec![match (silent, outages().count()) {
             _ if self.evaluated.is_empty() => "No rule could be evaluated.".to_owned(),
+            (_, 0) if untested > 0 => "No run has an outage.".to_owned(),
             (_, 0) => "There is no outage to detect.".to_owned(),
+            (0, _) if untested > 0 => "Every tested outage raises an alert.".to_owned(),
             (0, _) => "Every outage raises an alert.".to_owned(),
             (1, 1) => "The outage raises no alert.".to_owned(),
             (1, all) => format!("1 of {all} outages raises no alert."),
             (silent, all) => format!("{silent} of {all} outages raise no alert."),
         }];
+        if untested > 0 {
+            let outages = pluralize(untested as u64, "outage", "outages");
+            sentences.push(format!("{outages} could not be tested."));
+        }
         if let count @ 1.. = by_rule(&self.healthy).len() {
             sentences.push(format!("{} on a healthy cluster.", alerts(count)));
         }
@@ -153,13 +164,9 @@ impl AlertReport {
         };
         for case in self.cases.iter().filter(|_| !self.evaluated.is_empty()) {
             let mut outages = Vec::from_iter(&case.outages);
-            outages.sort_by_key(|outage| !outage.alerts.is_empty());
-            let mut lines = Vec::from_iter(outages.iter().take(OUTAGES_MAX).map(|outage| {
-                (
-                    label(if outage.alerts.is_empty() { SILENT } else { "alerted" }),
-                    outage.describe(),
-                )
-            }));
+            outages.sort_by_key(|outage| (outage.is_tested, !outage.alerts.is_empty()));
+            let listed = outages.iter().take(OUTAGES_MAX);
+            let mut lines = Vec::from_iter(listed.map(|it| (label(it.label()), it.describe())));
             if let more @ 1.. = outages.len().saturating_sub(OUTAGES_MAX) {
                 lines.push((
                     label(""),
@@ -191,7 +198,21 @@ impl AlertReport {
 }
 
 impl OutageAlerts {
+    fn label(&self) -> &'static str {
+        match self.alerts[..] {
+            _ if !self.is_tested => "UNTESTED",
+            [] => SILENT,
+            _ => "alerted",
+        }
+    }
+
     fn describe(&self) -> String {
+        if !self.is_tested {
+            return format!(
+                "{} is unavailable in the analysis, but not in this run",
+                self.operation
+            );
+        }
         let from = format_length(self.from);
         let period = match self.to {
             Some(to) => format!("for {} from {from}", format_length(to - self.from)),

@@ -17,12 +17,14 @@ use scenario::{Scenario, ScenarioError};
 
 use crate::alert_report::{AlertCase, AlertReport, Firing, OutageAlerts, SkippedRule};
 use crate::exporter::{Exporter, Naming, series_id};
-use crate::history::with_history;
+use crate::history::{hide_startup_errors, with_history};
 use crate::promtool::{self, Evaluation};
 use crate::rules::{Rule, Rules};
 
 /// A rule that needs a longer run than this to fire is not evaluated.
 const DELAY_MAX: Duration = Duration::from_secs(3_600);
+/// The time in which clients find their leaders and coordinators, once the cluster has started.
+const CLIENT_START_TIME: Duration = Duration::from_secs(10);
 /// In the rolling restart, each node is down for this long, which is typical of a pod or a JVM.
 const RESTART_DOWNTIME: Duration = Duration::from_secs(30);
 /// The time between a node's start and the next node's stop, in addition to the times for
@@ -171,12 +173,15 @@ impl<'a> AlertTester<'a> {
         let kept = self.usable_rules().map(|index| self.rules[index].keep_firing_time).max();
         let extension =
             delay + kept.unwrap_or_default().min(DELAY_MAX) + interval.saturating_mul(3);
-        let (metrics, outages) =
+        let (mut metrics, outages) =
             runner::scrape_beyond_end(&plan, cluster, options, extension, on_progress);
         if metrics.scrapes == 0 {
             let message = "alerts cannot be tested, because the cluster never finishes starting";
             return Err(ScenarioError::new("", message, "inject the first fault later"));
         }
+        let startup = CLIENT_START_TIME.as_micros().div_ceil(interval.as_micros()) as u32;
+        let original = metrics.clone();
+        hide_startup_errors(&mut metrics, healthy.unwrap_or(&original), startup);
         let lookback = |index| {
             self.with_dependencies(index)
                 .into_iter()
@@ -258,13 +263,13 @@ impl<'a> AlertTester<'a> {
         let cases = cases.iter().zip(&observed[2..]).zip(firings).map(|((case, seen), firings)| {
             // An outage that is open at the scenario's end may close before any alert fires.
             let outages = seen.outages.iter().filter(|outage| outage.from <= case.run.end());
-            let own = outages.map(|it| (&it.operation, it.from, it.to, &firings[..]));
-            let inferred = case.inferred_outages.iter().map(|it| {
-                (&it.operation, it.from, it.to, if it.is_reproduced { &firings[..] } else { &[] })
-            });
-            let outages = own.chain(inferred).map(|(operation, from, to, firings)| {
+            let own = outages.map(|it| (&it.operation, it.from, it.to, true));
+            let inferred = case.inferred_outages.iter();
+            let inferred = inferred.map(|it| (&it.operation, it.from, it.to, it.is_reproduced));
+            let outages = own.chain(inferred).map(|(operation, from, to, is_tested)| {
+                let firings = if is_tested { &firings[..] } else { &[] };
                 let alerts = self.alerts_between(from, to, firings, &healthy);
-                OutageAlerts { operation: operation.clone(), from, to, alerts }
+                OutageAlerts { operation: operation.clone(), from, to, is_tested, alerts }
             });
             let outages = outages.collect();
             let first_fault =

@@ -27,6 +27,28 @@ pub(crate) fn with_history(run: &Metrics, healthy: &Metrics, scrapes: u32) -> Me
     Metrics { scrapes: run.scrapes + scrapes, series, definitions: Vec::new(), ..*run }
 }
 
+/// Moves the request errors that `healthy` counts in its first `scrapes` scrapes to before the run.
+/// They come from the start of the simulated clients, which find no coordinator or leader yet.
+pub(crate) fn hide_startup_errors(run: &mut Metrics, healthy: &Metrics, scrapes: u32) {
+    for series in run.series.iter_mut().filter(|series| series.metric == Metric::Errors.name()) {
+        let is_same = |other: &&Series| {
+            (other.metric, &other.node, &other.labels)
+                == (series.metric, &series.node, &series.labels)
+        };
+        let settled = healthy.series.iter().find(is_same).and_then(|it| it.value_at(scrapes));
+        let Some(settled) = settled.filter(|_| series.label("error") != Some("NONE")) else {
+            continue;
+        };
+        let is_startup = |(at, value): &(u32, Option<i64>)| {
+            *at <= scrapes && value.is_some_and(|value| value <= settled)
+        };
+        let count = series.changes.iter().take_while(|change| is_startup(change)).count();
+        if let Some((_, last)) = series.changes[..count].last().copied() {
+            series.changes.splice(..count, [(0, last)]);
+        }
+    }
+}
+
 fn is_cumulative(series: &Series) -> bool {
     Metric::named(series.metric).is_some_and(|metric| {
         metric.kind() == MetricKind::Counter

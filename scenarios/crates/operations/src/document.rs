@@ -3,6 +3,9 @@
 use render::html::{escape, overview_header, overview_page, with_code};
 use report::run::Verdict;
 
+/// A web page shows this many items of a long list, and folds the rest.
+const UNFOLDED_MAX: usize = 6;
+
 /// Text in which backticks mark code, optionally linked to the HTML report of a run.
 pub struct Text {
     pub words: String,
@@ -85,6 +88,9 @@ pub fn to_markdown(blocks: &[Block]) -> String {
 /// With `has_links`, the page must be stored next to the reports of the runs.
 pub fn to_html(title: &str, blocks: &[Block], has_links: bool) -> String {
     let text = |text: &Text| text.html(has_links);
+    let list = |items: &[Text]| {
+        format!("<ul>{}</ul>", join(items, "", |item| format!("<li>{}</li>", text(item))))
+    };
     let block = |block: &Block| match block {
         Block::Header { title, verdict, headline, .. } => {
             overview_header(*verdict, title, headline)
@@ -97,9 +103,12 @@ pub fn to_html(title: &str, blocks: &[Block], has_links: bool) -> String {
         Block::Heading(level, title) => format!("<h{level}>{}</h{level}>", escape(title)),
         Block::Paragraph(words) => format!("<p>{}</p>", text(words)),
         Block::Warning(words) => format!("<p class=\"stop\">{}</p>", text(&words.clone().into())),
-        Block::List(items) => {
-            format!("<ul>{}</ul>", join(items, "", |item| format!("<li>{}</li>", text(item))))
+        Block::List(items) if items.len() > 2 * UNFOLDED_MAX => {
+            let (first, rest) = items.split_at(UNFOLDED_MAX);
+            let (count, first, rest) = (rest.len(), list(first), list(rest));
+            format!("{first}<details><summary>{count} more</summary>{rest}</details>")
         }
+        Block::List(items) => list(items),
         Block::Table(columns, rows) => {
             let line = |line: &Text| {
                 let is_bad = line.words.split(' ').any(|word| {

@@ -9,7 +9,7 @@ use scenario::cluster_query::KafkaQuery;
 
 use crate::cluster_view::{ClusterView, SimWorldQuery};
 use crate::deploy::Deployment;
-use crate::scraper::served_high_watermark;
+use crate::scraper::latest_offset;
 use crate::summary;
 
 /// The state of a cluster at one moment. Tables without rows are empty for this cluster or filter.
@@ -90,7 +90,7 @@ fn groups(deployment: &Deployment, filter: &DescriptionFilter<'_>) -> Table {
     let mut rows = Vec::new();
     for (group, name, offset) in kafka.groups.committed_offsets() {
         let Some(key) = kafka.find_partition_key(&name.topic, name.partition) else { continue };
-        let end = served_high_watermark(kafka.partition(key), deployment);
+        let end = latest_offset(kafka.partition(key), deployment);
         let mut members =
             kafka.clients.iter().filter(|client| client.group.as_ref() == Some(group));
         let owner = members.find(|client| client.is_assigned(key));

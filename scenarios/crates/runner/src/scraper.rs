@@ -110,17 +110,18 @@ fn scrape_kafka_exporter(has_partitions: bool, deployment: &Deployment) -> Vec<S
         let labels = MetricLabels::Partition { topic, partition: number };
         scrape.add_labelled(Metric::InSyncReplicas, labels.clone(), in_sync as i64);
         scrape.add_labelled(Metric::IsUnderReplicated, labels.clone(), is_short.into());
-        if let Some(end) = served_high_watermark(partition, deployment) {
+        if let Some(end) = latest_offset(partition, deployment) {
             scrape.add_labelled(Metric::CurrentOffset, labels, end);
         }
     }
     for (group, name, offset) in kafka.groups.committed_offsets() {
         let served = |partition| served_high_watermark(partition, deployment);
+        let latest = |partition| latest_offset(partition, deployment);
         if kafka.offsets_partition(group).and_then(served).is_none() {
             continue;
         }
         let TopicPartition { topic, partition } = name.clone();
-        let end = kafka.find_partition(&topic, partition).and_then(served);
+        let end = kafka.find_partition(&topic, partition).and_then(latest);
         let labels = MetricLabels::GroupPartition { group: group.clone(), topic, partition };
         scrape.add_labelled(Metric::GroupOffset, labels.clone(), offset.0);
         if let Some(end) = end {
@@ -130,11 +131,17 @@ fn scrape_kafka_exporter(has_partitions: bool, deployment: &Deployment) -> Vec<S
     scrape.samples
 }
 
+/// What `ListOffsets` returns for the latest offset. A new leader refuses to answer until its high
+/// watermark has reached the start of its epoch (KIP-207, `Partition.fetchOffsetForTimestamp`).
+pub(crate) fn latest_offset(partition: &ObservedPartition, deployment: &Deployment) -> Option<i64> {
+    let leader = partition.leader_replica()?;
+    let uncommitted = leader.log.containing(leader.high_watermark);
+    let is_behind = uncommitted.is_some_and(|batch| batch.epoch < leader.epoch);
+    served_high_watermark(partition, deployment).filter(|_| !is_behind)
+}
+
 /// The partition's high watermark, if its leader is running and knows that it leads.
-pub(crate) fn served_high_watermark(
-    partition: &ObservedPartition,
-    deployment: &Deployment,
-) -> Option<i64> {
+fn served_high_watermark(partition: &ObservedPartition, deployment: &Deployment) -> Option<i64> {
     let node = deployment.history.kafka.node_of(partition.state.as_ref()?.leader)?;
     let replica = partition.leader_replica()?;
     let serves = deployment.world.is_up(node) && replica.role == ReplicaRole::Leading;

@@ -4,29 +4,32 @@
 //! The analysis covers every placement and every coordinator, but a run has only one of each. So
 //! each run also lists the outages that the analysis found and that its own clients may not see.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use cluster::Cluster;
 use machine::Duration;
 
-use report::run::{InferredOutage, Run};
+use report::run::{InferredOutage, Outage, Run};
 use report::time::{Micros, duration};
 use runner::RunObserver;
 use scenario::{Scenario, ScenarioError, plan};
 
 use crate::QuestionRunner;
 use crate::answer::Answer;
-use crate::experiment::CoordinatedClient;
+use crate::experiment::{CoordinatedClient, Experiment, TestTopic};
 use crate::generator::Expected;
 use crate::matrix::{Column, LossOutcome, Prominence, SubjectKind, ToleranceMatrix, Unit};
-use crate::outages::ClientWork;
+use crate::outages::{ClientWork, list_topics};
 use crate::question::{FailureMode, Question};
 use crate::source::SourceCluster;
 use crate::tolerance::FULL_PARTITIONS_MAX;
 
 /// The number of further seeds to try if no run has a lasting outage that the analysis found.
 const EXTRA_SEEDS: u64 = 8;
+/// An outage up to this length is a failover.
+const FAILOVER_MAX: Duration = Duration::from_secs(20);
 
 /// One failure and its run.
 pub struct WholeRun {
@@ -41,9 +44,10 @@ pub struct WholeRun {
 /// What the analysis found for one failure.
 #[derive(Default)]
 struct Findings {
-    /// Whether writes to a topic stop for good.
-    stops_a_topic: bool,
-    /// The outages of groups, transactions and admin commands, each with its length if it ends.
+    /// The topics to which writes stop for as long as the nodes are down.
+    stopped_topics: BTreeSet<String>,
+    /// The outages of groups, transactions and admin commands. Each has a length, unless it lasts
+    /// for as long as the nodes are down.
     services: Vec<(SubjectKind, Option<Duration>)>,
     /// Groups and transactions, if they work before the failure.
     coordinators: Vec<SubjectKind>,
@@ -61,7 +65,9 @@ pub fn run_whole(
     let mut findings = Findings::default();
     for outage in &answer.outages {
         let length = outage.duration_ms.map(|(_, longest)| Duration::from_millis(longest));
-        findings.stops_a_topic |= outage.work == ClientWork::Produce && length.is_none();
+        if outage.work == ClientWork::Produce && length.is_none() {
+            findings.stopped_topics.extend(outage.topics.iter().cloned());
+        }
         if outage.work == ClientWork::Admin {
             findings.services.push((SubjectKind::Metadata, length));
         }
@@ -83,21 +89,21 @@ impl Findings {
 
     fn of_loss(matrix: &ToleranceMatrix, column: usize, loss: &LossOutcome) -> Self {
         let mut findings = Self::default();
+        let stopped = loss.impacts.iter().filter(|impact| !impact.reject_writes.is_empty());
+        let stopped = BTreeSet::from_iter(stopped.map(|impact| &*impact.subject));
         for row in &matrix.rows {
-            let subjects = || row.subjects.iter().map(|index| &matrix.subjects[*index]);
-            let stops = loss.impacts.iter().any(|impact| {
-                !impact.reject_writes.is_empty() && subjects().any(|it| it.name == impact.subject)
-            });
+            let names = row.subjects.iter().map(|index| &*matrix.subjects[*index].name);
+            let mut stopped = names.filter(|name| stopped.contains(name));
             let kind = matrix.subjects[row.subjects[0]].kind;
             if kind == SubjectKind::Topic {
-                findings.stops_a_topic |= stops;
+                findings.stopped_topics.extend(stopped.map(str::to_owned));
                 continue;
             }
             if kind != SubjectKind::Metadata && row.cells[0].stop_writing == 0 {
                 findings.coordinators.push(kind);
             }
             let outage_ms = row.cells[column].write_pause_ms.min(loss.longest_outage_ms);
-            findings.add_service(kind, stops, outage_ms);
+            findings.add_service(kind, stopped.next().is_some(), outage_ms);
         }
         findings
     }
@@ -108,6 +114,65 @@ fn severity(run: &Run) -> (usize, u64) {
     let outages = &run.impact.outages;
     let lengths = outages.iter().filter_map(|it| Some(it.to?.micros() - it.from.micros()));
     (outages.iter().filter(|outage| outage.to.is_none()).count(), lengths.sum())
+}
+
+fn time_of_step(run: &Run, id: &str) -> Option<std::time::Duration> {
+    run.steps.iter().find(|step| step.id == id).map(|step| step.at)
+}
+
+/// The topics that stop in the analysis, but not in the run.
+fn missing_topics<'f>(findings: &'f Findings, experiment: &Experiment, run: &Run) -> Vec<&'f str> {
+    let returns_at = time_of_step(run, &experiment.return_step);
+    let lasts = |outage: &&Outage| {
+        experiment.is_restart() || outage.to.is_none_or(|to| returns_at.is_some_and(|at| to >= at))
+    };
+    let lasting = run.impact.outages.iter().filter(lasts);
+    let operations = BTreeSet::from_iter(lasting.map(|outage| &*outage.operation));
+    let stops = |it: &&TestTopic| operations.contains(&*format!("produce({})", it.producer));
+    let stopped =
+        BTreeSet::from_iter(experiment.topics.iter().filter(stops).map(|it| &it.topic.name));
+    let missing = findings.stopped_topics.iter().filter(|topic| !stopped.contains(topic));
+    missing.map(String::as_str).collect()
+}
+
+/// The outages in the analysis that the run's clients may not have seen.
+fn inferred_outages(
+    findings: &Findings,
+    experiment: &Experiment,
+    run: &Run,
+) -> Vec<InferredOutage> {
+    let last_loss = experiment.losses.iter().rev().find_map(|loss| time_of_step(run, &loss.id));
+    let from = last_loss.unwrap_or(run.end());
+    let returns_at = time_of_step(run, &experiment.return_step);
+    let longest = run.impact.outages.iter().filter_map(|it| Some(it.to? - it.from)).max();
+    let mut outages = Vec::new();
+    for (kind, length) in &findings.services {
+        let is_failover = length.is_some_and(|length| length <= FAILOVER_MAX);
+        let length = length.map(|length| duration(length.as_micros()));
+        // A failover that the run's own clients also see says nothing new.
+        if is_failover && length <= longest {
+            continue;
+        }
+        let operation = match kind {
+            SubjectKind::Groups => "a consumer group",
+            SubjectKind::Transactions => "a transactional producer",
+            SubjectKind::Topic | SubjectKind::Metadata => "the admin API",
+        };
+        // After several failures, it is not known when an outage began that has ended by itself.
+        let is_timed = experiment.losses.len() == 1 || length.is_none();
+        outages.push(InferredOutage {
+            operation: operation.to_owned(),
+            from,
+            to: length.map(|length| from + length).or(returns_at),
+            is_reproduced: is_timed && !experiment.is_restart(),
+        });
+    }
+    let missing = missing_topics(findings, experiment, run);
+    if !missing.is_empty() {
+        let operation = format!("produce to {}", list_topics(&missing));
+        outages.push(InferredOutage { operation, from, to: returns_at, is_reproduced: false });
+    }
+    outages
 }
 
 fn run_worst_seed(
@@ -137,53 +202,19 @@ fn run_worst_seed(
         let plan = plan::make_plan(&scenario, &cluster, seed);
         runner::run_for_final_state(&plan, &cluster, &mut RunObserver::default()).0
     };
-    let stops_a_topic = |run: &Run| {
-        let mut lasting = run.impact.outages.iter().filter(|outage| outage.to.is_none());
-        lasting.any(|outage| {
-            experiment
-                .topics
-                .iter()
-                .any(|it| outage.operation == format!("produce({})", it.producer))
-        })
-    };
+    let missing = |run: &Run| missing_topics(findings, &experiment, run).len();
     let (first, last) = question.seeds.clone().into_inner();
     let mut run = run_seed(first);
     for seed in (first..=last.saturating_add(EXTRA_SEEDS)).skip(1) {
-        if seed > last && (!findings.stops_a_topic || stops_a_topic(&run)) {
+        if seed > last && missing(&run) < findings.stopped_topics.len().max(1) {
             break;
         }
         let other = run_seed(seed);
-        if (stops_a_topic(&other), severity(&other)) > (stops_a_topic(&run), severity(&run)) {
+        if (Reverse(missing(&other)), severity(&other)) > (Reverse(missing(&run)), severity(&run)) {
             run = other;
         }
     }
-
-    let is_loss = |id: &str| experiment.losses.iter().any(|loss| loss.id == id);
-    let last_loss = run.steps.iter().rfind(|step| is_loss(&step.id));
-    let from = last_loss.map_or(run.end(), |step| step.at);
-    let inferred = |operation: &str, length: Option<Duration>, is_reproduced| InferredOutage {
-        operation: operation.to_owned(),
-        from,
-        to: length.map(|length| from + duration(length.as_micros())),
-        is_reproduced,
-    };
-    let longest = run.impact.outages.iter().filter_map(|it| Some(it.to? - it.from)).max();
-    let mut inferred_outages = Vec::new();
-    for (kind, length) in &findings.services {
-        // A failover that the run's own clients also see says nothing new.
-        if length.is_some_and(|length| Some(duration(length.as_micros())) <= longest) {
-            continue;
-        }
-        let operation = match kind {
-            SubjectKind::Groups => "a consumer group",
-            SubjectKind::Transactions => "a transactional producer",
-            SubjectKind::Topic | SubjectKind::Metadata => "the admin API",
-        };
-        inferred_outages.push(inferred(operation, *length, true));
-    }
-    if findings.stops_a_topic && !stops_a_topic(&run) {
-        inferred_outages.push(inferred("a topic (in a case that no run reproduced)", None, false));
-    }
+    let inferred_outages = inferred_outages(findings, &experiment, &run);
     let event = match question.how {
         FailureMode::Wipe => "Loss of the disk of",
         FailureMode::Restart => "Rolling restart of",
@@ -197,7 +228,7 @@ fn run_worst_seed(
 /// that any loss in the column affects.
 fn worst_losses<'m>(matrix: &ToleranceMatrix, column: &'m Column) -> Vec<&'m LossOutcome> {
     let mut losses = Vec::from_iter(&column.losses);
-    losses.sort_by_key(|loss| std::cmp::Reverse((loss.impacts.len(), loss.longest_outage_ms)));
+    losses.sort_by_key(|loss| Reverse((loss.impacts.len(), loss.longest_outage_ms)));
     let mut worst = Vec::from_iter(losses.first().copied());
     for kind in
         [SubjectKind::Topic, SubjectKind::Groups, SubjectKind::Transactions, SubjectKind::Metadata]
@@ -248,8 +279,8 @@ pub fn run_worst_cases(
             ("all ZooKeeper servers", "zk.servers")
         };
         let findings = Findings {
-            stops_a_topic: false,
-            services: vec![(SubjectKind::Metadata, question.returns_after())],
+            stopped_topics: BTreeSet::new(),
+            services: vec![(SubjectKind::Metadata, None)],
             coordinators: failures.first().map(|it| it.3.coordinators.clone()).unwrap_or_default(),
         };
         failures.push((name.to_owned(), voters.to_owned(), question.how, findings));

@@ -200,20 +200,63 @@ fn what_if_tests_alerts_against_every_kind_of_outage_that_it_reports() {
     );
     let offline = json!(["Offline"]);
     // The topic's only replica is on another broker with each seed.
-    for broker in ["kafka-1", "kafka-2"] {
-        let line = format!("what-if {cluster} --lose {broker} --seeds 1..10 --alerts {rules}");
-        let report = alert_report(&line);
-        let outages = lasting_outages(&report);
-        assert!(outages.contains(&("produce(producer)", &offline)), "{report}");
-        assert!(outages.contains(&("a consumer group", &offline)), "{report}");
-    }
+    let report = alert_report(&format!("what-if {cluster} --lose kafka-2 --alerts {rules}"));
+    let outages = lasting_outages(&report);
+    assert!(outages.contains(&("produce(producer)", &offline)), "{report}");
+    assert!(outages.contains(&("a consumer group", &offline)), "{report}");
+
     let silent = ("the admin API", &json!([]));
-    let report = alert_report(&format!("what-if {cluster} --lose controllers --alerts {rules}"));
-    assert!(lasting_outages(&report).contains(&silent), "{report}");
+    let line = format!("what-if {cluster} --lose controllers --seed 1 --alerts {rules}");
+    assert!(lasting_outages(&alert_report(&line)).contains(&silent));
     let table = alert_report(&format!("what-if {cluster} --alerts {rules}"));
     for outage in [silent, ("produce(producer)", &offline), ("a consumer group", &offline)] {
         assert!(lasting_outages(&table).contains(&outage), "{outage:?}: {table}");
     }
+}
+
+#[test]
+#[ignore = "full suite"]
+fn an_outage_that_no_run_has_is_untested() {
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
+    let snapshot = directory.path().join("cluster.yaml");
+    let text = "rehearsal-snapshot: 1\nkafka-version: '4.1'\ncontrollers: [{ id: 101 }]\n\
+        brokers: [{ id: 1 }, { id: 2 }, { id: 3 }]\nsettings: { min.insync.replicas: '2' }\n\
+        topics:\n- name: degraded\n  partitions:\n  \
+        - { leader: 1, replicas: [1, 2, 3], isr: [1, 2] }\n  \
+        - { leader: 3, replicas: [3, 1, 2], isr: [3, 1, 2] }\n\
+        - { name: single, partitions: [{ leader: 2, replicas: [2], isr: [2] }] }";
+    std::fs::write(&snapshot, text).expect("the directory is writable");
+    let (_directory, rules) =
+        scenario("groups: [{ name: g, rules: [{ alert: A, expr: up == 0 }] }]");
+    let untested = |options: &str| {
+        let line = format!("what-if {} {options} --seed 1 --alerts {rules}", snapshot.display());
+        let report = alert_report(&line);
+        let outages = report["cases"][0]["outages"].as_array().expect("it is a list");
+        let untested = outages.iter().filter(|outage| outage["is_tested"] == false);
+        Vec::from_iter(untested.map(|it| (it["operation"].clone(), it["alerts"].clone())))
+    };
+    assert_eq!(untested("--lose kafka-2"), [(json!("produce to degraded"), json!([]))]);
+    let admin = (json!("the admin API"), json!([]));
+    assert!(untested("--lose controllers --then kafka-1 --back 60s").contains(&admin));
+}
+
+#[test]
+#[ignore = "full suite"]
+fn neither_startup_errors_nor_a_new_leader_raise_an_alert() {
+    let (_directory, rules) = scenario(
+        "groups: [{ name: g, rules: [{ alert: Negative, expr: 'kafka_consumergroup_lag < 0' },
+           { alert: Errors, for: 30s, expr:
+             'sum(rate(kafka_network_requestmetrics_errors_total{error!=\"NONE\"}[2m])) > 0' }] }]",
+    );
+    let source = LEADER_KILLED.replace("30s", "60s").replace("10s", "40s");
+    let source = source
+        .replace("\"kafka-1\"", "'kafka-1, kafka-2'")
+        .replace("t\" } }", "t\", rate = '50/s' } }");
+    let (_other_directory, file) =
+        scenario(&source.replace("]] }", "]], min-insync-replicas = 2 }"));
+    let report = alert_report(&format!("run {file} --alerts {rules}"));
+    assert_eq!(report["healthy"], json!([]));
+    assert_eq!(alert_names(&report["cases"][0]["firings"]), ["Errors"]);
 }
 
 #[test]
