@@ -49,10 +49,12 @@ export function Cluster(props: ClusterProps) {
   const selection = [selectedNode.value, selectedPartition.value].filter(Boolean);
   const notes = all.filter((note) => selection.every((name) => mentions(note, name)));
   const nodes = recording.servers.length + recording.brokers.length + recording.clients.length;
+  // Links can only be blocked in the diagram.
+  const hasTiles = props.isDense && nodes > DRAWN_NODES_MAX && !props.hands?.onLink;
   return (
     <section class="cluster">
       <h3>{t("cluster-title", { time: seconds(cursor.value) })}</h3>
-      {props.isDense && nodes > DRAWN_NODES_MAX ? <Tiles {...props} /> : <Figure {...props} />}
+      {hasTiles ? <Tiles {...props} /> : <Figure {...props} />}
       <ul class="notes">
         {all.length === 0
           ? recording.brokers.length > 0 && (
