@@ -128,9 +128,11 @@ fn assert_same_diagnosis(run: &Run, context: &str) {
     let explanation =
         Explanation::of(run, None).expect("there is something to explain").render(&style);
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
-    for report in [text::short(run, &style), explanation, page] {
-        for (_, line) in main.lines(run) {
-            assert!(words(&report).contains(&words(&line)), "{context}: {line}");
+    let short = text::short(run, &style);
+    for (_, line) in main.lines(run) {
+        let markup = html::with_code(&line);
+        for (report, line) in [(&short, &line), (&explanation, &line), (&page, &markup)] {
+            assert!(words(report).contains(&words(line)), "{context}: {line}");
         }
     }
 }
