@@ -8,11 +8,10 @@ import { PNG } from "pngjs";
 import { rehearsal, root, serve, startBrowser } from "./programs.mjs";
 
 const WIDTH = 1180;
+const WINDOW = { width: 1440, height: 900 };
 const folder = join(root, "docs/pictures");
 
 const browser = await startBrowser();
-const viewport = { width: WIDTH, height: 1000 };
-const page = await browser.newPage({ viewport, deviceScaleFactor: 1.5, reducedMotion: "reduce" });
 await report();
 await livePage();
 await lesson();
@@ -20,7 +19,7 @@ await election();
 await browser.close();
 
 async function report() {
-  const window = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+  const window = await browser.newPage({ viewport: WINDOW });
   await window.setContent(reportOf("lose-two-of-three-zookeepers-then-a-leader-broker"));
   await window.getByRole("button", { name: "Metrics" }).click();
   await window.locator(".chart canvas").first().waitFor();
@@ -35,35 +34,33 @@ function reportOf(scenario) {
   return html;
 }
 
-/** The page from its top to the end of an element. */
-async function screenshot(name, last) {
-  const bottom = (element) => element.getBoundingClientRect().bottom + scrollY;
-  const height = Math.ceil(await page.locator(last).first().evaluate(bottom)) + 20;
-  const [path, clip] = [join(folder, `${name}.png`), { x: 0, y: 0, width: WIDTH, height }];
-  await page.screenshot({ path, clip, fullPage: true, style: ".cursor-bar { display: none }" });
-}
-
 async function livePage() {
   const { url, stop } = await serve(["ui"]);
+  const page = await browser.newPage({ viewport: WINDOW, reducedMotion: "reduce" });
   const click = (name) => page.getByRole("button", { name }).first().click();
   await page.goto(url);
   for (const [done, node] of [/^controller-\d: leader/, /leads orders-0/].entries()) {
     for (let tens = 0; tens < 3; tens++) await click("Ten seconds later");
     await click(node);
     await click(/^Kill$/);
-    await page.locator(".history li").nth(done).waitFor();
+    await page.locator(".history li").nth(done).waitFor({ state: "attached" });
   }
   await click("Ten seconds later");
   await click(/^kafka-\d: follower/);
-  await screenshot("ui", ".legend");
+  await page.screenshot({ path: join(folder, "ui.png") });
   stop();
 }
 
 async function lesson() {
   const { url, stop } = await serve(["learn"]);
+  const viewport = { width: WIDTH, height: 1000 };
+  const page = await browser.newPage({ viewport, deviceScaleFactor: 1.5, reducedMotion: "reduce" });
   await page.goto(`${url}#lesson/isr-is-not-a-quorum/3`);
   await page.getByRole("button", { name: "Yes" }).click();
-  await screenshot("learn", ".transport");
+  const bottom = (element) => element.getBoundingClientRect().bottom + scrollY;
+  const height = Math.ceil(await page.locator(".transport").first().evaluate(bottom)) + 20;
+  const [path, clip] = [join(folder, "learn.png"), { x: 0, y: 0, width: WIDTH, height }];
+  await page.screenshot({ path, clip, fullPage: true, style: ".cursor-bar { display: none }" });
   stop();
 }
 
@@ -81,7 +78,7 @@ async function election() {
   );
   const { url, stop } = await serve(["ui", scenario]);
   rmSync(scenario);
-  const film = await browser.newPage({ viewport: { width: 1140, height: 1000 } });
+  const film = await browser.newPage({ viewport: { width: 1920, height: 1000 } });
   await film.clock.install();
   await film.goto(url);
   await film.waitForURL(/of=/);
