@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        script: [run, integration]
+        script: [run, extended, integration]
     runs-on: ubuntu-latest
     # The oldest Rust that we support (`rust-version` in Cargo.toml), on Debian, as root.
     container: rust:1.95-bookworm

@@ -608,7 +608,7 @@ fn there_are_no_placeholders_or_suppressed_lints() {
     assert_none("forbidden constructs", found);
 }
 
-/// `.ci/full-suite` runs every ignored test. No test is ignored for any other reason.
+/// `.ci/run` runs every ignored test. No test is ignored for any other reason.
 #[test]
 fn only_the_full_suite_is_ignored() {
     let attribute = concat!("#[ig", "nore");
@@ -621,7 +621,7 @@ fn only_the_full_suite_is_ignored() {
         }
     }
     assert_none("ignored tests", found);
-    assert!(read(&root().join(".ci/full-suite")).contains("\ncargo test -- --ignored\n"));
+    assert!(read(&root().join(".ci/run")).contains("\ncargo test -- --ignored\n"));
 }
 
 #[test]

@@ -426,7 +426,7 @@ pub struct DefectsArgs {
     /// Test only the bugs whose names contain one of these comma-separated words
     #[arg(long, value_name = "WORDS")]
     only: Option<String>,
-    /// Do not write any files (for CI)
+    /// Do not write any files
     #[arg(long)]
     check: bool,
     /// Shrink the run that detected each bug, and print it
