@@ -153,8 +153,9 @@ pub fn library(args: &LibraryArgs) -> Exit {
     }
     let words: Vec<_> = args.words.iter().map(|word| word.to_lowercase()).collect();
     let matches = |scenario: &&LibraryScenario| {
-        let text = format!("{} {}", scenario.name, scenario.description()).to_lowercase();
-        words.iter().all(|word| text.contains(word))
+        words.iter().all(|word| {
+            scenario.name.contains(word) || scenario.description().to_lowercase().contains(word)
+        })
     };
     let found: Vec<_> = LIBRARY.iter().filter(matches).collect();
     if found.is_empty() {
@@ -165,12 +166,11 @@ pub fn library(args: &LibraryArgs) -> Exit {
     let style = terminal::stdout_style();
     let width = found.iter().map(|scenario| scenario.name.len()).max().unwrap_or(0);
     let line = |scenario: &&LibraryScenario| {
-        let name = scenario.name;
-        let summary = scenario.summary();
         if args.json {
             return scenario.to_json();
         }
-        let line = style.wrap_after(&format!("{name:width$}  "), &summary);
+        let name = scenario.name;
+        let line = style.wrap_after(&format!("{name:width$}  "), &scenario.summary());
         line.replacen(name, &style.paint(Paint::Bold, name), 1)
     };
     terminal::print(&found.iter().map(line).collect::<String>());
