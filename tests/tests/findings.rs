@@ -4,12 +4,29 @@
 use report::run::Verdict;
 use tests::{problems, run_scenario, scenarios, stem};
 
+/// These findings simulate more than ten minutes each.
+const LONG: [&str; 3] = [
+    "leader-of-recreated-topic-in-hybrid-mode",
+    "producer-connects-to-an-old-coordinator",
+    "transactional-id-expires-during-connect",
+];
+
+fn assert_fixed_findings_pass(is_selected: impl Fn(&str) -> bool) {
+    for path in scenarios("findings/fixed").iter().filter(|path| is_selected(stem(path))) {
+        let run = run_scenario(path, 1);
+        assert_eq!(run.verdict, Verdict::Pass, "{}: {}", stem(path), problems(&run));
+    }
+}
+
 #[test]
 fn fixed_findings_pass() {
-    for path in scenarios("findings/fixed") {
-        let run = run_scenario(&path, 1);
-        assert_eq!(run.verdict, Verdict::Pass, "{}: {}", stem(&path), problems(&run));
-    }
+    assert_fixed_findings_pass(|name| !LONG.contains(&name));
+}
+
+#[test]
+#[ignore = "full suite"]
+fn long_fixed_findings_pass() {
+    assert_fixed_findings_pass(|name| LONG.contains(&name));
 }
 
 #[test]

@@ -40,6 +40,7 @@ fn assert_same_failure(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Str
 }
 
 #[test]
+#[ignore = "full suite"]
 fn shrinking_preserves_the_failure_of_an_injected_bug() {
     for seed in seeds_or(1..=2) {
         let (mut scenario, _) =

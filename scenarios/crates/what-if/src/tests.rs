@@ -243,6 +243,7 @@ fn an_assumed_topic_is_also_on_the_lost_broker() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn groups_depend_on_the_offsets_topic() {
     for (selector, stop) in [("kafka-1", true), ("zk-1", false)] {
         let question = Question { seeds: 1..=1, ..lose(&[selector]) };
@@ -336,6 +337,7 @@ fn lost_brokers_and_hosts() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn the_generated_scenario_is_readable() {
     let answer = ask(THREE, &lose(&["zk-2, zk-3"])).expect("the question is valid");
     assert!(
@@ -475,6 +477,7 @@ fn kraft_compose_files_for_five_images() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn consumers_stop_below_min_insync_replicas_since_3_7() {
     assert_answer(
         &THREE.replace("2.5", "3.9"),

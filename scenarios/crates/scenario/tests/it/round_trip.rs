@@ -360,6 +360,7 @@ fn assert_agrees_with_its_file(builder: Builder) -> Option<Scenario> {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn every_verb_is_built_and_saved() {
     let migration = cluster().zookeepers(3).brokers(3).kafka_version("3.9").migrate_to(3);
     let bases = [with_clients(), base(migration, topic("orders"))];
