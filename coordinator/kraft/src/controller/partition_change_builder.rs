@@ -95,6 +95,10 @@ impl<'a> PartitionChangeBuilder<'a> {
         let (leader, exception) = self.elect_leader();
         let Self { current, target, .. } = &mut self;
         target.leader = leader;
+        if leader == current.leader && reason == Some(StateChangeReason::ControlledShutdown) {
+            // A follower leaves the ISR, which is not an election.
+            reason = Some(StateChangeReason::ReplicaOffline);
+        }
         if leader != current.leader && leader.is_some() {
             reason = exception.or(match reason {
                 None => Some(StateChangeReason::Reassignment),

@@ -56,6 +56,17 @@ fn logs_and_requests_are_filtered_by_node_partition_and_time() {
 }
 
 #[test]
+fn stopping_a_follower_is_not_logged_as_an_election() {
+    let (_directory, file) = scenario(&LEADER_KILLED.replace(r#""kill""#, r#""stop""#));
+    let output = rehearsal(&["explain", &file, "--show", "logs", "--from", "10s"]);
+    assert_has(
+        &output.out,
+        &["elects broker 2 as leader of t-0", "sets the ISR of t-1 to [2,3] (l"],
+    );
+    assert!(!output.out.contains("as leader of t-1"), "{}", output.out);
+}
+
+#[test]
 fn the_state_and_the_metrics_change_when_the_broker_is_fenced() {
     let (_directory, file) = scenario(LEADER_KILLED);
     for (at, leader, fenced) in [("12s", "Leader: 1", 0), ("25s", "Leader: 2", 1)] {
