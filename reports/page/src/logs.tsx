@@ -306,11 +306,14 @@ function Row({ strip, losses, x, width, first, y }: RowProps) {
         />
       )}
       {losses.map(({ from, to, records, epoch }) => {
-        const place = box(from, to);
         const there = strip.epochs.find((range) => range.from <= from && from < range.to);
         // Newer records may have since been written at the same offsets.
         if (there && there.epoch >= epoch) return null;
-        const label = `✕ ${t(there ? "logs-lost" : "logs-missing", { count: grouped(records) })}`;
+        // A replica that has fallen behind has only the first of the lost records.
+        const end = there ? Math.min(to, strip.end) : to;
+        const place = box(from, end);
+        const count = grouped(Math.min(records, end - from));
+        const label = `✕ ${t(there ? "logs-lost" : "logs-missing", { count })}`;
         return (
           <>
             <rect class={there ? "lost" : "missing"} {...place} />

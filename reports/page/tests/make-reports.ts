@@ -13,6 +13,7 @@ const REPORTS = {
   // With this seed, the broker that dies is not the controller.
   passing: ["lose-the-leader-broker-2-5", 0, 3],
   failing: ["scenarios/failing/committed-record-lost--acknowledged-before-replicated.toml", 1, 1],
+  lagging: [resolve(directory, "lagging.toml"), 1, 1],
   large: [resolve(directory, "large.toml"), 0, 1],
 } as const;
 
@@ -22,6 +23,21 @@ const OVERVIEWS = {
   "what-if": [["what-if", SMALL, "--lose", "any broker"], 0],
   plan: [["plan", "restart", SMALL], 1],
 } as const;
+
+/** The last in-sync replica loses power. Of its followers, kafka-3 has the shorter log. */
+const LAGGING = `name = "lagging"
+duration = "120s"
+clients = [{ id = "p", produce = { topic = "t", rate = "10/s" } }, { id = "c", consume = { topic = "t" } }]
+timeline.steps = [
+  { at = "12s", do = "stop", nodes = "kafka-3", for = "18s" },
+  { at = "15s", do = "stop", nodes = "kafka-2", for = "15s" },
+  { at = "18s", do = "power-loss", nodes = "kafka-1", for = "32s" },
+]
+[cluster]
+controllers = 3
+brokers = 3
+kafka-version = "3.9"
+topics = [{ name = "t", replicas = [[1, 2, 3]], min-insync-replicas = 2 }]`;
 
 /** 40 topics on 12 brokers, with a consumer group. Killing a broker takes one topic offline. */
 function largeScenario(): string {
@@ -45,6 +61,7 @@ export function address(report: keyof typeof REPORTS | keyof typeof OVERVIEWS): 
 
 export default function makeReports(): void {
   mkdirSync(directory, { recursive: true });
+  writeFileSync(REPORTS.lagging[0], LAGGING);
   writeFileSync(REPORTS.large[0], largeScenario());
   for (const [name, [scenario, exit, seed]] of Object.entries(REPORTS)) {
     const file = resolve(directory, `${name}.html`);

@@ -54,7 +54,7 @@ test("an outage is explained by its causal chain", async ({ page }) => {
   await open(page, "Logs");
   await page.getByRole("button", { name: /^Why: produce\(p1\) recovers/ }).click();
   const causes = page.getByRole("list", { name: "Causes" }).getByRole("button");
-  const expected = [/kill kafka/, /expires session/, /dead brokers/, /the old leader is offline/];
+  const expected = [/kill kafka/, /expires session/, /dead brokers/, /it has no live leader/];
   const texts = await causes.allInnerTexts();
   const places = expected.map((pattern) => texts.findIndex((text) => pattern.test(text)));
   expect(places, texts.join("\n")).toEqual([...places].sort((a, b) => a - b));
@@ -79,6 +79,21 @@ test("a failing run shows the violated guarantee and the lost records", async ({
   await expect(page.locator(".strips .lost")).toHaveCount(1);
   await expect(page.locator(".strips .missing")).toHaveCount(2);
   await expect(page.locator(".strips")).toContainText(`${parseInt(headline)} lost`);
+});
+
+test("a replica shows only the lost records that it has", async ({ page }) => {
+  await page.goto(address("lagging"));
+  await page.locator(".button.violation").click();
+  await open(page, "Replicas");
+  const labels = await page.locator(".strips .lost-text").allTextContents();
+  const [longer, shorter] = labels.map((label) => parseInt(label.slice(1)));
+  expect(shorter).toBeLessThan(longer!);
+});
+
+test("the labels of violations do not overlap", async ({ page }) => {
+  await page.goto(address("lagging"));
+  const labels = page.locator(".timeline text.beside", { hasText: "-record-" });
+  await expect(labels).toHaveCount(1);
 });
 
 test("everything works with the keyboard alone", async ({ page }) => {

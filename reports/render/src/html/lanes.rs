@@ -155,7 +155,8 @@ fn violations(run: &Run) -> Option<Lane> {
         let at = violation.at.micros();
         Bar::new(at, at, "failure", Message::verbatim(&violation.invariant))
     };
-    let marks = Vec::from_iter(run.violations.iter().map(mark));
+    let mut marks = Vec::from_iter(run.violations.iter().map(mark));
+    marks.sort_by_key(|mark| mark.from);
     (!marks.is_empty()).then(|| lane(VIOLATIONS, "", marks))
 }
 
