@@ -95,10 +95,6 @@ impl<'a> PartitionChangeBuilder<'a> {
         let (leader, exception) = self.elect_leader();
         let Self { current, target, .. } = &mut self;
         target.leader = leader;
-        if leader == current.leader && reason == Some(StateChangeReason::ControlledShutdown) {
-            // A follower leaves the ISR, which is not an election.
-            reason = Some(StateChangeReason::ReplicaOffline);
-        }
         if leader != current.leader && leader.is_some() {
             reason = exception.or(match reason {
                 None => Some(StateChangeReason::Reassignment),
@@ -124,6 +120,10 @@ impl<'a> PartitionChangeBuilder<'a> {
             target.last_known_elr.clear();
         } else if current.leader.is_some() {
             target.last_known_elr = vec![current.leader];
+        }
+        if leader == current.leader && reason == Some(StateChangeReason::ControlledShutdown) {
+            // A follower leaves the ISR, which is not an election.
+            reason = Some(StateChangeReason::ReplicaOffline);
         }
         let has_changed = self.target != self.current;
         if has_changed {
