@@ -101,7 +101,7 @@ const CRATES: [(&str, &str, &[&str]); 40] = [
     ("invariants", "scenarios/crates/invariants", &["input", "world", "guarantees", "history"]),
     ("application", "scenarios/crates/application", &["input", "process", "history", "invariants"]),
     ("runner", "scenarios/crates/runner", &["input", "engine"]),
-    ("launcher", "scenarios/crates/launcher", &["protocols", "process", "cluster"]),
+    ("apache", "scenarios/crates/apache", &["protocols", "process", "cluster"]),
     ("monitoring", "scenarios/crates/monitoring", &["input", "engine"]),
     ("explore", "scenarios/crates/explore", &["input", "engine", "render"]),
     ("inspect", "scenarios/crates/inspect", &["input", "engine", "render"]),
@@ -115,7 +115,7 @@ const CRATES: [(&str, &str, &[&str]); 40] = [
     (
         "differential",
         "scenarios/crates/differential",
-        &["input", "engine", "render", "live", "launcher"],
+        &["input", "engine", "render", "live", "apache"],
     ),
     // Users compile this crate for their tests, so it depends on no analysis crate except
     // `explore`.
@@ -125,10 +125,10 @@ const CRATES: [(&str, &str, &[&str]); 40] = [
     (
         "rehearsal-cli",
         "scenarios/crates/cli",
-        &["input", "engine", "analyses", "render", "live", "launcher", "snapshot", "web"],
+        &["input", "engine", "analyses", "render", "live", "apache", "snapshot", "web"],
     ),
     ("tests", "tests", &["input", "engine", "live"]),
-    ("xtask", "tests/xtask", &["input", "engine", "explore", "launcher", "tests"]),
+    ("xtask", "tests/xtask", &["input", "engine", "explore", "apache", "tests"]),
 ];
 const PROTOCOLS: [&str; 7] =
     ["machine", "zookeeper", "kraft", "kafka-wire", "kafka-client", "kafka-proxy", "broker"];

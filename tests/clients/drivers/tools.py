@@ -27,7 +27,7 @@ CLASSES = {
 
 
 class Tools:
-    """Runs the tools in a single JVM, using the launcher's `Tools.java`."""
+    """Runs the tools in a single JVM, using the apache crate's `Tools.java`."""
 
     def __init__(self, bootstrap, java_options=()):
         self.bootstrap = bootstrap

@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
+use apache::{Distribution, EventKind, ExactVersion, LaunchOptions, RealCluster, Sandbox};
 use cluster::Broker;
-use launcher::{Distribution, EventKind, ExactVersion, LaunchOptions, RealCluster, Sandbox};
 use scenario::kafka_variant::KafkaVariant;
 
 pub fn main(text: &str) {

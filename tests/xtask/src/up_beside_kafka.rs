@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use launcher::{Distribution, ExactVersion, LaunchOptions, RealCluster, Sandbox};
+use apache::{Distribution, ExactVersion, LaunchOptions, RealCluster, Sandbox};
 use scenario::kafka_variant::KafkaVariant;
 
 const CLUSTER: &str = "[cluster]\ncontrollers = 1\nbrokers = 3";

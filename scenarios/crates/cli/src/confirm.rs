@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use apache::{Distribution, ExactVersion, LaunchError, Sandbox};
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
 use differential::comparison::Agreement;
@@ -11,7 +12,6 @@ use differential::recording::RealRecording;
 use differential::reproducible::{self, Unreproducible};
 use explore::parallel::in_parallel;
 use indicatif::ProgressBar;
-use launcher::{Distribution, ExactVersion, LaunchError, Sandbox};
 use report::run::Verdict;
 use scenario::ScenarioError;
 use scenario::kafka_variant::KafkaVariant;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use apache::{CAN_BREAK_LINKS, ExactVersion};
 use cluster::Cluster;
-use launcher::{CAN_BREAK_LINKS, ExactVersion};
 use scenario::action::ActionKind;
 use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::cluster_query::{GroupMetric, NodeState, ProducerMetric};
@@ -179,7 +179,7 @@ fn withheld_settings(cluster: &Cluster) -> Vec<Unreproducible> {
     let mut keys = BTreeSet::new();
     for node in cluster.kafka_nodes() {
         let own = node.properties.iter().map(|property| &property.key);
-        keys.extend(own.filter(|key| launcher::is_withheld(key, node)));
+        keys.extend(own.filter(|key| apache::is_withheld(key, node)));
     }
     let why = "only simulated settings are passed to real nodes";
     keys.into_iter().map(|key| Unreproducible::new(format!("setting `{key}`"), why)).collect()

@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
+use apache::{Distribution, EventKind, LaunchOptions, RealCluster, Sandbox, SecureListener};
 use cluster::Cluster;
 use import::{Source, import_sources};
-use launcher::{Distribution, EventKind, LaunchOptions, RealCluster, Sandbox, SecureListener};
 
 const TOPICS: &[&str] = &["org.apache.kafka.tools.TopicCommand", "kafka.admin.TopicCommand"];
 const CONFIGS: &[&str] = &["org.apache.kafka.tools.ConfigCommand", "kafka.admin.ConfigCommand"];

@@ -1,9 +1,9 @@
 //! Builds shell commands that replay a run or resume an interrupted series of runs. Paths are
 //! relative to the current working directory.
 
+use apache::ExactVersion;
 use cluster::Cluster;
 use differential::reproducible;
-use launcher::ExactVersion;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::Plan;
 

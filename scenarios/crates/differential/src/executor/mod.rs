@@ -7,7 +7,6 @@
 //!             events: client output, process exits, server files
 //! ```
 
-mod clients;
 mod log_tail;
 mod own_tool;
 mod read_back;
@@ -19,6 +18,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use apache::{
+    ClusterEvent, Distribution, EventKind, LaunchError, LaunchOptions, LinkState, RealCluster,
+    Sandbox, TOOLS, clients,
+};
 use broker::event::BrokerEvent;
 use broker::migration_event::MigrationEvent;
 use broker::zk::zookeeper_shell::{ShellCommand, ZooKeeperShell};
@@ -28,10 +31,6 @@ use kafka_client::cluster_contents::ClusterContents;
 use kafka_client::event::{AdminCommandResult, KafkaClientEvent, RequestFailure};
 use kafka_client::{AdminConfig, ClientKind, Command};
 use kafka_wire::id::TopicPartition;
-use launcher::{
-    ClusterEvent, Distribution, EventKind, LaunchError, LaunchOptions, LinkState, RealCluster,
-    Sandbox, TOOLS,
-};
 use report::run::{InconclusiveKind, Run};
 use runner::RunObserver;
 use runner::real_run::RealRun;
@@ -84,7 +83,7 @@ pub fn execute(
     on_progress: &mut dyn FnMut(Progress),
 ) -> Result<ExecutedRun, LaunchError> {
     on_progress(Progress::Starting);
-    distribution.add_class("Clients", include_str!("Clients.java"), &sandbox)?;
+    distribution.add_class("Clients", clients::SOURCE, &sandbox)?;
     let options = LaunchOptions {
         secure_listener: None,
         clients: plan.clients.iter().map(|client| client.id.clone()).collect(),

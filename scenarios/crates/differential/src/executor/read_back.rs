@@ -4,15 +4,12 @@
 use std::io;
 use std::time::Duration;
 
+use apache::RealCluster;
 use cluster::Cluster;
 use kafka_client::ClientConfig;
-use kafka_client::cluster_contents::{ClusterContents, FetchedBatch, KeyedRecord, Visibility};
+use kafka_client::cluster_contents::ClusterContents;
 use kafka_client::event::KafkaClientEvent;
-use kafka_wire::id::Offset;
-use kafka_wire::record_batch::decompress_records;
-use launcher::RealCluster;
 
-use super::clients::batch_of;
 use super::own_tool::OwnTool;
 
 /// Reads all logs, returning each record as a separate batch. This client bypasses network
@@ -37,22 +34,6 @@ pub fn read_back(
         _ => None,
     });
     let mut contents = read.unwrap_or_default();
-    for log in contents.logs.values_mut() {
-        log.batches = log.batches.iter().flat_map(split).collect();
-    }
+    apache::clients::split_batches(&mut contents);
     Ok(contents)
-}
-
-fn split(batch: &FetchedBatch) -> Vec<FetchedBatch> {
-    let records = decompress_records(&batch.bytes).unwrap_or_default();
-    if batch.visibility == Visibility::Marker || !batch.is_valid || records.is_empty() {
-        return vec![batch.clone()];
-    }
-    let single = |(offset, record): (Offset, _)| {
-        let (bytes, crc) = batch_of(record);
-        let is_here = |record: &&KeyedRecord| record.offset == offset;
-        let keyed_records = batch.keyed_records.iter().filter(is_here).cloned().collect();
-        FetchedBatch { base: offset, last: offset, crc, records: 1, bytes, keyed_records, ..*batch }
-    };
-    records.into_iter().map(single).collect()
 }

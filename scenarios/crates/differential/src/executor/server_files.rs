@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use apache::RealCluster;
 use cluster::Cluster;
 use history::{KafkaState, RealEvent};
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
@@ -14,7 +15,6 @@ use kafka_wire::quorum::METADATA_TOPIC;
 use kafka_wire::topic_names;
 use kraft::metadata::MetadataRecord;
 use kraft::raft::{Batch, ElectionState, QUORUM_STATE_FILE};
-use launcher::RealCluster;
 use zookeeper::id::Zxid;
 use zookeeper::persistence::read_payloads;
 use zookeeper::txn::TxnLogEntry;

@@ -5,6 +5,7 @@
 //! its nodes. All processes and files live in a [`Sandbox`], which cleans them up however this
 //! program exits.
 
+pub mod clients;
 mod distribution;
 mod error;
 mod layout;

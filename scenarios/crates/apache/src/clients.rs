@@ -1,15 +1,19 @@
-//! The line protocol between the executor and `Clients.java`.
+//! The line protocol of `Clients.java`, which runs workloads on the Java producer and consumer.
 
 use std::str::{FromStr, Split};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use kafka_client::cluster_contents::{ClusterContents, FetchedBatch, KeyedRecord, Visibility};
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_client::{ClientConfig, ClientKind, ConsumerConfig, GroupProtocol, ProducerConfig};
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
-use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch};
+use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch, decompress_records};
 use machine::Duration;
+
+/// The source code of the class `Clients`.
+pub const SOURCE: &str = include_str!("java/Clients.java");
 
 /// Builds the line that starts a client: tab-separated `key=value` pairs. Keys prefixed with
 /// `producer.` or `consumer.` are Kafka client settings.
@@ -230,6 +234,27 @@ impl Fields<'_> {
         });
         Some(batch_of(Record { timestamp, key: key.map(|key| key.to_owned().into()), value }))
     }
+}
+
+/// Turns every record of a read-back into a batch of its own, as the Java clients report them.
+pub fn split_batches(contents: &mut ClusterContents) {
+    for log in contents.logs.values_mut() {
+        log.batches = log.batches.iter().flat_map(split).collect();
+    }
+}
+
+fn split(batch: &FetchedBatch) -> Vec<FetchedBatch> {
+    let records = decompress_records(&batch.bytes).unwrap_or_default();
+    if batch.visibility == Visibility::Marker || !batch.is_valid || records.is_empty() {
+        return vec![batch.clone()];
+    }
+    let single = |(offset, record): (Offset, _)| {
+        let (bytes, crc) = batch_of(record);
+        let is_here = |record: &&KeyedRecord| record.offset == offset;
+        let keyed_records = batch.keyed_records.iter().filter(is_here).cloned().collect();
+        FetchedBatch { base: offset, last: offset, crc, records: 1, bytes, keyed_records, ..*batch }
+    };
+    records.into_iter().map(single).collect()
 }
 
 /// Builds a single-record batch and returns it with its checksum. Real clients do not expose their

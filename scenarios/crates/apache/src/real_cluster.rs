@@ -91,7 +91,7 @@ impl RealCluster {
         sandbox: Sandbox,
         options: &LaunchOptions,
     ) -> Result<Self, LaunchError> {
-        distribution.add_class("Tools", include_str!("Tools.java"), &sandbox)?;
+        distribution.add_class("Tools", include_str!("java/Tools.java"), &sandbox)?;
         let layout = Layout::new(cluster, &options.clients, sandbox.dir())?;
         let relays = if options.has_relays { Some(Relays::start(layout.routes())?) } else { None };
         for node in &layout.nodes {
