@@ -66,6 +66,19 @@ pub trait Disk {
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError>;
     /// Removes a file.
     fn remove(&mut self, path: &str) -> Result<(), DiskError>;
+    /// Atomically renames a directory to a name that is not in use. Only real processes on a
+    /// simulated disk need this call, so it fails by default.
+    fn rename_dir(&mut self, _from: &str, _to: &str) -> Result<(), DiskError> {
+        Err(DiskError::Io)
+    }
+    /// Removes an empty directory. Like [`Self::rename_dir`], it fails by default.
+    fn remove_dir(&mut self, _path: &str) -> Result<(), DiskError> {
+        Err(DiskError::Io)
+    }
+    /// The current contents of a simulated disk, or `None` for any other disk.
+    fn contents(&self) -> Option<&dyn DiskContents> {
+        None
+    }
     /// Starts an fsync of a file. Completion is reported by [`crate::Input::Synced`].
     fn sync(&mut self, path: &str) -> Ticket;
     /// Starts an fsync of a directory, which makes creations, renames and removals in it durable.
@@ -80,6 +93,24 @@ pub trait Disk {
     fn allocate_unstored(&mut self, _path: &str, _count: u64) -> Result<(), DiskError> {
         Ok(())
     }
+}
+
+/// A read-only view of a simulated disk. Its calls take no time and are not affected by faults.
+pub trait DiskContents {
+    /// The length of a file in bytes, or `None` if there is no such file.
+    fn file_len(&self, path: &str) -> Option<u64>;
+    /// Up to `length` bytes starting at `offset`, or `None` if there is no such file.
+    fn bytes(&self, path: &str, offset: u64, length: usize) -> Option<Bytes>;
+    /// Whether `path` is a directory.
+    fn is_dir(&self, path: &str) -> bool;
+    /// The sorted names in a directory. Empty if there is no such directory.
+    fn entries(&self, path: &str) -> Vec<String>;
+}
+
+/// The part of `path` that follows `directory`: `/c` for `/a/b/c` and `/a/b`, or an empty string
+/// for the directory itself. Returns `None` for a path outside the directory.
+pub fn path_below<'a>(path: &'a str, directory: &str) -> Option<&'a str> {
+    path.strip_prefix(directory).filter(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// The directory that contains `path`.

@@ -30,7 +30,7 @@ pub use atomic_file_write::{AtomicFileWrite, AtomicWriteState};
 pub use context::{Context, Environment, SocketCall};
 pub use countdown::{Countdowns, Tally, Timeout};
 pub use defect::Defect;
-pub use disk::{Disk, DiskAccess, DiskError, Ticket, parent_dir};
+pub use disk::{Disk, DiskAccess, DiskContents, DiskError, Ticket, parent_dir, path_below};
 pub use event::{Component, Event, Level};
 pub use frame_decoder::{FrameDecoder, FrameTooLong};
 pub use input::{CloseReason, Conn, Input, ListenError, Peer, as_hex};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use machine::{
-    Conn, Disk, DiskAccess, DiskError, Environment, Instant, ListenError, Rng, RngKey, Ticket,
-    WallTime, WorkTime,
+    Conn, Disk, DiskAccess, DiskContents, DiskError, Environment, Instant, ListenError, Rng,
+    RngKey, Ticket, WallTime, WorkTime,
 };
 
 use crate::disk::SimDisk;
@@ -295,6 +295,23 @@ impl Disk for NodeContext<'_> {
         self.access(path, |disk| disk.remove(path))?;
         self.record_text(46, path, |path| Output::Removed { path });
         Ok(())
+    }
+
+    fn rename_dir(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
+        self.access(from, |disk| disk.rename_dir(from, to))?;
+        self.record_text(45, from, |from| Output::Renamed { from, to: to.into() });
+        self.state.fingerprint.text(to);
+        Ok(())
+    }
+
+    fn remove_dir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.access(path, |disk| disk.remove_dir(path))?;
+        self.record_text(46, path, |path| Output::Removed { path });
+        Ok(())
+    }
+
+    fn contents(&self) -> Option<&dyn DiskContents> {
+        Some(&self.node().disk)
     }
 
     fn sync(&mut self, path: &str) -> Ticket {

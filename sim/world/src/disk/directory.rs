@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
-use machine::parent_dir;
+use machine::{parent_dir, path_below};
 use twox_hash::XxHash3_64;
 
 use super::FileId;
@@ -21,6 +21,8 @@ pub(super) enum DirectoryOp {
     Rename { from: Arc<str>, to: Arc<str>, file: FileId },
     Remove { path: Arc<str>, file: FileId },
     MakeDir { path: Arc<str> },
+    RenameDir { from: Arc<str>, to: Arc<str> },
+    RemoveDir { path: Arc<str> },
 }
 
 #[derive(Clone, Default)]
@@ -46,6 +48,25 @@ impl DirectoryView {
             DirectoryOp::Rename { file, .. } | DirectoryOp::Remove { file, .. } => Some(file),
             DirectoryOp::MakeDir { path } => {
                 self.dirs.insert(path);
+                None
+            }
+            DirectoryOp::RenameDir { from, to } => {
+                let moved = |path: Arc<str>| match path_below(&path, &from) {
+                    Some(rest) => format!("{to}{rest}").into(),
+                    None => path,
+                };
+                self.dirs = std::mem::take(&mut self.dirs).into_iter().map(moved).collect();
+                let files = std::mem::take(&mut self.files).into_iter();
+                self.files = files.map(|(path, file)| (moved(path), file)).collect();
+                None
+            }
+            DirectoryOp::RemoveDir { path } => {
+                self.dirs.remove(&path);
+                // The removal of these files may not have been durable yet.
+                let inside = self.files.keys().filter(|file| path_below(file, &path).is_some());
+                for file in inside.cloned().collect::<Vec<_>>() {
+                    self.unlink(&file);
+                }
                 None
             }
         }
@@ -170,7 +191,8 @@ impl Directory {
                 self.update_index(from);
                 self.update_index(to);
             }
-            DirectoryOp::MakeDir { .. } => {}
+            DirectoryOp::RenameDir { .. } => self.rebuild_index(),
+            DirectoryOp::MakeDir { .. } | DirectoryOp::RemoveDir { .. } => {}
         }
         self.pending_ops.push_back((number, op));
     }
@@ -186,7 +208,8 @@ impl Directory {
                     **removed == *path && *gone == file
                 }
                 DirectoryOp::Create { path: made, file: new } => **made == *path && *new != file,
-                DirectoryOp::MakeDir { .. } => false,
+                DirectoryOp::RenameDir { from, .. } => path_below(path, from).is_some(),
+                DirectoryOp::MakeDir { .. } | DirectoryOp::RemoveDir { .. } => false,
             })
     }
 
@@ -238,6 +261,10 @@ impl Directory {
             self.durable.apply(op);
         }
         self.cached = self.durable.clone();
+        self.rebuild_index();
+    }
+
+    fn rebuild_index(&mut self) {
         self.index.clear();
         self.recent.get_mut().clear();
         for path in self.cached.files.keys().cloned().collect::<Vec<_>>() {
@@ -250,10 +277,13 @@ impl DirectoryOp {
     /// Whether the operation changes this directory.
     pub(super) fn is_in(&self, dir: &str) -> bool {
         match self {
-            Self::Create { path, .. } | Self::Remove { path, .. } | Self::MakeDir { path } => {
-                parent_dir(path) == dir
+            Self::Create { path, .. }
+            | Self::Remove { path, .. }
+            | Self::MakeDir { path }
+            | Self::RemoveDir { path } => parent_dir(path) == dir,
+            Self::Rename { from, to, .. } | Self::RenameDir { from, to } => {
+                parent_dir(from) == dir || parent_dir(to) == dir
             }
-            Self::Rename { from, to, .. } => parent_dir(from) == dir || parent_dir(to) == dir,
         }
     }
 }

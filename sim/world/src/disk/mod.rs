@@ -27,7 +27,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::{DiskAccess, DiskError, Input, Rng, RngKey, SortedMap, Ticket, parent_dir};
+use machine::{
+    DiskAccess, DiskContents, DiskError, Input, Rng, RngKey, SortedMap, Ticket, parent_dir,
+};
 
 pub(crate) use self::chunked_bytes::RecentChunks;
 use self::directory::{Directory, DirectoryOp};
@@ -237,7 +239,7 @@ impl SimDisk {
         self.written_back = covers;
         let strict = self.lose_renames;
         self.commit_directory(covers, |op| {
-            !strict || matches!(op, DirectoryOp::Create { .. } | DirectoryOp::MakeDir { .. })
+            !strict || !matches!(op, DirectoryOp::Rename { .. } | DirectoryOp::Remove { .. })
         });
     }
 
@@ -490,6 +492,29 @@ impl SimDisk {
         Ok(())
     }
 
+    pub(crate) fn rename_dir(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
+        self.ensure_writable()?;
+        if !self.directory.has_dir(from) || !self.directory.has_dir(parent_dir(to)) {
+            return Err(DiskError::NotFound);
+        }
+        if self.directory.has_dir(to) || self.find(to).is_ok() {
+            return Err(DiskError::Io);
+        }
+        let number = self.next_change();
+        self.directory.change(number, DirectoryOp::RenameDir { from: from.into(), to: to.into() });
+        Ok(())
+    }
+
+    pub(crate) fn remove_dir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.ensure_writable()?;
+        if !self.list(path)?.is_empty() {
+            return Err(DiskError::Io);
+        }
+        let number = self.next_change();
+        self.directory.change(number, DirectoryOp::RemoveDir { path: path.into() });
+        Ok(())
+    }
+
     /// Requests a sync of a file or directory.
     pub(crate) fn sync(&mut self, path: &str, is_dir: bool, queue: &mut Queue) -> Ticket {
         let ticket = self.next_ticket();
@@ -572,7 +597,9 @@ impl SimDisk {
                 }
                 self.commit_directory(covers, |op| match op {
                     DirectoryOp::Create { file, .. } => !strict || file == id,
-                    DirectoryOp::MakeDir { .. } => true,
+                    DirectoryOp::MakeDir { .. }
+                    | DirectoryOp::RenameDir { .. }
+                    | DirectoryOp::RemoveDir { .. } => true,
                     DirectoryOp::Rename { .. } | DirectoryOp::Remove { .. } => !strict,
                 });
             }
@@ -669,6 +696,24 @@ impl SimDisk {
         self.uncached.clear();
         self.directory = Directory::default();
         self.sync_requests.clear();
+    }
+}
+
+impl DiskContents for SimDisk {
+    fn file_len(&self, path: &str) -> Option<u64> {
+        self.len(path).ok()
+    }
+
+    fn bytes(&self, path: &str, offset: u64, length: usize) -> Option<Bytes> {
+        self.read(path, offset, length).ok()
+    }
+
+    fn is_dir(&self, path: &str) -> bool {
+        self.directory.has_dir(path)
+    }
+
+    fn entries(&self, path: &str) -> Vec<String> {
+        self.directory.list(path).unwrap_or_default()
     }
 }
 
