@@ -36,7 +36,8 @@ pub unsafe fn syscall<const N: usize>(number: i64, arguments: [i64; N]) -> i64 {
 pub fn integer_syscall<const N: usize>(number: i64, arguments: [i64; N]) -> i64 {
     assert!(match number {
         SYS_CLOSE | SYS_CLOSE_RANGE | SYS_DUP2 | SYS_SOCKET => true,
-        SYS_EXIT_GROUP | SYS_GETPGRP | SYS_GETPID | SYS_KILL | SYS_PERSONALITY | SYS_TKILL => true,
+        SYS_EXIT_GROUP | SYS_GETPGRP | SYS_GETPID | SYS_GETPPID | SYS_KILL | SYS_PERSONALITY
+        | SYS_TKILL => true,
         SYS_FCNTL => matches!(arguments[1], F_DUPFD_CLOEXEC | F_GETFL | F_SETFL | F_SETPIPE_SZ),
         _ => false,
     });

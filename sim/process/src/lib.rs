@@ -5,9 +5,17 @@
 //! simulated clock it only runs inside [`Process::run`], and the same seed produces the same
 //! effects. This crate has no Kafka-specific code.
 
+mod activity;
 mod connections;
 mod driver;
 mod effect;
+#[cfg(all(
+    feature = "simulated-clock",
+    target_os = "linux",
+    target_arch = "x86_64",
+    target_env = "gnu"
+))]
+pub mod hosted;
 mod launch;
 mod os;
 mod output;
@@ -29,6 +37,7 @@ mod simulated_clock;
 #[cfg(all(test, target_os = "linux"))]
 mod tests;
 
+pub use activity::Activity;
 pub use effect::{Effect, Socket};
 pub use launch::{Clock, Launch, Ports};
 pub use os::cpu_time_of_children;

@@ -5,7 +5,7 @@ use super::memory::{UserBytes, UserPtr};
 use super::scheduler::{self, CALL_WORK};
 use super::supervisor::escape;
 use super::threads::with_signal_mask;
-use super::{clock, files, host, io, network, processes, random, signals, threads};
+use super::{clock, files, host, hosted, io, network, processes, random, signals, threads};
 use crate::linux::*;
 use crate::protocol::NEVER;
 
@@ -26,8 +26,11 @@ pub unsafe extern "C" fn handle_sigsys(_signal: i32, _info: i64, context: &mut S
     // SAFETY: These are the registers of the call, whose thread continues when the handler returns.
     let call = unsafe { SystemCall::new(number, [rdi, rsi, rdx, r10, r8, r9]) };
     scheduler::current().mask.set(context.mask);
-    let result = emulate(call, context);
-    if number != SYS_FUTEX || rsi & FUTEX_PRIVATE_FLAG == 0 {
+    let result = hosted::emulate(call).unwrap_or_else(|| emulate(call, context));
+    // In a hosted process, only the threads that wait for a shared futex poll.
+    let may_end_poll =
+        if number == SYS_FUTEX { rsi & FUTEX_PRIVATE_FLAG == 0 } else { !hosted::IS_HOSTED.get() };
+    if may_end_poll {
         scheduler::notify();
     }
     if result != -EINTR {
@@ -162,6 +165,7 @@ unsafe fn read<T: Copy>(address: i64) -> Option<T> {
 fn work(call: SystemCall, result: i64) -> i64 {
     let fd = int(call.arguments()[0]);
     match call.number() {
+        SYS_READ | SYS_WRITE | SYS_WRITEV if hosted::IS_HOSTED.get() => 0,
         SYS_WRITE | SYS_WRITEV if fd <= 2 => CALL_WORK + result.max(0) / PRINTED_BYTES_PER_WORK,
         SYS_READ | SYS_WRITE | SYS_WRITEV if io::is_regular_file(fd) => 0,
         SYS_CLOCK_GETTIME | SYS_GETTIMEOFDAY | SYS_TIME => 1,

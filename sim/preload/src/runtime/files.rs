@@ -4,7 +4,7 @@ use super::call::{SystemCall, int};
 use super::memory::{format, string};
 use super::{host, supervisor};
 use crate::linux::*;
-use crate::protocol::{CONTROL_FD, LAST_FD, RequestKind};
+use crate::protocol::{CONTROL_FD, LAST_FD, RequestKind, host_file};
 use crate::syscall::{input, memfd_create, syscall};
 
 /// # Safety
@@ -15,7 +15,7 @@ pub unsafe fn open(call: SystemCall, path_index: usize) -> i64 {
     if host::is_hidden(path) {
         return -ENOENT;
     }
-    if let Some(content) = host::file(path) {
+    if let Some(content) = host_file(path) {
         let fd = memfd_create(c"host");
         // SAFETY: The kernel reads `content`.
         unsafe { syscall(SYS_PWRITE64, [fd, input(content), content.len() as i64, 0]) };

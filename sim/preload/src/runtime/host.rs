@@ -7,23 +7,6 @@ use super::memory::UserPtr;
 pub const NODE_NAME_OFFSET: i64 = 65;
 const MEMORY_BYTES: i64 = 8 << 30;
 
-/// Returns fake content for files that would reveal the real host's size or load.
-pub fn file(path: &str) -> Option<&'static str> {
-    Some(match path {
-        "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => "0-1\n",
-        "/proc/loadavg" => "0.00 0.00 0.00 1/1 1\n",
-        "/proc/meminfo" => {
-            "MemTotal: 8388608 kB\nMemFree: 8388608 kB\nMemAvailable: 8388608 kB\n\
-             Buffers: 0 kB\nCached: 0 kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n"
-        }
-        "/proc/stat" => {
-            "cpu  0 0 0 2 0 0 0 0 0 0\ncpu0 0 0 0 1 0 0 0 0 0 0\ncpu1 0 0 0 1 0 0 0 0 0 0\n\
-             ctxt 0\nbtime 0\n"
-        }
-        _ => return None,
-    })
-}
-
 /// Whether `path` is hidden because it would expose container limits and usage.
 pub fn is_hidden(path: &str) -> bool {
     ["/proc/cgroups", "/proc/self/cgroup", "/sys/fs/cgroup"]

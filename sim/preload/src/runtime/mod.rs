@@ -17,6 +17,7 @@ mod clock;
 mod dispatch;
 mod files;
 mod host;
+mod hosted;
 mod interposed;
 mod io;
 mod memory;

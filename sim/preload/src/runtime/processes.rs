@@ -3,9 +3,9 @@
 use super::call::{self, SystemCall, int};
 use super::memory::{Global, UserPtr, format, output, string};
 use super::supervisor::{self, escape, request};
-use super::{random, scheduler, signals};
+use super::{hosted, random, scheduler, signals};
 use crate::linux::*;
-use crate::protocol::{CONTROL_FD, LIBRARY_PATH, NEVER, RequestKind};
+use crate::protocol::{LIBRARY_PATH, NEVER, ReplyKind, Request, RequestKind};
 use crate::syscall::{input, integer_syscall, syscall};
 
 const MAX_VARIABLES: usize = 2_048;
@@ -26,7 +26,9 @@ pub fn related_id(call: SystemCall) -> i64 {
 
 /// Takes control of a new process once the supervisor schedules it.
 pub fn start() {
-    random::set_seed(request(RequestKind::Start, 0));
+    let reply = supervisor::exchange(Request::new(RequestKind::Start, 0), "");
+    random::set_seed(reply.value);
+    hosted::IS_HOSTED.set(reply.kind == ReplyKind::Hosted);
     ID.set(request(RequestKind::SimulatedPid, integer_syscall(SYS_GETPID, [])));
     scheduler::start();
     if !call::intercept() {
@@ -44,21 +46,9 @@ pub unsafe fn fork(
     child_id: UserPtr<i32>,
     context: &mut SignalContext,
 ) -> i64 {
-    let control = integer_syscall(SYS_SOCKET, [AF_UNIX, SOCK_STREAM]);
-    if supervisor::connect(control) < 0 {
-        return -EAGAIN;
+    if let Some(child) = supervisor::fork(0) {
+        return child;
     }
-    // SAFETY: The process has one kernel thread, so the child gets a consistent copy.
-    let child = unsafe { syscall(SYS_FORK, []) };
-    if child < 0 {
-        escape!("cannot fork (os error {})", -child);
-    }
-    if child > 0 {
-        integer_syscall(SYS_CLOSE, [control]);
-        return request(RequestKind::Fork, child);
-    }
-    integer_syscall(SYS_DUP2, [control, CONTROL_FD]);
-    integer_syscall(SYS_CLOSE, [control]);
     start();
     if flags & CLONE_CHILD_SETTID != 0 {
         child_id.write(id() as i32);

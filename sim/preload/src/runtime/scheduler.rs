@@ -8,9 +8,9 @@
 
 use super::memory::{Global, UserPtr, output};
 use super::supervisor::{self, escape, now_us};
-use super::{random, signals};
+use super::{call, random, signals};
 use crate::linux::*;
-use crate::protocol::{NEVER, RequestKind};
+use crate::protocol::{NEVER, ReplyKind, Request, RequestKind};
 use crate::syscall::syscall;
 
 const MAX_THREADS: usize = 4_096;
@@ -55,6 +55,8 @@ pub struct Thread {
     pub signals: Global<u64>,
     /// The futex on which `pthread_join` waits for this thread.
     pub exit_futex: Global<UserPtr<i32>>,
+    /// The result of a blocked call that the supervisor has completed.
+    pub call_result: Global<Option<i64>>,
     is_interrupted: Global<bool>,
     stack_pointer: Global<i64>,
     thread_pointer: Global<i64>,
@@ -73,6 +75,7 @@ static THREADS: [Thread; MAX_THREADS] = [const {
         mask: Global::new(0),
         signals: Global::new(0),
         exit_futex: Global::new(UserPtr::NULL),
+        call_result: Global::new(None),
         is_interrupted: Global::new(false),
         stack_pointer: Global::new(0),
         thread_pointer: Global::new(0),
@@ -279,7 +282,18 @@ fn choose() -> &'static Thread {
         }
         let kind = if HAS_NOTIFIED.take() { RequestKind::Wait } else { RequestKind::WaitAgain };
         let deadline = waiting().map(|(_, wait)| wait.deadline).fold(NEVER, i64::min);
-        supervisor::request(kind, deadline.saturating_add(TIMER_SLACK_US));
+        let request = Request::new(kind, deadline.saturating_add(TIMER_SLACK_US));
+        let reply = supervisor::exchange(request, "");
+        if reply.kind == ReplyKind::Duplicate {
+            duplicate();
+            continue;
+        }
+        if reply.kind == ReplyKind::Completed
+            && let Some(thread) = threads().find(|thread| thread.number.get() == reply.thread)
+        {
+            thread.call_result.set(Some(reply.value));
+            thread.state.set(State::Runnable);
+        }
 
         let receiver = interrupt_for_pending_signals();
         for (thread, wait) in waiting() {
@@ -292,6 +306,14 @@ fn choose() -> &'static Thread {
         if let Some(thread) = receiver {
             return thread;
         }
+    }
+}
+
+/// Copies the process. The copy is a child of the supervisor, and has a new seed.
+fn duplicate() {
+    if supervisor::fork(CLONE_PARENT).is_none() {
+        random::set_seed(supervisor::request(RequestKind::Start, 0));
+        assert!(call::intercept());
     }
 }
 

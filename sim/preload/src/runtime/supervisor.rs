@@ -7,7 +7,7 @@ use crate::linux::*;
 use crate::protocol::{CONTROL_FD, LISTENER_PATH, Message, Reply, Request, RequestKind};
 use crate::syscall::{input, integer_syscall, syscall};
 
-static LAST_REPLY: Global<Reply> = Global::new(Reply { value: 0, now_us: 0, wall_us: 0 });
+static LAST_REPLY: Global<Reply> = Global::new(Reply::at(0, 0));
 
 pub fn now_us() -> i64 {
     LAST_REPLY.get().now_us
@@ -22,8 +22,12 @@ pub fn request(kind: RequestKind, value: i64) -> i64 {
 }
 
 pub fn request_with_text(kind: RequestKind, value: i64, text: &str) -> i64 {
+    exchange(Request::new(kind, value), text).value
+}
+
+pub fn exchange(request: Request, text: &str) -> Reply {
     const BYTES: i64 = size_of::<Message>() as i64;
-    let mut message = Request { kind, value, text_bytes: text.len() }.encode();
+    let mut message = Request { text_bytes: text.len(), ..request }.encode();
     let parts = [[input(&message), BYTES], [input(text), text.len() as i64]];
     // SAFETY: The kernel reads `message` and `text`, each with its length.
     unsafe { syscall(SYS_WRITEV, [CONTROL_FD, input(&parts), 2]) };
@@ -33,7 +37,27 @@ pub fn request_with_text(kind: RequestKind, value: i64, text: &str) -> i64 {
         integer_syscall(SYS_EXIT_GROUP, [1]);
     }
     LAST_REPLY.set(Reply::decode(message));
-    LAST_REPLY.get().value
+    LAST_REPLY.get()
+}
+
+/// Copies the process and gives the copy its own control socket. `flags` are `clone` flags that
+/// share nothing. Returns `None` in the copy, and the reply to `Fork` in the original.
+pub fn fork(flags: i64) -> Option<i64> {
+    assert!(flags & !CLONE_PARENT == 0);
+    let control = integer_syscall(SYS_SOCKET, [AF_UNIX, SOCK_STREAM]);
+    if connect(control) < 0 {
+        return Some(-EAGAIN);
+    }
+    // SAFETY: The process has one kernel thread, so the child gets a consistent copy.
+    let child = unsafe { syscall(SYS_CLONE, [flags | SIGCHLD]) };
+    if child < 0 {
+        report_escape(format_args!("cannot fork (os error {})", -child));
+    }
+    if child == 0 {
+        integer_syscall(SYS_DUP2, [control, CONTROL_FD]);
+    }
+    integer_syscall(SYS_CLOSE, [control]);
+    (child > 0).then(|| request(RequestKind::Fork, child))
 }
 
 /// Connects a Unix socket to the supervisor's listener.

@@ -4,7 +4,7 @@
 //! blocked, and a `run` ends when no process has anything left to do. Between runs, all processes
 //! are suspended.
 
-mod control;
+pub(crate) mod control;
 mod environment;
 mod executable;
 mod watchdog;
@@ -16,6 +16,7 @@ use std::net::Shutdown;
 use std::os::fd::AsRawFd;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use machine::{Duration, Instant, Rng, RngKey, WallTime};
 use preload::protocol::{NEVER, Reply, RequestKind};
@@ -75,19 +76,11 @@ pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<State> {
         return Ok(State::Refused(Escape(format!("is {obstacle}"))));
     }
     fs::create_dir_all(sandbox.dir().join(environment::TEMP_DIRECTORY))?;
-    let dir = sandbox.process_dir()?;
-    // The full path may be too long for a Unix socket address.
-    let open_dir = File::open(&dir)?;
-    let address = PathBuf::from(format!("/proc/self/fd/{}/listener", open_dir.as_raw_fd()));
-    let listener = UnixListener::bind(&address)?;
-    listener.set_nonblocking(true)?;
-
-    let mut command = environment::command(&launch, sandbox.dir());
-    let socket = preload::inject(&mut command, &address, sandbox.dir())?;
-    let group = ProcessGroup::spawn(command, dir)?;
+    let command = environment::command(&launch, sandbox.dir());
+    let (group, control, listener) = start(command, sandbox)?;
     let mut rng = Rng::for_key(launch.seed, "", 0, RngKey { component: 0, purpose: "process" });
     let clock = SimulatedClock {
-        members: [Member { control: Control::new(group.id(), socket)?, deadline: None }].into(),
+        members: [Member { control, deadline: None }].into(),
         real_pids: vec![group.id().into()],
         first_pid: rng.between(MIN_PID, MIN_PID + 1_000_000).cast_signed(),
         loading: Some(program.clone()),
@@ -100,6 +93,24 @@ pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<State> {
     Ok(State::Running(group, Box::new(clock)))
 }
 
+/// Starts a command with the runtime preloaded. The listener receives its further connections.
+pub(crate) fn start(
+    mut command: Command,
+    sandbox: &Sandbox,
+) -> io::Result<(ProcessGroup, Control, UnixListener)> {
+    let dir = sandbox.process_dir()?;
+    // The full path may be too long for a Unix socket address.
+    let open_dir = File::open(&dir)?;
+    let address = PathBuf::from(format!("/proc/self/fd/{}/listener", open_dir.as_raw_fd()));
+    let listener = UnixListener::bind(&address)?;
+    listener.set_nonblocking(true)?;
+
+    let socket = preload::inject(&mut command, &address, sandbox.dir())?;
+    let group = ProcessGroup::spawn(command, dir)?;
+    let control = Control::new(group.id(), socket)?;
+    Ok((group, control, listener))
+}
+
 impl Driver for SimulatedClock {
     fn run(
         &mut self,
@@ -109,7 +120,7 @@ impl Driver for SimulatedClock {
         connections: &mut Connections,
     ) -> Result<Option<i32>, Escape> {
         let now_us = now.as_micros().cast_signed();
-        let clocks = Reply { value: 0, now_us, wall_us: wall.as_micros().cast_signed() };
+        let clocks = Reply::at(now_us, wall.as_micros().cast_signed());
         self.requests = 0;
         // The number of members that have observed all activity so far.
         let mut settled = 0;
@@ -177,6 +188,9 @@ impl SimulatedClock {
                 RequestKind::RealPid => self.real_pid(request.value),
                 RequestKind::Report => self.next_report_delay().as_micros().cast_signed(),
                 RequestKind::Escape => return Err(Escape(text)),
+                RequestKind::Call | RequestKind::Cancel | RequestKind::RealFile => {
+                    unreachable!("the program is not hosted")
+                }
             };
             member.control.reply(Reply { value, ..clocks });
         }
