@@ -101,7 +101,7 @@ const CRATES: [(&str, &str, &[&str]); 40] = [
     ("invariants", "scenarios/crates/invariants", &["input", "world", "guarantees", "history"]),
     ("application", "scenarios/crates/application", &["input", "process", "history", "invariants"]),
     ("runner", "scenarios/crates/runner", &["input", "engine"]),
-    ("apache", "scenarios/crates/apache", &["protocols", "process", "cluster"]),
+    ("apache", "scenarios/crates/apache", &["input", "engine"]),
     ("monitoring", "scenarios/crates/monitoring", &["input", "engine"]),
     ("explore", "scenarios/crates/explore", &["input", "engine", "render"]),
     ("inspect", "scenarios/crates/inspect", &["input", "engine", "render"]),
@@ -119,7 +119,11 @@ const CRATES: [(&str, &str, &[&str]); 40] = [
     ),
     // Users compile this crate for their tests, so it depends on no analysis crate except
     // `explore`.
-    ("rehearsal", "scenarios/crates/rehearsal", &["input", "engine", "render", "guest", "explore"]),
+    (
+        "rehearsal",
+        "scenarios/crates/rehearsal",
+        &["input", "engine", "render", "guest", "explore", "apache"],
+    ),
     ("web", "scenarios/crates/web", &["input", "engine", "render", "what-if", "lessons"]),
     ("rehearsal-browser", "scenarios/crates/browser", &["import", "web"]),
     (

@@ -166,6 +166,9 @@ impl<'r> TextReport<'r> {
         if !missing.is_empty() {
             summary += &style.wrap_after("", &format!("{}.", missing.join(", ")));
         }
+        if let Some(build) = &run.apache {
+            summary += &style.wrap_after("Engine: ", &format!("{build}."));
+        }
         for missing in &run.not_simulated {
             summary += &style.wrap_after("Not simulated: ", &format!("{missing}."));
         }

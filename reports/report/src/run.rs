@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::apache_build::ApacheBuild;
 use crate::application::ApplicationReport;
 use crate::diagnosis::{Diagnosis, Subject};
 use crate::failure_id::{FailureId, FailureReason};
@@ -65,6 +66,9 @@ pub struct Run {
     /// The Kafka model and mode with which the run started (`4.1-kraft`); `None` if the cluster has
     /// only ZooKeeper.
     pub kafka_version: Option<String>,
+    /// Set if the run executed Apache's code instead of the model.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub apache: Option<ApacheBuild>,
     /// The impact on the cluster and its clients, regardless of the verdict.
     pub impact: Impact,
     /// The record accounting of each client.
@@ -576,6 +580,7 @@ impl Run {
             not_simulated: Vec::new(),
             kafka_variant: None,
             kafka_version: None,
+            apache: None,
             impact: Impact::default(),
             clients: Vec::new(),
             readers: Vec::new(),

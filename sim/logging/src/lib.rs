@@ -81,7 +81,7 @@ pub fn emit(record: &Record<'_>) {
         KafkaBroker BrokerLifecycleManager SocketServer KafkaController StateChange Partition
         ReplicaManager ReplicaFetcher Log LogManager GroupCoordinator TransactionCoordinator
         RaftClient QuorumController MigrationDriver QuorumPeer LeaderElection ZooKeeperServer
-        ZooKeeperClient Producer Consumer NetworkClient AdminClient Application Simulator
+        ZooKeeperClient Producer Consumer NetworkClient AdminClient Java Application Simulator
     );
 }
 

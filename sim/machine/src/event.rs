@@ -43,13 +43,14 @@ pub enum Component {
     Consumer,
     NetworkClient,
     AdminClient,
+    Java,
     Application,
     Simulator,
 }
 
 impl Component {
-    /// The name of the component's logger in Kafka 3.9 and its ZooKeeper. The last two components
-    /// have no real counterpart.
+    /// The name of the component's logger in Kafka 3.9 and its ZooKeeper. The last three
+    /// components have no real counterpart.
     pub const fn logger(self) -> &'static str {
         match self {
             Self::KafkaBroker => "kafka.server.KafkaBroker",
@@ -75,6 +76,7 @@ impl Component {
             Self::Consumer => "org.apache.kafka.clients.consumer.KafkaConsumer",
             Self::NetworkClient => "org.apache.kafka.clients.NetworkClient",
             Self::AdminClient => "org.apache.kafka.clients.admin.KafkaAdminClient",
+            Self::Java => "java",
             Self::Application => "application",
             Self::Simulator => "rehearsal",
         }

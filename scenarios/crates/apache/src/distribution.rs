@@ -72,10 +72,17 @@ const INSTALL_JAVA: &str = "install JDK 17 or later, such as Debian's `default-j
     Homebrew's `openjdk`, or set JAVA_HOME. Nothing else in rehearsal needs Java";
 
 #[derive(Clone, Debug)]
+struct Jdk {
+    /// The Java version, such as `17.0.15`.
+    version: String,
+    build: String,
+    home: PathBuf,
+}
+
+#[derive(Clone, Debug)]
 pub struct Distribution {
     version: ExactVersion,
-    /// The Java version, such as `17.0.15`.
-    java_version: String,
+    jdk: Jdk,
     dir: PathBuf,
     classpath: Vec<PathBuf>,
     jvm_options: &'static [&'static str],
@@ -99,23 +106,45 @@ impl Distribution {
                 format!("the oldest supported version is {}", ExactVersion::OLDEST),
             ));
         }
-        let java_version = check_java(version, sandbox)?;
+        let jdk = check_java(version, sandbox)?;
         let dir = cache_dir()?.join(format!("kafka-{version}"));
         let libs = dir.join("libs");
         if !libs.exists() {
             on_download();
             create_atomically(&libs, |target| download(version, target, sandbox))?;
         }
-        let mut classpath = Vec::new();
-        for entry in fs::read_dir(&libs)? {
-            let entry = entry?;
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if !OTHER_LOGGERS.iter().any(|logger| name.starts_with(logger)) {
-                classpath.push(entry.path());
-            }
+        let classpath = jars_in(&libs)?;
+        Ok(Self { version, jdk, dir, classpath, jvm_options: &JVM_OPTIONS })
+    }
+
+    /// Loads classes from the jars in `directory` first, so that they override the release's.
+    ///
+    /// # Errors
+    /// The directory cannot be read, or contains no jar.
+    pub fn prefer_jars_in(&mut self, directory: &Path) -> Result<(), LaunchError> {
+        let help = "pass a directory with patched jars, or the `libs` directory of a Kafka build";
+        let failed = |why| LaunchError::new(format!("`{}`: {why}", directory.display()), help);
+        let jars = jars_in(directory).map_err(|error| failed(error.to_string()))?;
+        if jars.is_empty() {
+            return Err(failed("no jars found".to_owned()));
         }
-        classpath.sort();
-        Ok(Self { version, java_version, dir, classpath, jvm_options: &JVM_OPTIONS })
+        self.classpath.splice(0..0, jars);
+        Ok(())
+    }
+
+    /// The jars and class directories, in search order.
+    pub fn classpath(&self) -> &[PathBuf] {
+        &self.classpath
+    }
+
+    /// The full version of the JDK, such as `17.0.15+6-Debian-1deb12u1`.
+    pub fn java_build(&self) -> &str {
+        &self.jdk.build
+    }
+
+    /// The root directory of the JDK.
+    pub fn java_home(&self) -> &Path {
+        &self.jdk.home
     }
 
     /// Uses the JVM options from Kafka's own scripts, for performance measurements.
@@ -129,7 +158,7 @@ impl Distribution {
     }
 
     pub fn java_version(&self) -> &str {
-        &self.java_version
+        &self.jdk.version
     }
 
     /// Compiles a class in the default package, unless it is cached, and adds it to the class path.
@@ -143,7 +172,7 @@ impl Distribution {
         sandbox: &Sandbox,
     ) -> Result<(), LaunchError> {
         let hash =
-            twox_hash::XxHash3_64::oneshot(format!("{} {source}", self.java_version).as_bytes());
+            twox_hash::XxHash3_64::oneshot(format!("{} {source}", self.jdk.version).as_bytes());
         let classes = self.dir.join(format!("{name}-{hash:016x}"));
         if !classes.exists() {
             create_atomically(&classes, |target| {
@@ -183,6 +212,20 @@ impl Distribution {
     }
 }
 
+/// The jars in a directory, sorted by name and without other logging backends.
+fn jars_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut jars = Vec::new();
+    for entry in fs::read_dir(std::path::absolute(directory)?)? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name.ends_with(".jar") && !OTHER_LOGGERS.iter().any(|logger| name.starts_with(logger)) {
+            jars.push(entry.path());
+        }
+    }
+    jars.sort();
+    Ok(jars)
+}
+
 fn jdk_program(name: &str) -> PathBuf {
     match env::var_os("JAVA_HOME").filter(|home| !home.is_empty()) {
         Some(home) => Path::new(&home).join("bin").join(name),
@@ -200,9 +243,10 @@ fn run(command: &mut Command, name: &str, help: &str) -> Result<Output, LaunchEr
     })
 }
 
-/// Checks that Java is recent enough and returns its version.
-fn check_java(kafka: ExactVersion, sandbox: &Sandbox) -> Result<String, LaunchError> {
-    let output = run(sandbox.command(&jdk_program("java")).arg("-version"), "java", INSTALL_JAVA)?;
+/// Checks that Java is recent enough.
+fn check_java(kafka: ExactVersion, sandbox: &Sandbox) -> Result<Jdk, LaunchError> {
+    let mut java = sandbox.command(&jdk_program("java"));
+    let output = run(java.args(["-XshowSettings:properties", "-version"]), "java", INSTALL_JAVA)?;
     let text = String::from_utf8_lossy(&output.stderr);
     let line = text.lines().find(|line| line.contains(" version \""));
     let Some(version) = line.and_then(|line| line.split('"').nth(1)) else {
@@ -216,7 +260,13 @@ fn check_java(kafka: ExactVersion, sandbox: &Sandbox) -> Result<String, LaunchEr
             format!("Kafka {kafka} needs Java {needed} or later, but found Java {version}");
         return Err(LaunchError::new(message, INSTALL_JAVA));
     }
-    Ok(version.to_owned())
+    let property =
+        |key| text.lines().find_map(|line| line.trim().strip_prefix(key)).unwrap_or_default();
+    Ok(Jdk {
+        version: version.to_owned(),
+        build: property("java.runtime.version = ").to_owned(),
+        home: property("java.home = ").into(),
+    })
 }
 
 fn cache_dir() -> Result<PathBuf, LaunchError> {

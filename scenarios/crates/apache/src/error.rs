@@ -28,3 +28,9 @@ impl fmt::Display for LaunchError {
 }
 
 impl std::error::Error for LaunchError {}
+
+impl From<LaunchError> for scenario::ScenarioError {
+    fn from(error: LaunchError) -> Self {
+        Self::new("", error.message, &error.help)
+    }
+}

@@ -270,12 +270,7 @@ impl Layout {
         {
             listener.add_to(&mut settings, node);
         }
-        let mut text = String::new();
-        for (key, value) in settings {
-            writeln!(text, "{key}={}", value.replace('\\', "\\\\"))
-                .expect("writing to a string cannot fail");
-        }
-        text
+        properties_text(&settings)
     }
 
     /// The content of the `myid` file.
@@ -378,6 +373,16 @@ impl Layout {
         }
         Some(arguments)
     }
+}
+
+/// Formats settings as a Java properties file.
+pub fn properties_text(settings: &BTreeMap<String, String>) -> String {
+    let mut text = String::new();
+    for (key, value) in settings {
+        writeln!(text, "{key}={}", value.replace('\\', "\\\\"))
+            .expect("writing to a string cannot fail");
+    }
+    text
 }
 
 fn has_static_voters(kafka: &Broker) -> bool {

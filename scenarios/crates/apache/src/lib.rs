@@ -7,14 +7,23 @@
 
 pub mod clients;
 mod distribution;
+#[cfg_attr(
+    not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")),
+    path = "engine/unavailable.rs"
+)]
+mod engine;
+mod engine_options;
 mod error;
 mod layout;
+pub mod observe;
 mod process;
 mod real_cluster;
 mod relay;
 
 pub use ::process::Sandbox;
 pub use distribution::{Distribution, ExactVersion};
+pub use engine::engine;
+pub use engine_options::EngineOptions;
 pub use error::LaunchError;
 pub use layout::{SecureListener, TOOLS, is_withheld};
 pub use real_cluster::{ClusterEvent, EventKind, LaunchOptions, RealCluster};

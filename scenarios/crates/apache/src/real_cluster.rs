@@ -16,6 +16,7 @@ use process::Sandbox;
 use crate::distribution::Distribution;
 use crate::error::LaunchError;
 use crate::layout::{Layout, Node, Role, SecureListener, TOOLS};
+use crate::observe::log_line::LastError;
 use crate::process::{Process, ProcessOutput};
 use crate::relay::{LinkState, Relays};
 
@@ -431,12 +432,9 @@ impl RealCluster {
     /// The last line in a node's log that reports an exception or error.
     pub fn last_error(&self, name: &str) -> String {
         let log = fs::read(self.layout.node(name).log_file()).unwrap_or_default();
-        let log = String::from_utf8_lossy(&log);
-        let is_error = |line: &&str| {
-            !line.starts_with('\t') && (line.contains("Exception: ") || line.contains(" ERROR "))
-        };
-        let line = log.lines().rfind(is_error).or(log.lines().next_back());
-        line.unwrap_or("no log output").chars().take(300).collect()
+        let mut last_error = LastError::default();
+        String::from_utf8_lossy(&log).lines().for_each(|line| last_error.add(line));
+        last_error.to_string()
     }
 }
 

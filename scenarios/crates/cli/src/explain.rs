@@ -14,6 +14,7 @@ use runner::{RunObserver, invariant_list};
 use scenario::{ScenarioError, plan};
 
 use crate::diagnostics::exit_of;
+use crate::engine_args::EngineArgs;
 use crate::explain_views::{ViewArgs, Viewer};
 use crate::json::ObjectType;
 use crate::load::LoadedScenario;
@@ -61,6 +62,8 @@ pub struct ExplainArgs {
     names: Vec<String>,
     #[command(flatten)]
     run: RunSelection,
+    #[command(flatten)]
+    engine: EngineArgs,
     /// Simulated time to explain [default: the first violation, otherwise the longest outage]
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     at: Option<Duration>,
@@ -94,17 +97,19 @@ fn is_scenario(name: &str) -> bool {
 }
 
 fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, ScenarioError> {
-    let (mut loaded, seed) = args.run.load(file)?;
+    let (mut loaded, seed) = args.run.load_on(&args.engine, file)?;
     signals::exit_on_stop_request();
     loaded.warn_of_settings_not_simulated();
     let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
     let cluster = loaded.cluster.clone();
-    let viewer = Viewer::new(&args.views, &plan, &cluster, args.at, args.json)?;
+    let viewer =
+        Viewer::new(&args.views, &plan, &cluster, loaded.engine.clone(), args.at, args.json)?;
     if !args.views.show.is_empty() {
         return viewer.print().map(|()| Exit::Pass);
     }
     let is_random = args.run.chaos || loaded.scenario.fingerprint.is_some();
     if is_random
+        && loaded.engine.is_model()
         && args.at.is_none()
         && let Some(shrunk) = shrunk(&loaded, args.run.target.files(), seed)
     {
@@ -132,8 +137,15 @@ fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<Loade
     if first.is_about_outages() || first.invariant == invariant_list::EXPECT.name {
         return None;
     }
-    let shrunk =
-        shrink::shrink_on(&loaded.scenario, &loaded.cluster, files, seed, &mut |_| {}).ok()?;
+    let shrunk = shrink::shrink_on(
+        &loaded.engine,
+        &loaded.scenario,
+        &loaded.cluster,
+        files,
+        seed,
+        &mut |_| {},
+    )
+    .ok()?;
     let scenario = shrunk.scenario;
     let cluster = scenario::TargetCluster::FromScenario.resolve(&scenario).ok()?;
     let (before, after) = shrunk.steps;
@@ -148,10 +160,12 @@ fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<Loade
         chaos: None,
         kafka_variant: loaded.kafka_variant,
         deny: DenyArgs::default(),
+        engine: loaded.engine.clone(),
+        apache: loaded.apache.clone(),
     })
 }
 
 fn run_with_reasons(loaded: &LoadedScenario, seed: u64) -> Run {
     let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
-    diagnosis::run(&plan, &loaded.cluster, &mut RunObserver::default())
+    diagnosis::run_on(&loaded.engine, &plan, &loaded.cluster, &mut RunObserver::default())
 }

@@ -13,7 +13,7 @@ use report::run_data;
 use report::style::{Paint, Style};
 use runner::cluster_description::DescriptionFilter;
 use runner::interactive::InteractiveRun;
-use runner::{RequestFilter, RunObserver, ScrapeOptions};
+use runner::{Engine, RequestFilter, RunObserver, ScrapeOptions};
 use scenario::ScenarioError;
 use scenario::plan::Plan;
 use serde_json::{Value, json};
@@ -82,6 +82,7 @@ pub struct Viewer<'a> {
     args: &'a ViewArgs,
     plan: &'a Plan,
     cluster: &'a Cluster,
+    engine: Engine,
     at: Option<Instant>,
     filter: RequestFilter,
     is_json: bool,
@@ -102,9 +103,13 @@ impl<'a> Viewer<'a> {
         args: &'a ViewArgs,
         plan: &'a Plan,
         cluster: &'a Cluster,
+        engine: Engine,
         at: Option<Duration>,
         is_json: bool,
     ) -> Result<Self, ScenarioError> {
+        if !engine.is_model() && args.show.contains(&View::Metrics) {
+            return Err(crate::engine_args::no_metrics());
+        }
         let from = args.from.or(at.map(|at| at.saturating_sub(AROUND))).unwrap_or_default();
         let to =
             args.to.or(at.map(|at| at + AROUND)).map_or(Instant::NEVER, |to| Instant::ZERO + to);
@@ -124,7 +129,16 @@ impl<'a> Viewer<'a> {
             exchanges_max: usize::MAX,
         };
         let at = at.map(|at| Instant::ZERO + at);
-        Ok(Self { args, plan, cluster, at, filter, is_json, style: terminal::stdout_style() })
+        Ok(Self {
+            args,
+            plan,
+            cluster,
+            engine,
+            at,
+            filter,
+            is_json,
+            style: terminal::stdout_style(),
+        })
     }
 
     fn shows(&self, view: View) -> bool {
@@ -154,7 +168,7 @@ impl<'a> Viewer<'a> {
             ..RunObserver::default()
         };
         let (mut run, deployment) =
-            runner::run_with_deployment(self.plan, self.cluster, &mut observer);
+            self.engine.run_with_deployment(self.plan, self.cluster, &mut observer);
         let nodes = Vec::from_iter(deployment.nodes.keys().map(String::as_str));
         if let Some(name) = self.args.node.iter().find(|name| !nodes.contains(&name.as_str())) {
             return Err(unknown("--node", name, &nodes));
@@ -314,8 +328,13 @@ impl<'a> Viewer<'a> {
 
     /// Prints the state at a time, or at the end of the run if that is earlier.
     pub fn print_state(&self, at: Instant) {
-        let mut running =
-            InteractiveRun::new(self.plan.clone(), self.cluster, RunObserver::default());
+        let mut running = InteractiveRun::on_engine(
+            &self.engine,
+            self.plan.clone(),
+            self.cluster,
+            RunObserver::default(),
+            |_| None,
+        );
         running.run_until(at, &mut |_| false);
         let state = running.view().describe(&DescriptionFilter {
             has_partition: &|name| {

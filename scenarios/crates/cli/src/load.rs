@@ -10,11 +10,14 @@ use cluster::secrets::{MASK, mask_value};
 use explore::chaos::ChaosSource;
 use import::{ImportOptions, import_files_with};
 use machine::SortedSet;
+use report::apache_build::ApacheBuild;
 use report::not_simulated::NotSimulated;
 use report::style::Paint;
+use runner::Engine;
 use scenario::kafka_variant::KafkaVariant;
-use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, record};
+use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, plan, record};
 
+use crate::engine_args::EngineArgs;
 use crate::options::{DenyArgs, RequestedKafka, parse_kafka_version};
 use crate::{library, terminal};
 
@@ -33,6 +36,10 @@ pub struct LoadedScenario {
     pub kafka_variant: Option<KafkaVariant>,
     /// Results that fail a run even if the scenario accepts them.
     pub deny: DenyArgs,
+    /// The model, until [`TargetArgs::select_engine`] is called.
+    pub engine: Engine,
+    /// What `engine` runs, unless it is the model.
+    pub apache: Option<ApacheBuild>,
 }
 
 impl LoadedScenario {
@@ -69,7 +76,16 @@ impl LoadedScenario {
         let cluster = cluster.into_owned();
         let path = self.path.clone();
         let kafka_variant = self.kafka_variant;
-        Self { path, scenario, cluster, chaos: None, kafka_variant, deny: DenyArgs::default() }
+        Self {
+            path,
+            scenario,
+            cluster,
+            chaos: None,
+            kafka_variant,
+            deny: DenyArgs::default(),
+            engine: self.engine.clone(),
+            apache: self.apache.clone(),
+        }
     }
 
     /// The scenario and the cluster for a seed.
@@ -142,11 +158,14 @@ pub struct TargetArgs {
     /// Set by the commands that have [`DenyArgs`].
     #[arg(skip)]
     pub deny: DenyArgs,
+    /// Set by the commands that have [`EngineArgs`].
+    #[arg(skip)]
+    pub engine: EngineArgs,
 }
 
 impl TargetArgs {
     pub fn new(cluster: Vec<PathBuf>, import: ImportArgs) -> Self {
-        Self { cluster, import, kafka_versions: Vec::new(), deny: DenyArgs::default() }
+        Self { cluster, import, ..Self::default() }
     }
 
     /// Returns a copy with additional cluster files.
@@ -259,7 +278,39 @@ impl TargetArgs {
         let path = name.unwrap_or_default().to_owned();
         let chaos = Some(source);
         let deny = self.deny.clone();
-        Ok(LoadedScenario { path, scenario, cluster, chaos, kafka_variant, deny })
+        Ok(LoadedScenario {
+            path,
+            scenario,
+            cluster,
+            chaos,
+            kafka_variant,
+            deny,
+            engine: Engine::Model,
+            apache: None,
+        })
+    }
+
+    /// Sets the engine of a scenario and installs what it needs. Warns if a saved run executed
+    /// other code.
+    pub fn select_engine(&self, loaded: &mut LoadedScenario) -> Result<(), ScenarioError> {
+        let mut versions = self.kafka_versions.iter();
+        let kafka = versions.find(|given| Some(given.variant) == loaded.kafka_variant);
+        let saved = loaded.scenario.apache.as_ref();
+        loaded.engine = self.engine.create(kafka, saved)?;
+        if loaded.engine.is_model() {
+            return Ok(());
+        }
+        let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, 1);
+        loaded.apache = loaded.engine.prepare(&plan, &loaded.cluster)?;
+        if let Some((saved, now)) = saved.zip(loaded.apache.as_ref())
+            && saved != now
+        {
+            terminal::print_warning(&format!(
+                "{} may not replay exactly\n  saved with: {saved}\n  running on: {now}",
+                loaded.title()
+            ));
+        }
+        Ok(())
     }
 
     /// The files given with `--cluster`.
@@ -280,6 +331,7 @@ impl TargetArgs {
     pub fn words(&self) -> Vec<String> {
         let mut words = self.import.words();
         words.extend(self.deny.words());
+        words.extend(self.engine.words(quote));
         words.extend(
             self.kafka_versions.iter().map(|requested| format!("--kafka-version {requested}")),
         );
@@ -406,6 +458,8 @@ pub fn load_scenario(
         chaos: None,
         kafka_variant: None,
         deny: DenyArgs::default(),
+        engine: Engine::Model,
+        apache: None,
     })
 }
 

@@ -9,6 +9,7 @@ use scenario::record;
 use serde_json::json;
 
 use crate::diagnostics::exit_of;
+use crate::engine_args::EngineArgs;
 use crate::json::ObjectType;
 use crate::library;
 use crate::output::{Kind, OutputArgs, Outputs};
@@ -38,6 +39,8 @@ pub struct ShrinkArgs {
     file: Option<String>,
     #[command(flatten)]
     run: RunSelection,
+    #[command(flatten)]
+    engine: EngineArgs,
     /// Write the scenario to this file instead of stdout
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     save: Option<PathBuf>,
@@ -53,7 +56,7 @@ pub struct ShrinkArgs {
 
 pub fn shrink(args: &ShrinkArgs) -> Exit {
     signals::exit_on_stop_request();
-    exit_of(args.run.load(args.file.as_deref()).and_then(|(loaded, seed)| {
+    exit_of(args.run.load_on(&args.engine, args.file.as_deref()).and_then(|(loaded, seed)| {
         let kind = if args.rust { Kind::RustTest } else { Kind::Scenario };
         let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
         let save = outputs.optional(args.save.as_deref(), kind)?;
@@ -63,7 +66,14 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
         };
         let scenario = &loaded.scenario;
         let files = args.run.target.files();
-        let shrunk = shrink::shrink_on(scenario, &loaded.cluster, files, seed, &mut on_progress);
+        let shrunk = shrink::shrink_on(
+            &loaded.engine,
+            scenario,
+            &loaded.cluster,
+            files,
+            seed,
+            &mut on_progress,
+        );
         progress.finish_and_clear();
         let shrunk = shrunk?;
         let text = record::saved_text(&shrunk.scenario);

@@ -5,6 +5,7 @@ use report::run::Run;
 use runner::RunObserver;
 use scenario::{ScenarioError, plan};
 
+use crate::engine_args::EngineArgs;
 use crate::load::{LoadedScenario, TargetArgs};
 use crate::options::DenyArgs;
 
@@ -24,6 +25,19 @@ pub struct RunSelection {
 }
 
 impl RunSelection {
+    /// Like [`Self::load`], and also selects the engine.
+    pub fn load_on(
+        &self,
+        engine: &EngineArgs,
+        file: Option<&str>,
+    ) -> Result<(LoadedScenario, u64), ScenarioError> {
+        let (mut loaded, seed) = self.load(file)?;
+        let mut target = self.target.clone();
+        target.engine = engine.clone();
+        target.select_engine(&mut loaded)?;
+        Ok((loaded, seed))
+    }
+
     /// Returns the selected scenario and seed.
     pub fn load(&self, file: Option<&str>) -> Result<(LoadedScenario, u64), ScenarioError> {
         let mut target = self.target.clone();
@@ -43,5 +57,5 @@ impl RunSelection {
 
 pub fn run_once(loaded: &LoadedScenario, seed: u64) -> Run {
     let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
-    runner::run(&plan, &loaded.cluster, &mut RunObserver::default())
+    loaded.engine.run(&plan, &loaded.cluster, &mut RunObserver::default())
 }

@@ -35,7 +35,9 @@ impl NodeEvent {
             Self::ZooKeeperClient(event) => event.message(),
             Self::Broker(event) => event.message(),
             Self::KafkaClient(event) => event.message(release),
-            Self::Guest(text) => Message::verbatim(text),
+            Self::Guest(text) | Self::Real(RealEvent::Logged { text, .. }) => {
+                Message::verbatim(text)
+            }
             Self::Proxy(event) => verbatim!("{event:?}"),
             Self::Real(event) => verbatim!("{event:?}"),
         }
@@ -122,6 +124,7 @@ impl Event for NodeEvent {
             Self::Broker(event) => event.component(),
             Self::KafkaClient(event) => event.component(),
             Self::Guest(_) => Component::Application,
+            Self::Real(RealEvent::Logged { .. }) => Component::Java,
             Self::Proxy(_) | Self::Real(_) => Component::Simulator,
         }
     }

@@ -6,12 +6,19 @@ use std::sync::Arc;
 use kafka_client::cluster_contents::ClusterContents;
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use kraft::raft::{Batch, ElectionState};
+use machine::Level;
 use serde::Serialize;
 use zookeeper::id::Epoch;
 use zookeeper::txn::TxnLogEntry;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum RealEvent {
+    /// A Java process wrote a line to its log.
+    Logged {
+        #[serde(skip)]
+        level: Level,
+        text: String,
+    },
     /// A broker has started.
     Serving,
     /// A majority of the voters has this batch in its metadata log.

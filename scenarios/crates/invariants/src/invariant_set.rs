@@ -119,7 +119,10 @@ impl InvariantIndexSet {
 
 impl InvariantSet {
     /// Creates a set whose black-box invariants receive their findings from `model`.
-    pub fn with_model(definitions: &'static [InvariantDefinition], model: KafkaModel) -> Self {
+    pub fn with_model(
+        definitions: impl IntoIterator<Item = &'static InvariantDefinition>,
+        model: KafkaModel,
+    ) -> Self {
         Self { model, ..Self::new(definitions) }
     }
 

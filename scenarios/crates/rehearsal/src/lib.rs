@@ -48,6 +48,8 @@ mod seeds;
 mod sim;
 
 #[doc(inline)]
+#[cfg(feature = "apache")]
+pub use apache::{EngineOptions as ApacheOptions, ExactVersion};
 pub use cluster::diagnostic::{Diagnostic, Severity};
 pub use rehearsal_macros::tests;
 #[doc(inline)]

@@ -21,9 +21,9 @@ use explore::diagnosis;
 use explore::parallel::STACK_SIZE;
 use explore::search::{self, SearchOptions};
 use logging::Logger;
-use runner::RunObserver;
 use runner::add_cluster_errors;
 use runner::interactive::InteractiveRun;
+use runner::{Engine, RunObserver};
 use scenario::move_to_variant;
 
 /// A runnable scenario, loaded from a file, parsed from a string or built in Rust.
@@ -51,6 +51,7 @@ pub struct Scenario {
     target: TargetCluster,
     seeds: RangeInclusive<u64>,
     is_chaos: bool,
+    engine: Engine,
     #[cfg(feature = "guests")]
     guests: Vec<GuestSpec>,
 }
@@ -111,6 +112,7 @@ impl Scenario {
             target: TargetCluster::FromScenario,
             seeds: scenario.seed.map_or(1..=1, |seed| seed..=seed),
             is_chaos: false,
+            engine: Engine::Model,
             scenario,
             #[cfg(feature = "guests")]
             guests: Vec::new(),
@@ -141,6 +143,19 @@ impl Scenario {
             |help: String| ScenarioError::new("", format!("unknown Kafka version `{name}`"), &help);
         let kafka_variant = name.parse().map_err(unknown)?;
         self.scenario = move_to_variant(&self.scenario, &self.cluster()?, kafka_variant)?;
+        Ok(self)
+    }
+
+    /// Runs Apache Kafka's own servers and Java clients instead of the model, like
+    /// `--engine apache`. This needs x86-64 Linux, a JDK and Maven. A saved run provides the
+    /// defaults for `options`.
+    ///
+    /// # Errors
+    /// The platform is not supported. Other missing prerequisites are reported when the scenario
+    /// is run.
+    #[cfg(feature = "apache")]
+    pub fn on_apache(mut self, options: apache::EngineOptions) -> Result<Self, ScenarioError> {
+        self.engine = apache::engine(options.or_saved(self.scenario.apache.as_ref()))?;
         Ok(self)
     }
 
@@ -282,6 +297,7 @@ impl Scenario {
     /// # Errors
     /// The scenario has no application, or is invalid for its cluster.
     pub fn search(&self) -> Result<Search, ScenarioError> {
+        self.cluster()?;
         let seed = *seeds_to_run(&self.seeds)?.start();
         search::search(
             &self.scenario,
@@ -291,7 +307,15 @@ impl Scenario {
     }
 
     fn cluster(&self) -> Result<Cluster, ScenarioError> {
-        self.target.resolve(&self.scenario)
+        let cluster = self.target.resolve(&self.scenario)?;
+        if !self.engine.is_model() {
+            self.engine.prepare(&self.plan(&cluster, 1), &cluster)?;
+        } else if self.scenario.apache.is_some() {
+            let message = "this scenario was saved from a run on Apache's code";
+            let help = "call `on_apache` (feature `apache`), or remove the [apache] table";
+            return Err(ScenarioError::new(&self.scenario.source.file, message, help));
+        }
+        Ok(cluster)
     }
 
     fn run_on(&self, cluster: &Cluster, seed: u64) -> Run {
@@ -304,7 +328,11 @@ impl Scenario {
             // The HTML report includes a diagnosis. That needs extra runs, which must not execute
             // the test's guest programs or application again.
             let has_report = run.verdict == Verdict::Fail && run_data::recording(&run).is_some();
-            if has_report && run.application.is_none() && !self.has_guests() {
+            if has_report
+                && run.application.is_none()
+                && !self.has_guests()
+                && self.engine.is_model()
+            {
                 let plan = self.plan(cluster, seed);
                 return diagnosis::run(&plan, cluster, &mut observer(&plan, command));
             }
@@ -324,11 +352,11 @@ impl Scenario {
         let plan = self.plan(cluster, seed);
         let observer = RunObserver { logger, ..observer(&plan, command) };
         #[cfg(feature = "guests")]
-        return InteractiveRun::with_guests(plan, cluster, observer, |nodes| {
+        return InteractiveRun::on_engine(&self.engine, plan, cluster, observer, |nodes| {
             add_guests(&self.guests, cluster, seed, nodes)
         });
         #[cfg(not(feature = "guests"))]
-        InteractiveRun::new(plan, cluster, observer)
+        InteractiveRun::on_engine(&self.engine, plan, cluster, observer, |_| None)
     }
 
     fn plan(&self, cluster: &Cluster, seed: u64) -> Plan {
@@ -353,7 +381,7 @@ impl Scenario {
 
     /// The shell command that runs the scenario outside a test, if there is one.
     fn command(&self, seed: u64) -> Option<String> {
-        if !self.scenario.guests.is_empty() {
+        if !self.scenario.guests.is_empty() || !self.engine.is_model() {
             return None;
         }
         let file = self.path.as_ref()?.display();

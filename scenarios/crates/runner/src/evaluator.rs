@@ -65,9 +65,15 @@ pub(crate) struct Evaluation {
 }
 
 impl Evaluator {
-    pub fn new(plan: &Plan, cluster: &Cluster, processes: Processes) -> Self {
-        let invariants =
-            if processes == Processes::Real { REAL_RUN_INVARIANTS } else { ALL_INVARIANTS };
+    pub fn new(plan: &Plan, cluster: &Cluster, processes: &Processes) -> Self {
+        let invariants = match processes {
+            Processes::Simulated => Vec::from_iter(ALL_INVARIANTS),
+            Processes::Real => Vec::from_iter(REAL_RUN_INVARIANTS),
+            Processes::External(run) => ALL_INVARIANTS
+                .iter()
+                .filter(|invariant| run.evaluates(invariant.description.name))
+                .collect(),
+        };
         Self {
             invariants: InvariantSet::with_model(
                 invariants,

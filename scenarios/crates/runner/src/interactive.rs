@@ -9,7 +9,7 @@ use report::run::Run;
 use scenario::plan::{Plan, Step};
 
 use crate::cluster_view::ClusterView;
-use crate::deploy::Processes;
+use crate::engine::Engine;
 use crate::guests::{GuestExecutor, GuestNodes, GuestRun, StopCondition};
 use crate::recorder::RunObserver;
 use crate::runner::{FinalReadBack, Runner, StepOutcome};
@@ -23,18 +23,20 @@ pub struct InteractiveRun {
 impl InteractiveRun {
     /// Starts all servers and brokers at time 0.
     pub fn new(plan: Plan, cluster: &Cluster, observer: RunObserver<'static>) -> Self {
-        Self::with_guests(plan, cluster, observer, |_| None)
+        Self::on_engine(&Engine::Model, plan, cluster, observer, |_| None)
     }
 
     /// Like [`Self::new`]. `add_guests` adds the nodes of guest programs, and returns their
     /// executor if there are any.
-    pub fn with_guests(
+    pub fn on_engine(
+        engine: &Engine,
         plan: Plan,
         cluster: &Cluster,
         observer: RunObserver<'static>,
         add_guests: impl FnOnce(&mut GuestNodes<'_>) -> Option<Box<dyn GuestExecutor>>,
     ) -> Self {
-        let mut runner = Runner::new(Arc::new(plan), cluster, observer, Processes::Simulated);
+        let processes = engine.processes(&plan, cluster);
+        let mut runner = Runner::new(Arc::new(plan), cluster, observer, processes);
         let guests = add_guests(&mut GuestNodes(&mut runner));
         runner.boot_servers();
         Self { guests, runner }

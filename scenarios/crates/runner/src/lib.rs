@@ -7,8 +7,10 @@ mod cluster_errors;
 pub mod cluster_view;
 mod declared_topics;
 pub mod deploy;
+mod engine;
 mod evaluator;
 mod expectations;
+pub mod external;
 mod fault_injection;
 mod goal_state;
 pub mod guests;
@@ -39,6 +41,7 @@ mod verdict;
 
 pub use cluster_errors::add_cluster_errors;
 pub use cluster_view::SimWorldQuery;
+pub use engine::Engine;
 pub use recorder::{EventListener, LogListener, RunObserver};
 pub use requests::RequestFilter;
 pub use runner::{add_traffic, run, run_for_final_state, run_with_deployment, scrape_beyond_end};

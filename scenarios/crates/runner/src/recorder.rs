@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use std::io::{self, Write};
 
 use cluster::Cluster;
-use history::{History, NodeEvent};
+use history::{History, NodeEvent, RealEvent};
 use locales::Message;
 use logging::{Level, Logger, Record};
 use machine::{Component, Duration, Event, Instant};
@@ -181,7 +181,11 @@ impl<'w> Recorder<'w> {
         self.log_entries(log);
         self.observer.log(&Record {
             at: Some(deployment.history.now),
-            level: logging::level_of(event.level()),
+            level: logging::level_of(match event {
+                // These lines are too many for the timeline, so the event itself has a low level.
+                NodeEvent::Real(RealEvent::Logged { level, .. }) => *level,
+                _ => event.level(),
+            }),
             node: deployment.world.name_of(node),
             partition: event.partition().map(|partition| partition as &dyn Display),
             component: event.component(),

@@ -55,7 +55,7 @@ pub fn run_with_deployment(
     cluster: &Cluster,
     observer: &mut RunObserver<'_>,
 ) -> (Run, Deployment) {
-    run_to_end(plan, cluster, observer).finish(FinalReadBack::Run)
+    run_to_end(plan, cluster, observer, Processes::Simulated).finish(FinalReadBack::Run)
 }
 
 /// Like [`run`] without the final read-back, so that all nodes and their disks are returned as they
@@ -65,7 +65,7 @@ pub fn run_for_final_state(
     cluster: &Cluster,
     observer: &mut RunObserver<'_>,
 ) -> (Run, Deployment) {
-    run_to_end(plan, cluster, observer).finish(FinalReadBack::Skip)
+    run_to_end(plan, cluster, observer, Processes::Simulated).finish(FinalReadBack::Skip)
 }
 
 /// Replays a recorded run to add the network traffic from shortly before its first outage or
@@ -82,6 +82,7 @@ pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
     if recording.servers.len() + recording.brokers.len() + recording.clients.len() > 30
         || recording.partitions.len() > 300
         || !run.is_reproducible()
+        || run.apache.is_some()
     {
         return;
     }
@@ -108,7 +109,7 @@ pub fn scrape_beyond_end(
         on_progress: Some(&mut on_progress),
         ..RunObserver::default()
     };
-    let mut runner = run_to_end(plan, cluster, &mut observer);
+    let mut runner = run_to_end(plan, cluster, &mut observer, Processes::Simulated);
     let until = runner.now() + extension;
     while runner.step_regardless(until) == StepOutcome::Progressed {}
     runner.deployment.history.now = runner.now();
@@ -117,13 +118,14 @@ pub fn scrape_beyond_end(
     (metrics.expect("the run was scraped"), crate::outages::evaluate(&view).outages)
 }
 
-fn run_to_end<'w>(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'w>) -> Runner<'w> {
-    let mut runner = Runner::new(
-        Arc::new(plan.clone()),
-        cluster,
-        std::mem::take(observer),
-        Processes::Simulated,
-    );
+pub(crate) fn run_to_end<'w>(
+    plan: &Plan,
+    cluster: &Cluster,
+    observer: &mut RunObserver<'w>,
+    processes: Processes,
+) -> Runner<'w> {
+    let mut runner =
+        Runner::new(Arc::new(plan.clone()), cluster, std::mem::take(observer), processes);
     runner.boot_servers();
     let end = runner.end_time();
     while runner.step(end) == StepOutcome::Progressed {}
@@ -178,8 +180,8 @@ impl<'w> Runner<'w> {
         observer: RunObserver<'w>,
         processes: Processes,
     ) -> Self {
-        let mut deployment = deploy::deploy(&plan, cluster, processes);
-        let is_real = processes == Processes::Real;
+        let mut deployment = deploy::deploy(&plan, cluster, processes.clone());
+        let is_real = matches!(processes, Processes::Real);
         if !observer.needs_io() {
             deployment.world.record_only_exits();
         }
@@ -206,7 +208,7 @@ impl<'w> Runner<'w> {
             schedule,
             setup: SetupPhase::new(&deployment),
             steps: StepExecutor::default(),
-            evaluator: Evaluator::new(&plan, cluster, processes),
+            evaluator: Evaluator::new(&plan, cluster, &processes),
             restart_manager: RestartManager::new(
                 &deployment.containers,
                 cluster.hardware.liveness_probe,
@@ -802,6 +804,9 @@ impl<'w> Runner<'w> {
         *run_data::recording_mut(&mut run) = recording;
         *run_data::metrics_mut(&mut run) = metrics.map(Box::new);
         *run_data::requests_mut(&mut run) = requests.map(Box::new);
+        if let Some(external) = &self.deployment.external {
+            external.finish(&mut run);
+        }
         run.conclude();
         (run, self.deployment)
     }

@@ -45,6 +45,8 @@ pub struct Scenario {
     /// `seed` and `fingerprint` identify the run from which the file was saved.
     pub seed: Option<u64>,
     pub fingerprint: Option<String>,
+    /// Set if the file was saved from a run on the Apache engine.
+    pub apache: Option<report::apache_build::ApacheBuild>,
 }
 
 impl Scenario {

@@ -2,6 +2,7 @@
 
 use cluster::diagnostic::Diagnostic;
 use machine::SortedMap;
+use report::apache_build::ApacheBuild;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -163,6 +164,8 @@ pub(crate) fn read(
     let seed = fields.number("seed", about_seed, 0..=u64::MAX);
     let about_fingerprint = "The fingerprint of a saved run, which `rehearsal run` verifies";
     let fingerprint = fields.text("fingerprint", about_fingerprint);
+    let about_apache = "The code that a saved run executed. Selects `--engine apache` by default";
+    let apache = fields.table("apache", about_apache, read_apache_build);
     if let Some(name) = &name {
         names::check_id("scenario", name, &name.span, cx);
     }
@@ -184,7 +187,16 @@ pub(crate) fn read(
         chaos,
         seed,
         fingerprint: fingerprint.map(|text| text.value),
+        apache,
     })
+}
+
+fn read_apache_build(fields: &mut TableReader<'_>) -> Option<ApacheBuild> {
+    let kafka = fields.required_text("kafka", "The Kafka release, such as 4.4.0");
+    let jars = fields.required_text("jars", "The checksum of the jars");
+    let java = fields.required_text("java", "The version of the JDK");
+    let is_cold_start = fields.flag("cold-start", "Whether each process starts a new JVM");
+    Some(ApacheBuild { kafka: kafka?.value, jars: jars?.value, java: java?.value, is_cold_start })
 }
 
 fn read_hosts(fields: &mut TableReader<'_>) -> SortedMap<String, Vec<Located<String>>> {

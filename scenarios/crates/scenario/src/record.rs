@@ -18,7 +18,13 @@ use crate::{Scenario, ScenarioError};
 /// as `scenario`, or from `imported` if the run used those instead.
 pub fn record(scenario: &Scenario, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> Scenario {
     let fingerprint = run.is_reproducible().then(|| run.fingerprint.clone());
-    Scenario { seed: Some(run.seed), fingerprint, ..standalone(scenario, cluster, imported) }
+    let apache = run.apache.clone();
+    Scenario {
+        seed: Some(run.seed),
+        fingerprint,
+        apache,
+        ..standalone(scenario, cluster, imported)
+    }
 }
 
 /// The text to write when a scenario is saved. Secrets in the application's `command` and `reset`
@@ -89,7 +95,7 @@ pub fn standalone(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) 
 /// Returns a copy of the scenario that can be saved anywhere: it refers to its cluster files by
 /// absolute path and includes their import options. The seed and fingerprint are removed.
 pub fn portable(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
-    let mut scenario = Scenario { seed: None, fingerprint: None, ..original.clone() };
+    let mut scenario = Scenario { seed: None, fingerprint: None, apache: None, ..original.clone() };
     let own = cluster_files(&original.cluster_section, &original.source.file);
     let files = if imported.is_empty() { own.as_slice() } else { imported };
     if !files.is_empty() {

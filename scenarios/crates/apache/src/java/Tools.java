@@ -49,18 +49,33 @@ public class Tools {
         Runtime.getRuntime().halt(0);
     }
 
+    /** Runs a tool in the calling thread of another program, and returns its exit code. */
+    static int runInline(String mainClass, String... arguments) throws Exception {
+        captureExit();
+        int exitCode = execute(new String[] {mainClass}, arguments).exitCode;
+        findClass(EXIT_CLASSES).getMethod("resetExitProcedure").invoke(null);
+        return exitCode;
+    }
+
     private static void run(String name, String[] classes, String[] arguments) {
+        Execution execution = execute(classes, arguments);
+        String output = execution.output.toString(StandardCharsets.UTF_8).replace('\n', '\0');
+        RESULTS.println(name + "\t" + execution.exitCode + "\t" + output);
+    }
+
+    private static Execution execute(String[] classes, String[] arguments) {
         Execution execution = new Execution();
         CURRENT.set(execution);
         try {
             findClass(classes).getMethod("main", String[].class).invoke(null, (Object) arguments);
         } catch (ReflectiveOperationException e) {
-            System.err.println(e instanceof InvocationTargetException ? e.getCause() : e);
+            if (execution.exitCode == null) {
+                System.err.println(e instanceof InvocationTargetException ? e.getCause() : e);
+            }
             exit(1);
         }
         exit(0);
-        String output = execution.output.toString(StandardCharsets.UTF_8).replace('\n', '\0');
-        RESULTS.println(name + "\t" + execution.exitCode + "\t" + output);
+        return execution;
     }
 
     /** Only the first code counts: a tool may catch {@link ToolExit}, and exit again. */

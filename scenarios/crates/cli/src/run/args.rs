@@ -7,6 +7,7 @@ use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
 
 use crate::ci_reports::CiReportArgs;
+use crate::engine_args::EngineArgs;
 use crate::library;
 use crate::load::TargetArgs;
 use crate::monitoring_args::MonitoringArgs;
@@ -27,6 +28,9 @@ Examples:
 
   # Compare Kafka versions side by side
   rehearsal run lose-the-leader-broker --kafka-version 3.9-zookeeper,4.1-kraft
+
+  # Run Apache Kafka's own code instead of the model (needs a JDK and Maven)
+  rehearsal run lose-the-leader-broker --engine apache
 
   # Run 50 seeds and print a summary (Ctrl-C prints the partial results)
   rehearsal run my-scenario.toml --seeds 1..50
@@ -67,6 +71,8 @@ pub struct RunArgs {
     pub target: TargetArgs,
     #[command(flatten)]
     pub deny: DenyArgs,
+    #[command(flatten)]
+    pub engine: EngineArgs,
     /// Verify determinism by running each seed twice. Exit with 4 if the runs differ, or if a saved
     /// run no longer matches its fingerprint
     #[arg(long)]

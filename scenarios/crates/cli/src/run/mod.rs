@@ -22,11 +22,11 @@ pub use args::RunArgs;
 pub use reproduce::{rerun_command, shrink_command};
 pub use worker::thread_cpu_micros;
 
-use crate::diagnostics;
 use crate::load::{LoadedScenario, check_saveable};
 use crate::output::{Kind, Outputs};
 use crate::signals;
 use crate::terminal::{self, Exit};
+use crate::{diagnostics, engine_args};
 use output::RunOutput;
 use worker::{Jobs, RunFiles, SkippedVariant, WorkerEvent};
 
@@ -38,6 +38,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 pub fn run(args: &RunArgs) -> Exit {
     let mut args = args.clone();
     args.target.deny = args.deny.clone();
+    args.target.engine = args.engine.clone();
     if args.files.is_empty() {
         // `--chaos` without a scenario is represented by an empty file name.
         args.files.push(String::new());
@@ -122,8 +123,16 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     }
     let loaded = load_all(args);
     let files = open_files(args, loaded.as_ref().map_or(&[], |loaded| &loaded.scenarios));
-    let Loaded { imported, scenarios, skipped } = loaded?;
+    let Loaded { imported, mut scenarios, skipped } = loaded?;
     let files = files.map_err(errors)?;
+    for loaded in &mut scenarios {
+        args.target.select_engine(loaded).map_err(errors)?;
+        if !loaded.engine.is_model()
+            && (args.metrics.is_some() || !args.monitoring.alerts.is_empty())
+        {
+            return Err(errors(engine_args::no_metrics()));
+        }
+    }
     // From here on, `files` has one entry per scenario and Kafka version.
     let paths = scenarios.iter().map(|loaded| loaded.path.clone()).collect();
     let args = &RunArgs { files: paths, ..args.clone() };

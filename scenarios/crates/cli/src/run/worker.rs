@@ -107,6 +107,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     let is_as_saved = loaded.scenario.seed == Some(seed)
         && !args.chaos
         && loaded.deny.is_empty()
+        && loaded.scenario.apache.is_some() == loaded.apache.is_some()
         && loaded.kafka_variant.is_none()
         && args.target.files().is_empty();
     let saved_fingerprint = if is_as_saved { loaded.scenario.fingerprint.clone() } else { None };
@@ -137,21 +138,22 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
         observer = observer.with_report(&plan);
     }
     let cpu_before = thread_cpu_micros();
-    let (mut run, deployment) = runner::run_with_deployment(&plan, cluster, &mut observer);
+    let (mut run, deployment) = loaded.engine.run_with_deployment(&plan, cluster, &mut observer);
     add_cost(&mut run.statistics, thread_cpu_micros().saturating_sub(cpu_before));
     advance(scenario.duration.value.as_millis());
-    if args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
-        diagnosis::diagnose(&mut run, &plan, cluster, deployment);
+    // Re-runs on Apache's code are slow, so they are left to `explain`.
+    if loaded.engine.is_model() && args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
+        diagnosis::diagnose(&mut run, &plan, cluster, deployment, &loaded.engine);
     }
     if args.html.is_some() {
         runner::add_traffic(&mut run, &plan, cluster);
     }
-    let replay = || runner::run(&plan, cluster, &mut RunObserver::default()).fingerprint;
+    let replay = || loaded.engine.run(&plan, cluster, &mut RunObserver::default()).fingerprint;
     let second_fingerprint = args.twice.then(replay);
     add_cluster_errors(&mut run, cluster);
     run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
     run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));
-    if run.verdict == report::run::Verdict::Fail {
+    if run.verdict == report::run::Verdict::Fail && loaded.engine.is_model() {
         run.confirm = reproduce::confirm_command(&loaded.path, &plan, cluster, args.chaos, &target);
     }
     let sometimes_points = plan.expectations.sometimes;

@@ -134,7 +134,14 @@ async fn take_jobs(
             let job: Vec<(usize, u64)> = serde_json::from_slice(&message.payload)?;
             for (index, seed) in job {
                 let sweep = Arc::clone(&sweep);
-                let run = tokio::task::spawn_blocking(move || sweep.run(index, seed)).await?;
+                let mut running = tokio::task::spawn_blocking(move || sweep.run(index, seed));
+                // A single run on Apache's code can take longer than `ACK_WAIT`.
+                let run = loop {
+                    match tokio::time::timeout(ACK_WAIT / 3, &mut running).await {
+                        Ok(run) => break run?,
+                        Err(_) => message.ack_with(AckKind::Progress).await?,
+                    }
+                };
                 publish(&context, &results, format!("{index}-{seed}"), serde_json::to_vec(&run)?)
                     .await?;
                 message.ack_with(AckKind::Progress).await?;

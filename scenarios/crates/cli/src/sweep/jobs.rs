@@ -96,7 +96,7 @@ impl Sweep {
             ..RunObserver::default()
         }
         .with_report(&plan);
-        let mut run = diagnosis::run(&plan, &cluster, &mut observer);
+        let mut run = diagnosis::run_on(&loaded.engine, &plan, &cluster, &mut observer);
         runner::add_traffic(&mut run, &plan, &cluster);
         html::page(&run).expect("the run was recorded")
     }
@@ -104,7 +104,9 @@ impl Sweep {
     /// Identifies the sweep by its seeds and scenarios, which are the same for all shards.
     pub fn name(&self) -> String {
         let titles: Vec<_> = self.scenarios.iter().map(LoadedScenario::title).collect();
-        format!("{:?} {}", self.seeds, titles.join(", "))
+        let apache = self.scenarios[0].apache.as_ref().map(|build| format!(" on {build}"));
+        let apache = apache.unwrap_or_default();
+        format!("{:?} {}{apache}", self.seeds, titles.join(", "))
     }
 
     /// Executes one run. If the run was replayed and differed, the second value describes the
@@ -136,7 +138,13 @@ impl Sweep {
 
 /// A hash of all inputs that determine a scenario's runs, except the simulator version.
 pub fn digest(loaded: &LoadedScenario) -> String {
-    hash(&format!("{}\n{:?} {:?}", loaded.scenario.to_toml(), loaded.cluster, loaded.deny.words()))
+    let apache = loaded.apache.as_ref().map(ToString::to_string).unwrap_or_default();
+    hash(&format!(
+        "{}\n{:?} {:?}{apache}",
+        loaded.scenario.to_toml(),
+        loaded.cluster,
+        loaded.deny.words()
+    ))
 }
 
 fn hash(text: &str) -> String {
@@ -159,6 +167,7 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
     let mut target = TargetArgs::new(files, args.import.clone());
     target.kafka_versions.clone_from(&args.kafka_versions);
     target.deny = args.deny.clone();
+    target.engine = args.engine.clone();
     target.check_distinct_versions()?;
     let imported = target.import_cluster()?;
     let imported = imported.as_ref();
@@ -177,5 +186,6 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
             return Err(ScenarioError::new(&candidate.path, message, "rename one of them"));
         }
     }
+    loaded.iter_mut().try_for_each(|loaded| target.select_engine(loaded))?;
     Ok((target, loaded))
 }

@@ -16,6 +16,7 @@ use scenario::known_issue::KnownIssue;
 
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
+use crate::engine_args::EngineArgs;
 use crate::json::ObjectType;
 use crate::load::{ImportArgs, LoadedScenario, quote};
 use crate::options::{DenyArgs, JobsArgs, RequestedKafka, SeedArgs, parse_kafka_version};
@@ -54,7 +55,10 @@ Examples:
 The default seeds are 1..1000, or as many as fit into --time-limit.";
 
 /// The options that select or change runs, and therefore have no effect on stored results.
-const RUN_OPTIONS: [&str; 11] = [
+const RUN_OPTIONS: [&str; 14] = [
+    "engine",
+    "jars",
+    "cold_start",
     "files",
     "database",
     "deny",
@@ -88,6 +92,8 @@ pub struct SweepArgs {
     time_limit: Option<machine::Duration>,
     #[command(flatten)]
     deny: DenyArgs,
+    #[command(flatten)]
+    engine: EngineArgs,
     /// Store the result of each run in this SQLite database
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     database: Option<PathBuf>,

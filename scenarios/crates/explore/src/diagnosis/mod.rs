@@ -20,7 +20,7 @@ use report::run::Run;
 use report::run_data;
 use report::time::{Micros, duration};
 use runner::deploy::Deployment;
-use runner::{RunObserver, outages};
+use runner::{Engine, RunObserver, outages};
 use scenario::plan::Plan;
 
 use reruns::Reruns;
@@ -29,13 +29,29 @@ use rules::DecidingBlocker;
 /// Runs a plan like [`runner::run`], and fills in [`Run::diagnoses`]. If the run has outages or
 /// violations, this takes about one re-run per step and per candidate mitigation.
 pub fn run(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Run {
-    let (mut run, deployment) = runner::run_with_deployment(plan, cluster, observer);
-    diagnose(&mut run, plan, cluster, deployment);
+    run_on(&Engine::Model, plan, cluster, observer)
+}
+
+/// Like [`run`], with the run and its re-runs on `engine`.
+pub fn run_on(
+    engine: &Engine,
+    plan: &Plan,
+    cluster: &Cluster,
+    observer: &mut RunObserver<'_>,
+) -> Run {
+    let (mut run, deployment) = engine.run_with_deployment(plan, cluster, observer);
+    diagnose(&mut run, plan, cluster, deployment, engine);
     run
 }
 
 /// Fills in the diagnoses of a finished run, given its final deployment.
-pub fn diagnose(run: &mut Run, plan: &Plan, cluster: &Cluster, deployment: Deployment) {
+pub fn diagnose(
+    run: &mut Run,
+    plan: &Plan,
+    cluster: &Cluster,
+    deployment: Deployment,
+    engine: &Engine,
+) {
     let subjects = subjects(run);
     let deciding_blockers: Vec<_> = subjects
         .iter()
@@ -43,10 +59,11 @@ pub fn diagnose(run: &mut Run, plan: &Plan, cluster: &Cluster, deployment: Deplo
         .collect();
     drop(deployment);
 
-    let mut reruns = Reruns::new(run, plan, cluster);
+    let mut reruns = Reruns::new(run, plan, cluster, engine);
     let mut diagnoses = Vec::new();
     let mut mitigated_runs = Vec::new();
-    let is_for_report = run_data::recording(run).is_some() && run_data::metrics(run).is_some();
+    let is_for_report =
+        engine.is_model() && run_data::recording(run).is_some() && run_data::metrics(run).is_some();
     for (subject, mut deciding_blockers) in subjects.into_iter().zip(deciding_blockers) {
         let reason = |blocker: &DecidingBlocker| {
             Reason::new(blocker.rule.clone(), duration(blocker.lasted.as_micros()))

@@ -8,8 +8,8 @@ use cluster::Cluster;
 use machine::SortedMap;
 use report::diagnosis::Subject;
 use report::run::{Outage, Run, Violation};
-use runner::RunObserver;
 use runner::invariant_list::EXPECT;
+use runner::{Engine, RunObserver};
 use scenario::plan::Plan;
 
 /// Waits shorter than this do not count as outages.
@@ -22,8 +22,8 @@ const EVENTS_MAX: u64 = 20_000_000;
 /// The bounds on the number of re-runs, regardless of the size of the run.
 const RERUNS: std::ops::RangeInclusive<u64> = 3..=200;
 
-/// The number of re-runs for a scenario with an application, where each takes seconds.
-const APPLICATION_RERUNS: u64 = 6;
+/// The number of re-runs with an application or Apache's code, where each takes seconds.
+const SLOW_RERUNS: u64 = 6;
 
 /// The minimum number of re-runs reserved for verification, which is enough for one mitigation.
 const VERIFICATIONS_MIN: u64 = 8;
@@ -32,6 +32,7 @@ pub(super) struct Reruns<'a> {
     pub run: &'a Run,
     pub plan: &'a Plan,
     pub cluster: &'a Cluster,
+    engine: &'a Engine,
     left: u64,
     /// The re-runs left for verification. This budget is separate, so that the search for causes
     /// cannot starve verification.
@@ -52,16 +53,17 @@ pub(super) struct Rerun {
 }
 
 impl<'a> Reruns<'a> {
-    pub fn new(run: &'a Run, plan: &'a Plan, cluster: &'a Cluster) -> Self {
+    pub fn new(run: &'a Run, plan: &'a Plan, cluster: &'a Cluster, engine: &'a Engine) -> Self {
         let left = match run.application {
             _ if !run.is_reproducible() => 0,
-            Some(_) => APPLICATION_RERUNS,
+            Some(_) => SLOW_RERUNS,
+            None if !engine.is_model() => SLOW_RERUNS,
             None => {
                 (EVENTS_MAX / run.statistics.events.max(1)).clamp(*RERUNS.start(), *RERUNS.end())
             }
         };
         let verifications_left = if left == 0 { 0 } else { left.max(VERIFICATIONS_MIN) };
-        Self { run, plan, cluster, left, verifications_left, done: SortedMap::new() }
+        Self { run, plan, cluster, engine, left, verifications_left, done: SortedMap::new() }
     }
 
     /// Re-runs with the given steps disabled. Returns `None` if the budget is exhausted.
@@ -106,7 +108,7 @@ impl<'a> Reruns<'a> {
         let mut plan = self.plan.clone();
         let mut cluster = self.cluster.clone();
         change(&mut plan, &mut cluster);
-        let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+        let run = self.engine.run(&plan, &cluster, &mut RunObserver::default());
         self.done.insert(name.to_owned(), Rc::new(Rerun::of(&run)));
         let usual = self.run.statistics.events.max(EVENTS_MAX / RERUNS.end());
         (run.statistics.events / usual).saturating_sub(1)
@@ -196,7 +198,7 @@ mod tests {
         let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
         let plan = scenario::plan::make_plan(&scenario, &cluster, 1);
         let run = runner::run(&plan, &cluster, &mut RunObserver::default());
-        let mut reruns = Reruns::new(&run, &plan, &cluster);
+        let mut reruns = Reruns::new(&run, &plan, &cluster, &Engine::Model);
         let budget = reruns.left;
         reruns.with("short", |_, _| {});
         assert_eq!(reruns.left, budget - 1);

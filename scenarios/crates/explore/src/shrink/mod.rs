@@ -16,8 +16,8 @@ use import::{ImportOptions, import_files_with};
 use machine::Duration;
 
 use report::run::{Run, Violation};
-use runner::RunObserver;
 use runner::invariant_list::RECOVERY;
+use runner::{Engine, RunObserver};
 use scenario::action::ActionKind;
 use scenario::expect::Expectations;
 use scenario::step::{StepEntry, StepTime, default_id};
@@ -63,15 +63,16 @@ pub fn shrink(
     seed: u64,
     on_progress: &mut dyn FnMut(ShrinkProgress),
 ) -> Result<ShrunkScenario, ScenarioError> {
-    shrink_on(scenario, cluster, &[], seed, on_progress)
+    shrink_on(&Engine::Model, scenario, cluster, &[], seed, on_progress)
 }
 
-/// Like [`shrink`], but for a cluster that was imported from `files`. The result imports the same
-/// files.
+/// Like [`shrink`], but on any engine, and for a cluster that was imported from `files`. The
+/// result imports the same files.
 ///
 /// # Errors
 /// The same as for [`shrink`].
 pub fn shrink_on(
+    engine: &Engine,
     original: &Scenario,
     cluster: &Cluster,
     files: &[PathBuf],
@@ -86,11 +87,8 @@ pub fn shrink_on(
             "try `clock = \"simulated\"`",
         ));
     }
-    let first = runner::run(
-        &plan::make_plan(original, cluster, seed),
-        cluster,
-        &mut RunObserver::default(),
-    );
+    let first =
+        engine.run(&plan::make_plan(original, cluster, seed), cluster, &mut RunObserver::default());
     let Some(violation) = first.main_violation().cloned() else {
         let message =
             format!("the run with seed {seed} does not fail, so there is nothing to shrink");
@@ -105,6 +103,7 @@ pub fn shrink_on(
         best.expect.known.clear();
     }
     let mut shrinker = Shrinker {
+        engine,
         target: import_cluster(&best)?,
         seed,
         invariant: violation.invariant.clone(),
@@ -127,8 +126,13 @@ pub fn shrink_on(
     let steps = (steps_before, best.steps.len());
     let mut description = format!("{}: {}", violation.invariant, violation.message);
     description.extend(violation.kind.known().map(|known| format!(" (known: {})", known.name)));
-    let scenario =
-        Scenario { description, seed: Some(seed), fingerprint: Some(fingerprint), ..best };
+    let scenario = Scenario {
+        description,
+        seed: Some(seed),
+        fingerprint: Some(fingerprint),
+        apache: first.apache,
+        ..best
+    };
     Ok(ShrunkScenario { scenario, violation, steps, runs })
 }
 
@@ -144,8 +148,8 @@ fn import_cluster(scenario: &Scenario) -> Result<TargetCluster, ScenarioError> {
 }
 
 struct Shrinker<'a> {
+    engine: &'a Engine,
     target: TargetCluster,
-
     seed: u64,
     /// The name of the invariant that must still be violated.
     invariant: String,
@@ -241,7 +245,7 @@ impl Shrinker<'_> {
         self.runs += 1;
         (self.on_progress)(ShrinkProgress { runs: self.runs, steps: self.best.steps.len() });
         let plan = plan::make_plan(candidate, &cluster, self.seed);
-        Some(runner::run(&plan, &cluster, &mut RunObserver::default()))
+        Some(self.engine.run(&plan, &cluster, &mut RunObserver::default()))
     }
 
     /// Tries to remove chunks of steps, halving the chunk size down to single steps.

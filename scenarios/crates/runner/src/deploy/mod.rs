@@ -36,9 +36,9 @@ use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::{self, Plan, Trigger};
 use world::{Fault, Hardware, HostId, HostSpec, NodeId, World};
 use zookeeper::client::ConnectString;
-use zookeeper::quorum_peer::QuorumPeer;
 use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
 
+use crate::external::{ExternalRun, Program};
 use ensemble_choice::{ClusterRoot, EnsembleChoice};
 use ensemble_index::{EnsembleIndex, ListedServer};
 pub(crate) use feeder::Feed;
@@ -125,6 +125,8 @@ pub struct Deployment {
     other_cluster_brokers: SortedSet<String>,
     /// The exit status of each real process, or `None` if the nodes are simulated.
     pub(crate) real_exits: Option<SortedMap<NodeId, RealExit>>,
+    /// Set if the nodes do not run the model.
+    pub(crate) external: Option<Rc<dyn ExternalRun>>,
 }
 
 /// Why Docker, Kubernetes or a rolling restart killed a process.
@@ -139,9 +141,11 @@ pub enum PlatformKill {
 }
 
 /// Whether the nodes run simulated or real processes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub enum Processes {
     Simulated,
+    /// Another engine provides the processes, which run in the simulated world.
+    External(Rc<dyn ExternalRun>),
     /// The simulation only keeps track of faults. See [`crate::real_run`].
     Real,
 }
@@ -208,7 +212,8 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         client_configs: SortedMap::new(),
         observed_cluster: None,
         other_cluster_brokers: SortedSet::new(),
-        real_exits: (processes == Processes::Real).then(SortedMap::new),
+        real_exits: matches!(processes, Processes::Real).then(SortedMap::new),
+        external: if let Processes::External(run) = &processes { Some(run.clone()) } else { None },
     };
     let mut ensembles = EnsembleIndex::default();
     for zookeeper in &cluster.zookeepers {
@@ -239,7 +244,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     ] {
         for node in nodes.iter().copied() {
             match start_time {
-                _ if processes == Processes::Real => {}
+                _ if matches!(processes, Processes::Real) => {}
                 StartTime::Always(shortest, longest) => {
                     world.set_start_time(node, shortest, longest);
                 }
@@ -339,8 +344,11 @@ impl Deployment {
         let sid = config.as_ref().map(|config| config.id).unwrap_or_default();
         let node = self.add_node(name, host, {
             let config = config.clone();
-            move |_| match &config {
-                Ok(config) => Node::ZooKeeper(Box::new(QuorumPeer::new(config.clone()))),
+            let external = self.external.clone();
+            move |start| match &config {
+                Ok(config) => {
+                    Node::new(Program::ZooKeeper(config.clone().into()), start, &external)
+                }
                 Err(why) => Node::FailsToStart(why.clone()),
             }
         });
@@ -352,7 +360,7 @@ impl Deployment {
         let resolve = |address: &str| self.world.resolve(host, address);
         ensembles.add(ListedServer::new(node, config.ok(), resolve));
         self.servers.push(node);
-        let missing = release.not_modelled;
+        let missing = if self.external.is_some() { &[] } else { release.not_modelled };
         let notices =
             missing.iter().map(|what| format!("ZooKeeper {release}, not modelled: {what}"));
         self.notices.extend(notices);
@@ -489,7 +497,8 @@ impl Deployment {
             let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
             (config, choice)
         });
-        let missing = release.not_modelled();
+        let missing =
+            if self.external.is_some() { Default::default() } else { release.not_modelled() };
         self.notices
             .extend(missing.iter().map(|what| format!("Kafka {release}, not modelled: {what}")));
         config
@@ -559,6 +568,7 @@ impl Deployment {
             let generated_id = generated_id.clone();
             let format = format.clone();
             let config = config.clone();
+            let external = self.external.clone();
             move |start| match &*config.borrow() {
                 Ok((config, choice)) => {
                     let mut config = choice.config(config, &name, start.incarnation);
@@ -573,7 +583,7 @@ impl Deployment {
                         config.id = id.get();
                         config.originals.insert("broker.id".to_owned(), config.id.to_string());
                     }
-                    Node::Broker(Box::new(broker::kafka_process::KafkaProcess::new(config)))
+                    Node::new(Program::Kafka(config.into()), start, &external)
                 }
                 Err(why) => Node::FailsToStart(why.clone()),
             }
@@ -682,7 +692,10 @@ impl Deployment {
         let config = Rc::new(RefCell::new(config));
         let node = self.add_node(&name, host, {
             let config = config.clone();
-            move |_| Node::KafkaClient(Box::new(kafka_client::Client::new(config.borrow().clone())))
+            let external = self.external.clone();
+            move |start| {
+                Node::new(Program::Client(config.borrow().clone().into()), start, &external)
+            }
         });
         self.history.kafka.add_client(node, &config.borrow());
         self.client_configs.insert(node, config);

@@ -11,9 +11,12 @@ use kafka_client::KafkaClientView;
 use kafka_proxy::Proxy;
 use machine::{Context, Input, Instant, Machine, Scrape};
 use serde::Serialize;
+use world::ProcessStart;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::quorum_peer::{QuorumPeer, QuorumPeerView};
 use zookeeper::workload::{WorkloadClient, WorkloadClientView};
+
+use crate::external::{ExternalProcess, ExternalRun, Program};
 
 /// The exit code and reason of a real process, once it has exited.
 pub type RealExit = Rc<RefCell<Option<(i32, String)>>>;
@@ -44,6 +47,8 @@ pub enum Node {
     FailsToStart(String),
     /// A placeholder for a real Kafka process. It does nothing except exit when that process does.
     Real(RealExit),
+    /// A server or client of another engine.
+    External(ExternalProcess),
 }
 
 /// The visible state of any kind of node.
@@ -63,6 +68,28 @@ pub enum NodeView {
 }
 
 impl Node {
+    /// Creates a process on the external engine if there is one, and otherwise on the model.
+    pub(super) fn new(
+        program: Program,
+        start: &ProcessStart,
+        external: &Option<Rc<dyn ExternalRun>>,
+    ) -> Self {
+        if let Some(external) = external {
+            return Self::External(external.clone().start(&start.node, program));
+        }
+        match program {
+            Program::ZooKeeper(config) => {
+                Self::ZooKeeper(QuorumPeer::new(Rc::unwrap_or_clone(config)).into())
+            }
+            Program::Kafka(config) => {
+                Self::Broker(KafkaProcess::new(Rc::unwrap_or_clone(config)).into())
+            }
+            Program::Client(config) => {
+                Self::KafkaClient(kafka_client::Client::new(Rc::unwrap_or_clone(config)).into())
+            }
+        }
+    }
+
     /// Returns the bridge to the application process, if this node runs the application.
     pub(crate) fn bridge(&self) -> Option<&Bridge> {
         match self {
@@ -108,6 +135,7 @@ impl Machine for Node {
             }
             Self::Application(bridge) => bridge.handle(input, cx),
             Self::Proxied(proxy) => proxy.handle(input, cx),
+            Self::External(process) => process.handle(input, cx),
             Self::Real(exit) => {
                 if input == Input::Booted {
                     exit.take();
@@ -131,6 +159,7 @@ impl Machine for Node {
             Self::Broker(broker) => broker.wake_at(),
             Self::KafkaClient(client) => client.wake_at(),
             Self::Guest(_) => None,
+            Self::External(process) => process.wake_at(),
             Self::ZooKeeperShell(shell) => shell.wake_at(),
             Self::Application(bridge) => bridge.wake_at(),
             Self::Proxied(proxy) => proxy.wake_at(),
@@ -150,7 +179,7 @@ impl Machine for Node {
             Self::ZooKeeperClient(client) => NodeView::ZooKeeperClient(Box::new(client.view())),
             Self::Broker(broker) => NodeView::Broker(Box::new(broker.view())),
             Self::KafkaClient(client) => NodeView::KafkaClient(Box::new(client.view())),
-            Self::Guest(_) => NodeView::Empty,
+            Self::Guest(_) | Self::External(_) => NodeView::Empty,
             Self::Proxied(proxy) => proxy.view(),
             Self::ZooKeeperShell(_)
             | Self::Application(_)

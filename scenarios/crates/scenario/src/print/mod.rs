@@ -45,6 +45,15 @@ impl Scenario {
         let expect = expectations(&self.expect);
         sections.extend((!expect.is_empty()).then_some(("[expect]", expect)));
         sections.extend(self.chaos.as_ref().map(|section| ("[chaos]", chaos(section))));
+        if let Some(build) = &self.apache {
+            let mut table = Table::from_iter([
+                ("kafka", &build.kafka),
+                ("jars", &build.jars),
+                ("java", &build.java),
+            ]);
+            table.flag("cold-start", build.is_cold_start);
+            sections.push(("[apache]", table));
+        }
 
         let mut text = String::new();
         let written = top_level.write_lines(&mut text).and_then(|()| {

@@ -1,0 +1,27 @@
+//! Identifies the code that a run on the Apache engine executed.
+
+use std::fmt;
+
+use serde::Serialize;
+
+/// Everything besides the scenario and the seed that a replay on the Apache engine depends on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ApacheBuild {
+    /// The release with which the cluster starts, such as `4.4.0`.
+    pub kafka: String,
+    /// A checksum of that release's jars and any patched jars, as 8 hex digits.
+    pub jars: String,
+    /// The JDK's `java.runtime.version`.
+    pub java: String,
+    /// Whether each process started a new JVM, instead of copying a warmed-up one.
+    #[serde(rename = "cold_start")]
+    pub is_cold_start: bool,
+}
+
+impl fmt::Display for ApacheBuild {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { kafka, jars, java, is_cold_start } = self;
+        let start = if *is_cold_start { ", cold start" } else { "" };
+        write!(f, "Apache Kafka {kafka}, jars {jars}, Java {java}{start}")
+    }
+}

@@ -1,0 +1,82 @@
+//! Connects one run on the Apache engine to the runner.
+
+use std::cell::RefCell;
+use std::io::BufWriter;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use cluster::Cluster;
+use kafka_client::{Client, ClientKind};
+use machine::Instant;
+use report::apache_build::ApacheBuild;
+use report::run::{InconclusiveKind, Run};
+use report::time::Micros;
+use runner::external::{ExternalProcess, ExternalRun, Program};
+use scenario::plan::Plan;
+
+use super::admin_tool::AdminTool;
+use super::installation::Installation;
+use super::java_process::JavaProcess;
+use super::run_state::RunState;
+use super::support;
+use crate::error::LaunchError;
+
+/// Later gaps are usually consequences of the first ones.
+const REPORTED_GAPS_MAX: usize = 3;
+
+pub struct ApacheRun {
+    state: Rc<RefCell<RunState>>,
+    build: Option<ApacheBuild>,
+}
+
+impl ApacheRun {
+    pub fn new(installation: Arc<Installation>, plan: &Plan, cluster: &Cluster) -> Self {
+        let mut state = RunState::new(installation, cluster);
+        let prepared = prepare(&mut state, plan);
+        state.failure = prepared.as_ref().err().map(|error| (Instant::ZERO, error.message.clone()));
+        Self { state: Rc::new(RefCell::new(state)), build: prepared.ok() }
+    }
+}
+
+fn prepare(state: &mut RunState, plan: &Plan) -> Result<ApacheBuild, LaunchError> {
+    support::check(plan, &state.cluster)?;
+    if let Some(directory) = &state.installation.options.trace_directory {
+        let prefix = format!("seed-{}-", plan.seed);
+        let file = tempfile::Builder::new()
+            .prefix(&prefix)
+            .disable_cleanup(true)
+            .tempfile_in(directory)?;
+        state.trace = Some(Rc::new(RefCell::new(BufWriter::new(file))));
+    }
+    state.installation.describe(&state.cluster)
+}
+
+impl ExternalRun for ApacheRun {
+    fn start(self: Rc<Self>, node: &str, program: Program) -> ExternalProcess {
+        match program {
+            Program::Client(config) if matches!(config.kind, ClientKind::Admin(_)) => {
+                Box::new(AdminTool(Client::new(Rc::unwrap_or_clone(config))))
+            }
+            _ => Box::new(JavaProcess::new(self.state.clone(), node, program)),
+        }
+    }
+
+    fn evaluates(&self, invariant: &str) -> bool {
+        let observers = &self.state.borrow().observers;
+        observers.iter().any(|observer| observer.invariants().contains(&invariant))
+    }
+
+    fn finish(&self, run: &mut Run) {
+        let state = &mut *self.state.borrow_mut();
+        run.apache.clone_from(&self.build);
+        state.gaps.dedup();
+        for gap in state.gaps.iter().take(REPORTED_GAPS_MAX) {
+            run.inconclusive_reasons.push(InconclusiveKind::RealCluster.with(gap.clone()));
+        }
+        if let Some((at, message)) = &state.failure {
+            run.violations.retain(|violation| violation.at.micros() < at.as_micros());
+            run.expectations.clear();
+            run.inconclusive_reasons = vec![InconclusiveKind::RealCluster.with(message.clone())];
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! The jars and JVM snapshots that all runs of an engine share. Each is prepared on first use.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock};
+
+use cluster::Cluster;
+use kafka_wire::release::KafkaRelease;
+use process::Sandbox;
+use process::hosted::{Host, HostedProcess, Snapshot, Termination};
+use report::apache_build::ApacheBuild;
+
+use super::jvm::{self, Jvm};
+use super::warm_up;
+use crate::distribution::{Distribution, ExactVersion};
+use crate::engine_options::EngineOptions;
+use crate::error::LaunchError;
+
+pub struct Installation {
+    pub options: EngineOptions,
+    /// Keyed by version, and by whether the user's jars are included.
+    releases: Mutex<BTreeMap<(ExactVersion, bool), Arc<InstalledRelease>>>,
+    sandbox: Sandbox,
+}
+
+pub struct InstalledRelease {
+    pub version: ExactVersion,
+    pub jvm: Jvm,
+    /// For ZooKeeper mode and for KRaft mode.
+    snapshots: [OnceLock<Result<Snapshot, Termination>>; 2],
+}
+
+/// The Kafka version with which a cluster starts. It also provides ZooKeeper and the clients.
+pub fn initial_release(cluster: &Cluster) -> &'static KafkaRelease {
+    let first = cluster.brokers.first().or(cluster.controllers.first());
+    first.map_or(KafkaRelease::LAST_WITH_ZOOKEEPER, |node| node.release)
+}
+
+impl Installation {
+    pub fn new(options: EngineOptions) -> Result<Self, LaunchError> {
+        Ok(Self { options, releases: Mutex::default(), sandbox: Sandbox::new()? })
+    }
+
+    /// Installs the cluster's initial release, and describes everything that a replay depends on.
+    pub fn describe(&self, cluster: &Cluster) -> Result<ApacheBuild, LaunchError> {
+        let release = self.install(initial_release(cluster), true)?;
+        Ok(ApacheBuild { is_cold_start: self.options.is_cold_start, ..release.jvm.build.clone() })
+    }
+
+    pub fn install(
+        &self,
+        release: &KafkaRelease,
+        is_initial: bool,
+    ) -> Result<Arc<InstalledRelease>, LaunchError> {
+        let requested = self.options.version.filter(|_| is_initial);
+        let version = requested.unwrap_or(ExactVersion(release.real_version));
+        let jars = self.options.jars.as_ref().filter(|_| is_initial);
+        let mut releases = self.releases.lock().expect("installing does not panic");
+        if let Some(installed) = releases.get(&(version, jars.is_some())) {
+            return Ok(installed.clone());
+        }
+        let on_download = || eprintln!("downloading Kafka {version} with Maven");
+        let mut distribution = Distribution::get(version, &self.sandbox, &on_download)?;
+        jvm::add_classes(&mut distribution, &self.sandbox)?;
+        if let Some(directory) = jars {
+            distribution.prefer_jars_in(directory)?;
+        }
+        let jvm = Jvm::new(distribution)?;
+        let installed = Arc::new(InstalledRelease { version, jvm, snapshots: Default::default() });
+        releases.insert((version, jars.is_some()), installed.clone());
+        Ok(installed)
+    }
+
+    /// Starts a JVM that executes the commands in the host's input.
+    pub fn start(
+        &self,
+        release: &InstalledRelease,
+        is_kraft: bool,
+        host: Host,
+    ) -> Result<HostedProcess, Termination> {
+        if self.options.is_cold_start {
+            return release.jvm.spawn(host, &self.sandbox);
+        }
+        let warm_up = || warm_up::snapshot(&release.jvm, is_kraft, &self.sandbox);
+        let snapshot = release.snapshots[usize::from(is_kraft)].get_or_init(warm_up);
+        snapshot.as_ref().map_err(Termination::clone)?.start(host)
+    }
+}

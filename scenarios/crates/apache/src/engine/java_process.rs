@@ -1,0 +1,158 @@
+//! A JVM as a node of the simulated world.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use history::{NodeEvent, RealEvent};
+use machine::{Context, DiskContents, Input, Instant, Level, Machine};
+use process::Activity;
+use process::hosted::{HostedProcess, Termination};
+use runner::external::Program;
+
+use super::run_state::RunState;
+use crate::distribution::ExactVersion;
+use crate::observe::log_line::{LastError, LogLine};
+use crate::observe::observer::Observed;
+use crate::observe::wire::KafkaConnections;
+
+/// The exit code of a JVM after SIGTERM.
+const TERMINATED: i32 = 143;
+
+pub struct JavaProcess {
+    /// `None` until the process has booted. Dropped before `run`, which owns its snapshot.
+    process: Option<(HostedProcess, ExactVersion)>,
+    run: Rc<RefCell<RunState>>,
+    monitor: Monitor,
+}
+
+/// Passes the activity of one process to the run's observers and its log.
+struct Monitor {
+    node: String,
+    program: Program,
+    connections: KafkaConnections,
+    last_error: LastError,
+    /// The level of the last log entry, which may continue on further lines.
+    level: Level,
+    /// The events of the current step.
+    events: Vec<NodeEvent>,
+}
+
+impl JavaProcess {
+    pub fn new(run: Rc<RefCell<RunState>>, node: &str, program: Program) -> Self {
+        let monitor = Monitor {
+            node: node.to_owned(),
+            program,
+            connections: KafkaConnections::default(),
+            last_error: LastError::default(),
+            level: Level::Info,
+            events: Vec::new(),
+        };
+        Self { process: None, run, monitor }
+    }
+
+    fn step(&mut self, input: Input, cx: &mut Context<'_, NodeEvent>) -> Result<(), Termination> {
+        let run = &mut *self.run.borrow_mut();
+        if run.failure.is_some() {
+            return Err(Termination::Escaped("was stopped, because the engine failed".to_owned()));
+        }
+        let Self { process, monitor, .. } = self;
+        let (process, version) = match process {
+            Some(process) => process,
+            None => process.insert(run.start(&monitor.node, &monitor.program, cx)?),
+        };
+        let now = cx.now();
+        let result = process.handle(input, cx, &mut |activity, disk| {
+            monitor.observe(activity, *version, now, disk, run)
+        });
+        monitor.events.drain(..).for_each(|event| cx.emit(event));
+        result
+    }
+}
+
+impl Machine for JavaProcess {
+    type Event = NodeEvent;
+    type View = ();
+
+    fn handle(&mut self, input: Input, cx: &mut Context<'_, NodeEvent>) {
+        match self.step(input, cx) {
+            Ok(()) => {}
+            Err(Termination::Exited(0 | TERMINATED)) => cx.exit(0, "stopped"),
+            Err(Termination::Exited(code)) => cx.exit(code, &self.monitor.last_error.to_string()),
+            Err(Termination::Escaped(reason)) => {
+                let message = format!("the JVM of {} {reason}", self.monitor.node);
+                cx.exit(1, &message);
+                self.run.borrow_mut().failure.get_or_insert((cx.now(), message));
+            }
+        }
+    }
+
+    fn wake_at(&self) -> Option<Instant> {
+        self.process.as_ref()?.0.wake_at()
+    }
+
+    fn view(&self) {}
+}
+
+impl Monitor {
+    fn observe(
+        &mut self,
+        activity: &Activity,
+        version: ExactVersion,
+        now: Instant,
+        disk: &dyn DiskContents,
+        run: &mut RunState,
+    ) {
+        let mut log_line = None;
+        match (activity, &self.program) {
+            (Activity::Printed(_), Program::Client(_)) => {}
+            (Activity::Logged(text) | Activity::Printed(text), _) => {
+                log_line = LogLine::parse(text);
+                self.log(text, log_line.as_ref());
+            }
+            (_, Program::ZooKeeper(_)) => {}
+            (Activity::Connecting { address, .. }, Program::Kafka(config))
+                if config.zookeeper_connect.contains(address) => {}
+            (Activity::Connecting { conn, .. }, _) => self.connections.open(*conn, false),
+            (Activity::Accepted { conn, .. }, _) => self.connections.open(*conn, true),
+            (Activity::Wrote { path, bytes, .. }, Program::Kafka(config))
+                if config.roles.is_none() && path.contains("/meta.properties") =>
+            {
+                let text = String::from_utf8_lossy(bytes);
+                let id = text.lines().find_map(|line| line.strip_prefix("cluster.id="));
+                run.cluster_id = run.cluster_id.take().or(id.map(str::to_owned));
+            }
+            _ => {}
+        }
+        let messages = self.connections.messages(activity);
+        let mut observed = Observed {
+            node: &self.node,
+            role: &self.program,
+            version,
+            now,
+            disk,
+            events: &mut self.events,
+            gaps: &mut run.gaps,
+        };
+        for observer in &mut run.observers {
+            observer.on_activity(activity, &mut observed);
+            log_line.iter().for_each(|line| observer.on_log_line(line, &mut observed));
+            messages.iter().for_each(|message| observer.on_message(message, &mut observed));
+        }
+    }
+
+    fn log(&mut self, text: &str, line: Option<&LogLine<'_>>) {
+        self.last_error.add(text);
+        self.level = match line.map(|line| line.level) {
+            Some("ERROR" | "WARN") => Level::Warning,
+            Some("INFO") => Level::Info,
+            // Show the stack traces of warnings, but not the configuration dumps.
+            None if self.level == Level::Warning || !text.starts_with('\t') => self.level,
+            _ => Level::Debug,
+        };
+        if !text.is_empty() {
+            let text =
+                line.map_or(text.to_owned(), |line| format!("{} ({})", line.message, line.logger));
+            self.events.push(NodeEvent::Real(RealEvent::Logged { level: self.level, text }));
+        }
+    }
+}

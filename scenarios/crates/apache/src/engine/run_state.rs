@@ -1,0 +1,109 @@
+//! The state that the processes of one run share.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cluster::Cluster;
+use kafka_wire::release::KafkaRelease;
+use machine::address::is_loopback;
+use machine::{Context, Instant};
+use process::hosted::{FileAttributes, Host, HostedProcess, Termination};
+use runner::external::Program;
+
+use super::installation::{Installation, initial_release};
+use super::launch::{Launch, SETTINGS_FILE};
+use crate::distribution::ExactVersion;
+use crate::layout::properties_text;
+use crate::observe::observer::Observer;
+
+pub struct RunState {
+    pub installation: Arc<Installation>,
+    pub cluster: Cluster,
+    pub observers: Vec<Box<dyn Observer>>,
+    /// Activity that the observers could not interpret.
+    pub gaps: Vec<String>,
+    /// When and why the engine itself failed. Nothing that follows is Kafka's behaviour.
+    pub failure: Option<(Instant, String)>,
+    /// The cluster id that brokers in ZooKeeper mode have generated, which a migration needs.
+    pub cluster_id: Option<String>,
+    pub trace: Option<Rc<RefCell<dyn Write>>>,
+    attributes: BTreeMap<String, FileAttributes>,
+    processes_started: u32,
+}
+
+impl RunState {
+    pub fn new(installation: Arc<Installation>, cluster: &Cluster) -> Self {
+        Self {
+            installation,
+            cluster: cluster.clone(),
+            observers: crate::observe::observers(),
+            gaps: Vec::new(),
+            failure: None,
+            cluster_id: None,
+            trace: None,
+            attributes: BTreeMap::new(),
+            processes_started: 0,
+        }
+    }
+
+    /// Starts a node's JVM, and returns it with its Kafka release.
+    pub fn start<E>(
+        &mut self,
+        node: &str,
+        program: &Program,
+        cx: &mut Context<'_, E>,
+    ) -> Result<(HostedProcess, ExactVersion), Termination> {
+        let initial = initial_release(&self.cluster);
+        let (release, is_kraft): (&KafkaRelease, _) = match program {
+            Program::Kafka(config) => (config.release, config.roles.is_some()),
+            Program::ZooKeeper(_) => (initial, false),
+            Program::Client(_) => (initial, self.cluster.is_kraft()),
+        };
+        let installed = self.installation.install(release, release == initial);
+        let installed = installed
+            .map_err(|error| Termination::Escaped(format!("cannot start: {}", error.message)))?;
+        let seed = cx.rng("java").next_u64().cast_signed();
+        let disk = cx.disk().contents().expect("the disk is simulated");
+        let launch = Launch::of(program, disk, self.cluster_id.as_deref());
+        self.processes_started += 1;
+        let input = format!(
+            "seed\t{seed}\nproperty\trehearsal.process\t{}\n{}\n",
+            self.processes_started,
+            launch.commands.join("\n")
+        );
+        let (name, known_names) = names_of(node, &self.cluster);
+        let host = Host {
+            name,
+            known_names,
+            listener_names: launch.listener_names,
+            files: [(SETTINGS_FILE.to_owned(), Bytes::from(properties_text(&launch.settings)))]
+                .into(),
+            input: input.into(),
+            attributes: self.attributes.entry(node.to_owned()).or_default().clone(),
+            trace: self.trace.clone(),
+            ..installed.jvm.host()
+        };
+        Ok((self.installation.start(&installed, is_kraft, host)?, installed.version))
+    }
+}
+
+/// The name of a node's host, and the names that resolve there. Clients are on all networks.
+fn names_of(node: &str, cluster: &Cluster) -> (String, Vec<String>) {
+    let zookeepers = cluster.zookeepers.iter().map(|server| (&server.name, &server.host));
+    let mut servers =
+        cluster.kafka_nodes().map(|server| (&server.name, &server.host)).chain(zookeepers);
+    let own_name = servers.find(|(name, _)| *name == node).map_or(node, |(_, host)| host);
+    let own_host = cluster.hosts.iter().find(|host| host.name == own_name);
+    let mut names = BTreeSet::from([own_name.to_owned()]);
+    for network in cluster.hosts.iter().flat_map(|host| &host.networks) {
+        if own_host.is_none_or(|host| host.networks.iter().any(|own| own.name == network.name)) {
+            names.extend(network.aliases.iter().cloned());
+        }
+    }
+    names.retain(|name| !is_loopback(name));
+    (own_name.to_owned(), names.into_iter().collect())
+}

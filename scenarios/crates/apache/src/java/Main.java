@@ -1,0 +1,122 @@
+import java.io.ByteArrayOutputStream;
+import java.io.File;
+import java.io.FileOutputStream;
+import java.io.IOException;
+import java.lang.reflect.Field;
+import java.lang.reflect.InvocationTargetException;
+import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
+import java.util.Random;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicLong;
+
+/**
+ * The entry point of every JVM on the simulated clock. It reads commands from standard input, so
+ * that copies of one JVM can become different servers and clients. Each line is a command and its
+ * arguments, separated by tabs.
+ */
+public class Main {
+    /** Classes whose static generators may have been created before the JVM was copied. */
+    private static final String[] CLASSES_WITH_GENERATORS = {
+        "java.util.Collections",
+        "java.lang.Math$RandomNumberGeneratorHolder",
+        "kafka.admin.AdminUtils$",
+        "org.apache.kafka.admin.AdminUtils",
+    };
+
+    public static void main(String[] unused) throws Exception {
+        while (true) {
+            String[] words = readLine().split("\t");
+            String[] rest = Arrays.copyOfRange(words, 2, words.length);
+            switch (words[0]) {
+                case "seed":
+                    seed(Long.parseLong(words[1]));
+                    break;
+                case "property":
+                    System.setProperty(words[1], words[2]);
+                    break;
+                case "write":
+                    write(new File(words[1]), words[2]);
+                    break;
+                case "snap-count":
+                    // ZooKeeper reads this setting only once, which may have been in the warm-up.
+                    Class.forName("org.apache.zookeeper.server.SyncRequestProcessor")
+                        .getMethod("setSnapCount", int.class)
+                        .invoke(null, Integer.parseInt(words[1]));
+                    break;
+                case "tool":
+                    if (Tools.runInline(words[1], rest) != 0) {
+                        Runtime.getRuntime().halt(1);
+                    }
+                    break;
+                case "call":
+                    callMain(words[1], rest);
+                    break;
+                case "run":
+                    callMain(words[1], rest);
+                    return;
+                default:
+                    throw new IllegalArgumentException(words[0]);
+            }
+        }
+    }
+
+    /** Leaves the rest of the input to the program. */
+    private static String readLine() throws IOException {
+        var line = new ByteArrayOutputStream();
+        for (int next; (next = System.in.read()) != '\n'; ) {
+            line.write(next);
+        }
+        return line.toString(StandardCharsets.UTF_8);
+    }
+
+    /** Uses a new thread, because this thread's random numbers are the same in every copy. */
+    private static void callMain(String name, String[] arguments) throws InterruptedException {
+        Thread thread = new Thread(() -> {
+            try {
+                Class.forName(name).getMethod("main", String[].class).invoke(null, (Object) arguments);
+            } catch (ReflectiveOperationException | LinkageError e) {
+                (e instanceof InvocationTargetException ? e.getCause() : e).printStackTrace();
+                Runtime.getRuntime().halt(1);
+            }
+        }, "main");
+        thread.start();
+        thread.join();
+    }
+
+    private static void write(File file, String text) throws IOException {
+        file.getParentFile().mkdirs();
+        File partial = new File(file + ".tmp");
+        try (var output = new FileOutputStream(partial)) {
+            output.write(text.getBytes(StandardCharsets.UTF_8));
+            output.getFD().sync();
+        }
+        partial.renameTo(file);
+    }
+
+    /** Java derives its default seeds from these static fields and the clock. */
+    private static void seed(long seed) throws ReflectiveOperationException {
+        Random seeds = new Random(seed);
+        ((AtomicLong) read(Random.class.getDeclaredField("seedUniquifier"))).set(seeds.nextLong() | 1);
+        ((AtomicLong) read(ThreadLocalRandom.class.getDeclaredField("seeder"))).set(seeds.nextLong());
+        scala.util.Random$.MODULE$.setSeed(seeds.nextLong());
+        for (String name : CLASSES_WITH_GENERATORS) {
+            try {
+                for (Field field : Class.forName(name).getDeclaredFields()) {
+                    if (field.getType() == Random.class && read(field) != null) {
+                        ((Random) read(field)).setSeed(seeds.nextLong());
+                    }
+                }
+            } catch (ClassNotFoundException e) {
+                // The class belongs to another release.
+            }
+        }
+    }
+
+    /** Reads a static field, or a field of a Scala object. */
+    private static Object read(Field field) throws ReflectiveOperationException {
+        Class<?> owner = field.getDeclaringClass();
+        field.setAccessible(true);
+        return field.get(owner.getName().endsWith("$") ? owner.getField("MODULE$").get(null) : null);
+    }
+}

@@ -1,0 +1,55 @@
+//! The log format of the Java processes, and the loggers that are more verbose than INFO.
+
+/// Logger names or package prefixes, with the level that the observers need.
+pub const LOG_LEVELS: &[(&str, &str)] = &[];
+
+/// The first line of a log entry: `[THREAD] LEVEL LOGGER - MESSAGE`.
+#[derive(Debug, PartialEq, Eq)]
+pub struct LogLine<'a> {
+    pub thread: &'a str,
+    /// `TRACE`, `DEBUG`, `INFO`, `WARN` or `ERROR`.
+    pub level: &'a str,
+    /// The logger's full name, such as `kafka.cluster.Partition`.
+    pub logger: &'a str,
+    pub message: &'a str,
+}
+
+impl<'a> LogLine<'a> {
+    /// Returns `None` for other output, such as the lines of a stack trace.
+    pub fn parse(line: &'a str) -> Option<Self> {
+        let line = line.strip_prefix('[')?;
+        // A thread's name may contain brackets and spaces.
+        line.match_indices("] ").find_map(|(end, _)| {
+            let (level, rest) = line[end + 2..].split_once(' ')?;
+            let (logger, message) = rest.split_once(" - ")?;
+            let is_level = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR"].contains(&level);
+            is_level.then_some(Self { thread: &line[..end], level, logger, message })
+        })
+    }
+}
+
+/// Finds the line that most likely explains why a process exited: the last exception or error, or
+/// else the last line.
+#[derive(Default)]
+pub struct LastError {
+    line: String,
+    is_error: bool,
+}
+
+impl LastError {
+    pub fn add(&mut self, line: &str) {
+        let is_error =
+            !line.starts_with('\t') && (line.contains("Exception: ") || line.contains(" ERROR "));
+        if is_error || !self.is_error {
+            self.is_error = is_error;
+            line.clone_into(&mut self.line);
+        }
+    }
+}
+
+impl std::fmt::Display for LastError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let message = LogLine::parse(&self.line).map_or(&self.line[..], |line| line.message);
+        write!(f, "{:.300}", if message.is_empty() { "no log output" } else { message })
+    }
+}

@@ -1,0 +1,13 @@
+//! Derives the model's events from what Apache's processes send, store and log, so that both
+//! engines share the history, the invariants and the report. Kafka's code is not instrumented.
+
+pub mod log_line;
+pub mod observer;
+pub mod wire;
+
+use observer::Observer;
+
+/// The observers of one run, in the order in which they see each activity.
+pub fn observers() -> Vec<Box<dyn Observer>> {
+    vec![]
+}

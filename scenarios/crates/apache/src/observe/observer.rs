@@ -1,0 +1,39 @@
+//! The interface of the components that derive events from a process's activity.
+
+use history::NodeEvent;
+use machine::{DiskContents, Instant};
+use process::Activity;
+pub use runner::external::Program as Role;
+
+use super::log_line::LogLine;
+use super::wire::KafkaMessage;
+use crate::distribution::ExactVersion;
+
+/// The process that is being observed, and the destination of its events.
+pub struct Observed<'a> {
+    /// The node's name. All successive processes of a node have the same name.
+    pub node: &'a str,
+    pub role: &'a Role,
+    /// The Kafka release whose jars the process runs.
+    pub version: ExactVersion,
+    pub now: Instant,
+    pub disk: &'a dyn DiskContents,
+    /// The events of this node, in order.
+    pub events: &'a mut Vec<NodeEvent>,
+    /// Activity that an observer could not interpret. Any entry makes the run inconclusive.
+    pub gaps: &'a mut Vec<String>,
+}
+
+/// Derives the events of one subsystem. One instance sees all processes of a run.
+pub trait Observer {
+    /// The names of the invariants for which this observer's events are sufficient.
+    fn invariants(&self) -> &'static [&'static str];
+
+    fn on_activity(&mut self, _: &Activity, _: &mut Observed<'_>) {}
+
+    /// Called after [`Self::on_activity`] for a line that a logger wrote.
+    fn on_log_line(&mut self, _: &LogLine<'_>, _: &mut Observed<'_>) {}
+
+    /// Called after [`Self::on_activity`] for the last byte of a Kafka request or response.
+    fn on_message(&mut self, _: &KafkaMessage, _: &mut Observed<'_>) {}
+}

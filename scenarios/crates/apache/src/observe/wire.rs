@@ -1,0 +1,116 @@
+//! Splits the connections of one process into Kafka requests and responses.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+
+use bytes::Bytes;
+use kafka_proxy::frames;
+use kafka_wire::{Api, DecodedRequest, Request, Response};
+use machine::{Conn, FrameDecoder};
+use process::Activity;
+
+/// The default of `socket.request.max.bytes`.
+const FRAME_BYTES_MAX: usize = 100 << 20;
+
+/// A request, or a response together with its request. Frames have no length prefix.
+pub struct KafkaMessage {
+    pub conn: Conn,
+    /// Whether the observed process accepted the connection, and so sends the responses.
+    pub is_server: bool,
+    request: Rc<RequestFrame>,
+    /// `None` if this message is the request.
+    pub response_frame: Option<Bytes>,
+    response: OnceCell<Option<Response>>,
+}
+
+struct RequestFrame {
+    frame: Bytes,
+    decoded: OnceCell<Option<DecodedRequest>>,
+}
+
+impl KafkaMessage {
+    pub fn request_frame(&self) -> &Bytes {
+        &self.request.frame
+    }
+
+    /// `None` for an API that `kafka_wire` does not define.
+    pub fn api(&self) -> Option<Api> {
+        Api::of(i16::from_be_bytes(*self.request.frame.first_chunk()?))
+    }
+
+    /// The request and its header, or `None` if it cannot be decoded.
+    pub fn decoded_request(&self) -> Option<&DecodedRequest> {
+        self.request.decoded.get_or_init(|| frames::decode_request(&self.request.frame)).as_ref()
+    }
+
+    pub fn request(&self) -> Option<&Request> {
+        Some(&self.decoded_request()?.body)
+    }
+
+    /// `None` if this message is a request or cannot be decoded.
+    pub fn response(&self) -> Option<&Response> {
+        let decode =
+            || frames::decode_response(self.response_frame.as_ref()?, self.decoded_request()?);
+        self.response.get_or_init(decode).as_ref()
+    }
+}
+
+struct Connection {
+    is_server: bool,
+    requests: FrameDecoder,
+    responses: FrameDecoder,
+    in_flight: VecDeque<Rc<RequestFrame>>,
+}
+
+/// The connections of one process that use the Kafka protocol.
+#[derive(Default)]
+pub struct KafkaConnections(BTreeMap<Conn, Connection>);
+
+impl KafkaConnections {
+    pub fn open(&mut self, conn: Conn, is_server: bool) {
+        let requests = FrameDecoder::new(FRAME_BYTES_MAX);
+        let responses = FrameDecoder::new(FRAME_BYTES_MAX);
+        let in_flight = VecDeque::new();
+        self.0.insert(conn, Connection { is_server, requests, responses, in_flight });
+    }
+
+    /// Returns the messages that `activity` completes.
+    pub fn messages(&mut self, activity: &Activity) -> Vec<KafkaMessage> {
+        let (conn, bytes, is_received) = match activity {
+            Activity::Sent { conn, bytes } => (*conn, bytes, false),
+            Activity::Received { conn, bytes } => (*conn, bytes, true),
+            Activity::Closed { conn } => {
+                self.0.remove(conn);
+                return Vec::new();
+            }
+            _ => return Vec::new(),
+        };
+        let Some(connection) = self.0.get_mut(&conn) else { return Vec::new() };
+        let is_server = connection.is_server;
+        let mut messages = Vec::new();
+        let mut add = |request, response_frame| {
+            let response = OnceCell::new();
+            messages.push(KafkaMessage { conn, is_server, request, response_frame, response });
+        };
+        if is_received == is_server {
+            connection.requests.push(bytes);
+            while let Ok(Some(frame)) = connection.requests.next_frame() {
+                let request = Rc::new(RequestFrame { frame, decoded: OnceCell::new() });
+                connection.in_flight.push_back(request.clone());
+                add(request, None);
+            }
+        } else {
+            connection.responses.push(bytes);
+            while let Ok(Some(frame)) = connection.responses.next_frame() {
+                // Match the correlation id, because a request with acks=0 gets no response.
+                let mut requests = std::iter::from_fn(|| connection.in_flight.pop_front());
+                if let Some(request) = requests.find(|sent| sent.frame.get(4..8) == frame.get(..4))
+                {
+                    add(request, Some(frame));
+                }
+            }
+        }
+        messages
+    }
+}

@@ -1,0 +1,77 @@
+//! The options that select the engine: the model, or Apache's own code.
+
+use std::path::PathBuf;
+
+use apache::EngineOptions;
+use clap::{Args, ValueEnum, ValueHint};
+use report::apache_build::ApacheBuild;
+use runner::Engine;
+use scenario::ScenarioError;
+
+use crate::options::RequestedKafka;
+
+/// Names a directory for system call traces. See `cargo xtask divergence`.
+const TRACE_VARIABLE: &str = "REHEARSAL_SYSCALL_TRACES";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum EngineName {
+    /// The built-in model of Kafka, which is fast and needs no Java
+    Model,
+    /// Apache's own servers and Java clients. Needs x86-64 Linux, a JDK and Maven
+    Apache,
+}
+
+#[derive(Args, Clone, Debug, Default)]
+pub struct EngineArgs {
+    /// The code that the nodes run [default: the engine of a saved run, otherwise model]
+    #[arg(long, value_name = "ENGINE")]
+    pub engine: Option<EngineName>,
+    /// With `--engine apache`: load classes from the jars in this directory first, to test a patch
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub jars: Option<PathBuf>,
+    /// With `--engine apache`: start a new JVM for every process, instead of copying a warmed-up
+    /// one. Slower; use it to confirm a finding
+    #[arg(long)]
+    pub cold_start: bool,
+}
+
+impl EngineArgs {
+    /// `saved` describes a saved run, and provides the defaults.
+    pub fn create(
+        &self,
+        kafka: Option<&RequestedKafka>,
+        saved: Option<&ApacheBuild>,
+    ) -> Result<Engine, ScenarioError> {
+        let is_apache = self.engine.map_or(saved.is_some(), |name| name == EngineName::Apache);
+        if !is_apache {
+            if self.jars.is_some() || self.cold_start {
+                let message = "--jars and --cold-start do not apply to the model";
+                return Err(ScenarioError::new("", message, "add `--engine apache`"));
+            }
+            return Ok(Engine::Model);
+        }
+        let options = EngineOptions {
+            version: kafka.and_then(|kafka| kafka.number.parse().ok()),
+            jars: self.jars.clone(),
+            is_cold_start: self.cold_start,
+            trace_directory: std::env::var_os(TRACE_VARIABLE).map(PathBuf::from),
+        };
+        Ok(apache::engine(options.or_saved(saved))?)
+    }
+
+    /// Formats these options as shell arguments, using `quote` for paths.
+    pub fn words(&self, quote: fn(&str) -> String) -> Vec<String> {
+        let name = self.engine.and_then(|engine| engine.to_possible_value());
+        let mut words = Vec::from_iter(name.map(|name| format!("--engine {}", name.get_name())));
+        words.extend(
+            self.jars.iter().map(|jars| format!("--jars {}", quote(&jars.to_string_lossy()))),
+        );
+        words.extend(self.cold_start.then(|| "--cold-start".to_owned()));
+        words
+    }
+}
+
+/// The error for an option that needs metrics.
+pub fn no_metrics() -> ScenarioError {
+    ScenarioError::new("", "the Apache engine does not report metrics", "use `--engine model`")
+}

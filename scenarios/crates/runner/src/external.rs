@@ -1,0 +1,51 @@
+//! The interface of an engine that replaces the model's servers and clients with other code. The
+//! simulated world, the steps, the invariants and the report stay the same.
+
+use std::rc::Rc;
+
+use broker::config::KafkaConfig;
+use cluster::Cluster;
+use history::NodeEvent;
+use kafka_client::ClientConfig;
+use machine::Machine;
+use report::apache_build::ApacheBuild;
+use report::run::Run;
+use scenario::ScenarioError;
+use scenario::plan::Plan;
+use zookeeper::config::QuorumPeerConfig;
+
+/// Shared by all runs of a command, on any number of threads.
+pub trait ExternalEngine: Send + Sync {
+    /// Obtains what a plan needs, and returns a description of the code that would run it.
+    ///
+    /// # Errors
+    /// A prerequisite is missing, or the engine cannot run this cluster.
+    fn prepare(&self, plan: &Plan, cluster: &Cluster) -> Result<ApacheBuild, ScenarioError>;
+
+    /// Begins a run. If [`Self::prepare`] would fail, the run must end as inconclusive.
+    fn begin(&self, plan: &Plan, cluster: &Cluster) -> Rc<dyn ExternalRun>;
+}
+
+/// The engine's state for one run.
+pub trait ExternalRun {
+    /// Creates the next process of a node.
+    fn start(self: Rc<Self>, node: &str, program: Program) -> ExternalProcess;
+
+    /// Whether the processes emit the events that the invariant with this name needs.
+    fn evaluates(&self, invariant: &str) -> bool;
+
+    /// Adds the engine's description and its reasons for doubt, before the verdict is set.
+    fn finish(&self, run: &mut Run);
+}
+
+pub type ExternalProcess = Box<dyn Machine<Event = NodeEvent, View = ()>>;
+
+/// What a process runs, with the configuration that the model would use.
+#[derive(Clone)]
+pub enum Program {
+    ZooKeeper(Rc<QuorumPeerConfig>),
+    /// A broker, a controller, or both.
+    Kafka(Rc<KafkaConfig>),
+    /// A producer, a consumer or an admin tool.
+    Client(Rc<ClientConfig>),
+}
