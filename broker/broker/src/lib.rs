@@ -100,4 +100,5 @@ mod wire_lists;
 pub mod zk;
 mod zk_controller;
 
+pub use coordinator::records as coordinator_records;
 pub use kafka_wire::{defect, topic_names};

@@ -40,8 +40,9 @@ use consumer_coordinator::ConsumerCoordinator;
 use fetch_session::FetchSessionHandler;
 use group_member::{
     Application, AssignmentChange, CommittedOffset, GroupMember, GroupRequest, Membership,
-    coordinator_connection, next_after,
+    next_after,
 };
+pub use group_member::{coordinator_connection, error_of as group_error_of};
 use membership_manager::MembershipManager;
 use poll_loop::{CompletedFetch, PollLoop};
 

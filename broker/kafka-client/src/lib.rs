@@ -28,6 +28,7 @@ use machine::{Context, Duration, Input, Instant, Machine, SortedMap, SortedSet};
 use serde::Serialize;
 
 pub use crate::batch_generator::Samples;
+pub use crate::consumer::{AbortedTransactions, coordinator_connection, group_error_of};
 
 use crate::admin::metadata_quorum_command::MetadataQuorumCommand;
 use crate::event::KafkaClientEvent;

@@ -9,3 +9,9 @@ pub use group::{ClientRequest, GroupCoordinator, GroupOutput};
 pub use transaction::{
     AddPartitionsToTxnManager, TransactionCoordinator, TransactionOutput, Verification,
 };
+
+/// Decoders for the records in the coordinators' topics.
+pub mod records {
+    pub use super::group::{Change, ConsumerGroupRecord, GroupRecord};
+    pub use super::transaction::{TransactionMetadata, from_record as read_transaction_record};
+}

@@ -415,7 +415,7 @@ fn fetched_offsets(
 }
 
 /// The top-level error code of a response, or else the first partition-level error.
-fn error_of(response: &Response) -> i16 {
+pub fn error_of(response: &Response) -> i16 {
     let is_error = |code: &i16| *code != error::NONE;
     match response {
         Response::FindCoordinator(body) => body.error_code,

@@ -22,5 +22,7 @@ mod group_records;
 mod offset_fetch;
 mod transactional_offsets;
 
+pub use consumer::{Change, ConsumerGroupRecord};
 pub use group_context::ClientRequest;
 pub use group_coordinator::{GroupCoordinator, GroupOutput};
+pub use group_records::GroupRecord;

@@ -25,3 +25,5 @@ mod transaction_metadata;
 
 pub use add_partitions_to_txn_manager::{AddPartitionsToTxnManager, Verification};
 pub use transaction_coordinator::{TransactionCoordinator, TransactionOutput};
+pub use transaction_log::from_record;
+pub use transaction_metadata::TransactionMetadata;

@@ -19,4 +19,4 @@ mod member;
 mod records;
 
 pub use manager::ConsumerGroupManager;
-pub use records::ConsumerGroupRecord;
+pub use records::{Change, ConsumerGroupRecord};
