@@ -7,6 +7,7 @@ use bytes::Bytes;
 use kafka_client::cluster_contents::{ClusterContents, FetchedBatch, KeyedRecord, Visibility};
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_client::{ClientConfig, ClientKind, ConsumerConfig, GroupProtocol, ProducerConfig};
+use kafka_wire::Api;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch, decompress_records};
@@ -27,6 +28,31 @@ pub fn start_line(client: &ClientConfig, bootstrap: &str) -> String {
         ClientKind::Admin(_) => unreachable!("admin tools are started with a command line"),
     }
     settings.0.join("\t")
+}
+
+/// Describes the options of a producer or consumer that [`start_line`] cannot pass to Java.
+pub fn unsupported(client: &ClientConfig) -> Vec<String> {
+    let (producer, _) = parts_of(client);
+    let version = producer.and_then(|producer| producer.transactions.as_ref()?.version);
+    let has_version_2 = client.release.has_api(Api::EndTxn, 5);
+    let options = [
+        (client.start_delay > Duration::ZERO, "a start delay"),
+        (!client.injected_bugs.is_empty(), "injected bugs"),
+        (producer.is_some_and(|producer| producer.samples.is_some()), "sample records"),
+        // The Java producer always uses the cluster's version.
+        (version == Some(1) && has_version_2, "`transaction-version = 1`"),
+    ];
+    let used = options.into_iter().filter(|(is_used, _)| *is_used);
+    used.map(|(_, option)| format!("{option} in client `{}`", client.id)).collect()
+}
+
+/// A consume-transform-produce client has both parts, and an admin tool has neither.
+pub fn parts_of(client: &ClientConfig) -> (Option<&ProducerConfig>, Option<&ConsumerConfig>) {
+    match &client.kind {
+        ClientKind::Producer(producer) => (Some(producer), None),
+        ClientKind::Consumer(consumer) => (consumer.output.as_deref(), Some(consumer)),
+        ClientKind::Admin(_) => (None, None),
+    }
 }
 
 struct Settings(Vec<String>);
@@ -81,6 +107,8 @@ impl Settings {
         let isolation = if config.read_committed { "read_committed" } else { "read_uncommitted" };
         self.set("consumer.isolation.level", isolation);
         self.set("consumer.request.timeout.ms", config.request_timeout.as_millis());
+        self.set("consumer.fetch.max.wait.ms", config.fetch_wait_max.as_millis());
+        self.set("consumer.retry.backoff.ms", config.retry_backoff.as_millis());
         self.set("consumer.metadata.max.age.ms", config.metadata_age_max.as_millis());
         self.set("consumer.max.poll.records", config.poll_records_max);
         self.set_if_some("consumer.client.rack", config.rack.as_ref());
@@ -116,11 +144,7 @@ impl Settings {
 /// Parses a line into client events. Returns `None` if the line is malformed.
 pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEvent>> {
     use KafkaClientEvent::*;
-    let (producer, consumer) = match &client.kind {
-        ClientKind::Producer(producer) => (Some(producer), None),
-        ClientKind::Consumer(consumer) => (consumer.output.as_deref(), Some(consumer)),
-        ClientKind::Admin(_) => return None,
-    };
+    let (producer, consumer) = parts_of(client);
     let group = || Some(consumer?.group.as_ref()?.id.clone());
     let mut fields = Fields(line.split('\t'));
     let event = match fields.0.next()? {
@@ -148,6 +172,7 @@ pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEv
             reason: match fields.0.next()? {
                 "expired" => RequestFailure::Expired,
                 "blocked" => RequestFailure::BlockedTooLong,
+                "unanswered" => RequestFailure::TimedOut,
                 "disconnected" => RequestFailure::Disconnected,
                 code => RequestFailure::Error(ErrorCode(code.parse().ok()?)),
             },
@@ -161,6 +186,11 @@ pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEv
         }
         "ending" => TransactionEnding { result: fields.transaction_result()? },
         "ended" => TransactionEnded { result: fields.transaction_result()?, next: None },
+        "fatal" => TransactionsFailed {
+            producer: ProducerIdAndEpoch::NONE,
+            code: ErrorCode(fields.next()?),
+            ending: None,
+        },
         "assigned" => {
             let generation = fields.next()?;
             PartitionsAssigned { group: group()?, generation, partitions: fields.partitions()? }

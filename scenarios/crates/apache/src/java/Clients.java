@@ -29,13 +29,17 @@ import org.apache.kafka.common.serialization.StringSerializer;
  * Compiles against every release since 2.5.
  */
 public class Clients {
+    /** The system property that distinguishes simulated processes, which all have one pid. */
+    static final String PROCESS_NUMBER = "rehearsal.process";
     static final Map<String, String> SETTINGS = new HashMap<>();
     /** Partitions that were fetched without changes and have not been reported yet. */
     static final Set<String> UNCHANGED = ConcurrentHashMap.newKeySet();
 
     public static void main(String[] unused) throws Exception {
-        watchFetchSessions();
-        loadClasses();
+        if (!isSimulated()) {
+            watchFetchSessions();
+            loadClasses();
+        }
         emit("ready");
         var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String setting : input.readLine().split("\t")) {
@@ -52,6 +56,11 @@ public class Clients {
             e.printStackTrace();
             Runtime.getRuntime().halt(1);
         }
+    }
+
+    /** The simulator sees fetches and positions by itself, and loading classes takes no time. */
+    static boolean isSimulated() {
+        return System.getProperty(PROCESS_NUMBER) != null;
     }
 
     /**
@@ -126,12 +135,38 @@ public class Clients {
         }
     }
 
+    /** Repeats a call whenever it has blocked for {@code max.block.ms}. */
+    static void retry(Runnable call) {
+        while (true) {
+            try {
+                call.run();
+                return;
+            } catch (TimeoutException e) {
+                // Time must pass even if the limit is zero.
+                sleepUntil(System.nanoTime() + 1_000_000);
+            }
+        }
+    }
+
+    /** Makes a transactional call from whose failure the application cannot recover. */
+    static void require(Runnable call) {
+        try {
+            retry(call);
+        } catch (KafkaException e) {
+            Throwable cause = e.getCause() instanceof ApiException ? e.getCause() : e;
+            emit("fatal", Errors.forException(cause).code());
+            throw e;
+        }
+    }
+
     static class Writer {
         final String topic = SETTINGS.get("output");
         final boolean isTransactional = SETTINGS.containsKey("producer.transactional.id");
         /** A suffix that makes record values unique to this process. */
-        final String origin = " " + ProcessHandle.current().pid();
+        final String origin = " "
+            + (isSimulated() ? System.getProperty(PROCESS_NUMBER) : ProcessHandle.current().pid());
         final KafkaProducer<String, String> producer;
+        final Map<String, Long> tombstoneTimes = new HashMap<>();
         long records;
         int nextPartition;
         long transactions;
@@ -147,7 +182,7 @@ public class Clients {
             var text = new StringSerializer();
             producer = new KafkaProducer<>(settings, text, text);
             if (isTransactional) {
-                producer.initTransactions();
+                require(producer::initTransactions);
                 emit("initialized");
             }
         }
@@ -181,15 +216,17 @@ public class Clients {
             if (SETTINGS.containsKey("partition")) {
                 return new TopicPartition(topic, (int) number("partition", 0));
             }
-            if (nextPartition >= producer.partitionsFor(topic).size()) {
-                nextPartition = 0;
-            }
+            retry(() -> {
+                if (nextPartition >= producer.partitionsFor(topic).size()) {
+                    nextPartition = 0;
+                }
+            });
             return new TopicPartition(topic, nextPartition++);
         }
 
         void send(TopicPartition partition) {
             if (isTransactional && !isInTransaction) {
-                producer.beginTransaction();
+                require(producer::beginTransaction);
                 isInTransaction = true;
                 transactionEndsAt = System.nanoTime() + 1_000 * number("transaction.micros", 0);
             }
@@ -200,6 +237,11 @@ public class Clients {
                 key != null && records % number("tombstone.every", Long.MAX_VALUE) == 0;
             String value = isTombstone ? null : value(index);
             long timestamp = System.currentTimeMillis();
+            if (isTombstone) {
+                // Records are identified by their content, so equal ones look like duplicates.
+                timestamp = tombstoneTimes.merge(
+                    partition + key, timestamp, (last, now) -> Math.max(last + 1, now));
+            }
             String record = describe(timestamp, key, value);
             Callback callback = (metadata, error) -> {
                 if (error == null) {
@@ -228,10 +270,16 @@ public class Clients {
         }
 
         static Object reason(Exception error) {
-            if (error instanceof TimeoutException && error.getMessage().startsWith("Expiring")) {
+            String timeout = error instanceof TimeoutException ? error.getMessage() : "";
+            if (timeout.startsWith("Expiring")) {
                 return "expired";
             }
-            if (error instanceof BufferExhaustedException) {
+            if (timeout.startsWith("Disconnected")) {
+                return "unanswered";
+            }
+            if (error instanceof BufferExhaustedException
+                    || timeout.startsWith("Failed to allocate")
+                    || timeout.contains("not present in metadata")) {
                 return "blocked";
             }
             if (error instanceof NetworkException) {
@@ -242,22 +290,25 @@ public class Clients {
 
         /** Returns whether the transaction committed. Throws on a fatal error such as fencing. */
         boolean endTransaction(Runnable sendOffsets) {
-            boolean commits =
+            boolean wantsCommit =
                 ++transactions % number("abort.every", Long.MAX_VALUE) != 0 && !hasFailed;
-            emit("ending", commits);
+            emit("ending", wantsCommit);
+            boolean commits = wantsCommit;
             try {
                 producer.flush();
                 if (commits) {
-                    sendOffsets.run();
-                    producer.commitTransaction();
+                    retry(sendOffsets);
+                    retry(producer::commitTransaction);
                 }
-            } catch (ProducerFencedException e) {
-                throw e;
             } catch (KafkaException e) {
                 commits = false;
             }
             if (!commits) {
-                producer.abortTransaction();
+                require(producer::abortTransaction);
+            }
+            if (wantsCommit && !commits) {
+                // Only a successful abort shows that the commit will not take effect.
+                emit("ending", false);
             }
             emit("ended", commits);
             isInTransaction = false;
@@ -267,6 +318,9 @@ public class Clients {
     }
 
     static class Reader implements ConsumerRebalanceListener {
+        /** The errors after which a new consumer is created. Old releases lack the first. */
+        static final Set<String> REPLACED =
+            Set.of("UNRELEASED_INSTANCE_ID", "FENCED_INSTANCE_ID", "GROUP_ID_NOT_FOUND");
         final String topic = SETTINGS.get("input");
         final boolean isMember = SETTINGS.containsKey("consumer.group.id");
         final Writer output = SETTINGS.containsKey("output") ? new Writer() : null;
@@ -299,8 +353,10 @@ public class Clients {
                 }
                 try {
                     poll();
-                } catch (UnreleasedInstanceIdException | FencedInstanceIdException
-                        | GroupIdNotFoundException e) {
+                } catch (ApiException e) {
+                    if (!REPLACED.contains(Errors.forException(e).name())) {
+                        throw e;
+                    }
                     emit("replaced", Errors.forException(e).code());
                     consumer.close(Duration.ZERO);
                     positions.clear();
@@ -355,7 +411,9 @@ public class Clients {
                 emit("consumed", partition, record.offset(), described);
                 positions.put(partition, record.offset() + 1);
             }
-            reportFetches();
+            if (!isSimulated()) {
+                reportFetches();
+            }
             if (processingNanos > 0 && !records.isEmpty()) {
                 long busyMicros = processingNanos * records.count() / 1_000;
                 emitAll(List.of("busy", busyMicros), consumer.assignment());
@@ -380,7 +438,7 @@ public class Clients {
 
         void moveTo(TopicPartition partition, long offset) {
             Long before = positions.put(partition, offset);
-            if (before == null || before != offset) {
+            if (!isSimulated() && (before == null || before != offset)) {
                 emit("position", partition, offset, before != null && offset < before);
             }
         }
@@ -450,15 +508,14 @@ public class Clients {
             if (output != null) {
                 output.hasFailed = output.isInTransaction;
             }
-            endTransaction();
-            positions.clear();
+            onPartitionsRevoked(partitions);
         }
 
         @Override
         public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
             int generation = consumer.groupMetadata().generationId();
             emitAll(List.of("assigned", generation), consumer.assignment());
-            if (output != null && output.isTransactional) {
+            if (!isSimulated() && output != null && output.isTransactional) {
                 // The exactly-once invariant needs the group's committed offsets.
                 var committed = consumer.committed(new HashSet<>(partitions), Duration.ofDays(1));
                 for (TopicPartition partition : partitions) {
