@@ -291,7 +291,8 @@ impl ControllerServer {
                 leadership.uncommitted.pop_front_if(|batch| batch.last_offset <= offset)
         {
             for change in batch.changes {
-                report(change, ControllerEpoch(epoch.0), cx);
+                let epoch = ControllerEpoch(epoch.0);
+                report_metadata_change(change, epoch, &mut |event| cx.emit(event));
             }
             for (request, response) in &batch.responses {
                 self.respond(request, response, cx);
@@ -467,9 +468,13 @@ impl ControllerServer {
 }
 
 /// Reports partition changes with the same events as in ZooKeeper mode.
-fn report(change: MetadataChange, controller_epoch: ControllerEpoch, cx: &mut BrokerContext<'_>) {
+pub fn report_metadata_change(
+    change: MetadataChange,
+    controller_epoch: ControllerEpoch,
+    emit: &mut dyn FnMut(BrokerEvent),
+) {
     let (name, was, now, reason) = match change {
-        MetadataChange::Event(event) => return cx.emit(BrokerEvent::Controller(event)),
+        MetadataChange::Event(event) => return emit(BrokerEvent::Controller(event)),
         MetadataChange::Partition { name, was, now, reason } => (name, was, now, reason),
     };
     let adding = now.adding_replicas.clone();
@@ -479,12 +484,12 @@ fn report(change: MetadataChange, controller_epoch: ControllerEpoch, cx: &mut Br
         let is_kept = |id: &BrokerId| !removing.contains(id);
         let target = now.replicas.iter().copied().filter(is_kept).collect();
         let change = Reassignment { adding, removing }.into();
-        cx.emit(BrokerEvent::ReassignmentStarted { partition: name.clone(), target, change });
+        emit(BrokerEvent::ReassignmentStarted { partition: name.clone(), target, change });
     }
     if let Some(reason) = reason
         && (was.leader != now.leader || was.isr != now.isr)
     {
-        cx.emit(BrokerEvent::LeaderAndIsrWritten {
+        emit(BrokerEvent::LeaderAndIsrWritten {
             partition: name.clone(),
             controller_epoch,
             leader: now.leader,
@@ -496,10 +501,10 @@ fn report(change: MetadataChange, controller_epoch: ControllerEpoch, cx: &mut Br
     if was.elr != now.elr {
         let partition = name.clone();
         let elr = now.elr[..].into();
-        cx.emit(BrokerEvent::Controller(ControllerEvent::ElrChanged { partition, elr }));
+        emit(BrokerEvent::Controller(ControllerEvent::ElrChanged { partition, elr }));
     }
     let has_moved = !was.replicas.is_empty() && was.replicas != now.replicas;
     if (was.is_reassigning() || has_moved) && !now.is_reassigning() {
-        cx.emit(BrokerEvent::ReassignmentCompleted { partition: name });
+        emit(BrokerEvent::ReassignmentCompleted { partition: name });
     }
 }

@@ -100,5 +100,6 @@ mod wire_lists;
 pub mod zk;
 mod zk_controller;
 
+pub use controller_server::report_metadata_change;
 pub use coordinator::records as coordinator_records;
 pub use kafka_wire::{defect, topic_names};

@@ -26,8 +26,11 @@ mod voter_set;
 
 pub use batch::{Batch, EncodedBatch, OffsetAndEpoch};
 pub use config::{InitialControllers, QuorumConfig, RaftConfig, StorageFormat};
-pub use event::{LeaderAndEpoch, RaftContext, RaftEvent, RaftOutput, RaftRole};
+pub use control_record::read_voters;
+pub use event::{LeaderAndEpoch, RaftContext, RaftEvent, RaftOutput, RaftRole, RecoveredReplica};
 pub use kafka_raft_client::KafkaRaftClient;
 pub use messages::{api_versions, is_raft_request};
 pub use quorum_state_store::{ElectionState, QUORUM_STATE_FILE};
-pub use voter_set::ReplicaKey;
+pub use snapshot::RaftSnapshot;
+pub use storage::partition_dir;
+pub use voter_set::{ReplicaKey, VoterNode, VoterSet};
