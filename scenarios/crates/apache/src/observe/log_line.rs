@@ -1,7 +1,17 @@
 //! The log format of the Java processes, and the loggers that are more verbose than INFO.
 
 /// Logger names or package prefixes, with the level that the observers need.
-pub const LOG_LEVELS: &[(&str, &str)] = &[];
+pub const LOG_LEVELS: &[(&str, &str)] = &[
+    // High watermarks.
+    ("kafka.log.Log", "trace"),
+    ("kafka.log.UnifiedLog", "trace"),
+    ("org.apache.kafka.storage.internals.log.UnifiedLog", "trace"),
+    // ISR expansions and fetch offsets.
+    ("kafka.cluster.Partition", "debug"),
+    // Replication throttles.
+    ("kafka.server.ReplicationQuotaManager", "trace"),
+    ("org.apache.kafka.server.quota.ReplicationQuotaManager", "trace"),
+];
 
 /// The first line of a log entry: `[THREAD] LEVEL LOGGER - MESSAGE`.
 #[derive(Debug, PartialEq, Eq)]

@@ -3,11 +3,12 @@
 
 pub mod log_line;
 pub mod observer;
+mod replicas;
 pub mod wire;
 
 use observer::Observer;
 
 /// The observers of one run, in the order in which they see each activity.
 pub fn observers() -> Vec<Box<dyn Observer>> {
-    vec![]
+    vec![Box::<replicas::ReplicaObserver>::default()]
 }

@@ -1,0 +1,122 @@
+//! Derives the events of a broker's lifecycle and of its partition replicas, in both modes.
+//!
+//! | source | events |
+//! |---|---|
+//! | files | appends, truncations, compaction, checkpoints, deleted replicas |
+//! | requests | acknowledgements, KRaft registrations, controlled shutdown, metadata updates |
+//! | log messages | roles, ISRs, high watermarks, log start offsets, configs, startup |
+//!
+//! In these modules, a function that returns `Option<()>` returns `None` if its evidence is
+//! malformed or contradicts earlier evidence. This is reported as a gap.
+
+mod batches;
+mod configs;
+mod emit;
+mod files;
+mod lifecycle;
+mod loader;
+mod log;
+mod partition;
+mod replica_manager;
+#[cfg(test)]
+mod tests;
+mod text;
+
+use std::collections::BTreeMap;
+
+use process::Activity;
+
+use super::log_line::LogLine;
+use super::observer::{Observed, Observer, Role};
+use super::wire::KafkaMessage;
+use batches::BatchSplitter;
+use lifecycle::Lifecycle;
+use replica_manager::ReplicaManager;
+
+/// Not listed, because their inputs are inferred or incomplete: `leader-epoch-cache`,
+/// `recovered-high-watermark`, `throttle-spares-isr` and `topic-config-takes-effect`.
+const INVARIANTS: &[&str] = &[
+    "acknowledged-before-committed",
+    "acks-one-record-lost",
+    "assigned-log-deleted",
+    "broker-rejoins",
+    "checkpoint-ahead-of-log",
+    "committed-record-lost",
+    "committed-record-truncated",
+    "compaction-keeps-latest",
+    "controlled-shutdown-hands-over",
+    "epoch-fencing",
+    "flush-before-ack",
+    "flushed-record-lost",
+    "high-watermark-order",
+    "isr-follows-replicas",
+    "isr-has-committed-records",
+    "isr-joined-too-early",
+    "leader-epoch-bump",
+    "leader-isr-has-committed-records",
+    "leader-waits-for-isr",
+    "log-has-what-was-written",
+    "log-matching",
+    "metadata-reaches-brokers",
+    "min-insync-replicas",
+    "moved-replica-removed",
+    "one-leader-per-epoch",
+    "partition-gets-leader",
+    "read-replica-in-sync",
+    "replica-lag-time",
+    "replicas-agree",
+    "replication-factor",
+    "retention-time",
+    "server-crashes",
+    "stale-leader-commits",
+    "topics-as-requested",
+    "uncommitted-record-deleted",
+];
+
+#[derive(Default)]
+pub struct ReplicaObserver {
+    /// The current process of each Kafka node.
+    processes: BTreeMap<String, (Lifecycle, ReplicaManager)>,
+    splitter: BatchSplitter,
+}
+
+impl Observer for ReplicaObserver {
+    fn invariants(&self) -> &'static [&'static str] {
+        INVARIANTS
+    }
+
+    fn on_activity(&mut self, activity: &Activity, cx: &mut Observed<'_>) {
+        let Role::Kafka(config) = cx.role else { return };
+        if *activity == Activity::Started {
+            let previous = self.processes.remove(cx.node).map(|(_, replicas)| replicas);
+            let replicas = ReplicaManager::new(config.clone(), previous, cx.disk);
+            self.processes.insert(cx.node.to_owned(), (Lifecycle::default(), replicas));
+        }
+        let Some((lifecycle, replicas)) = self.processes.get_mut(cx.node) else { return };
+        lifecycle.on_activity(activity, config, cx);
+        replicas.on_activity(activity, &mut self.splitter, cx);
+    }
+
+    fn on_log_line(&mut self, line: &LogLine<'_>, cx: &mut Observed<'_>) {
+        let Role::Kafka(config) = cx.role else { return };
+        let Some((lifecycle, replicas)) = self.processes.get_mut(cx.node) else { return };
+        // Classes move between packages when they are rewritten in Java.
+        let class = line.logger.rsplit('.').next().unwrap_or_default();
+        let (_, text) = text::split_context(line.message);
+        if lifecycle.on_log_message(class, text, config, cx).is_none()
+            || replicas.on_log_line(class, line, cx).is_none()
+        {
+            cx.gaps.push(format!("unexpected log message: {}", line.message));
+        }
+    }
+
+    fn on_message(&mut self, message: &KafkaMessage, cx: &mut Observed<'_>) {
+        let Role::Kafka(config) = cx.role else { return };
+        let Some((lifecycle, replicas)) = self.processes.get_mut(cx.node) else { return };
+        let result =
+            lifecycle.on_message(message, config, cx).and(replicas.on_message(message, cx));
+        if let (None, Some(api)) = (result, message.api()) {
+            cx.gaps.push(format!("cannot interpret a message of the {api:?} API"));
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! The role and the ISR of one replica, from the messages that `Partition` logs as it changes them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use broker::event::BrokerEvent;
+use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, Uuid};
+use machine::{Duration, Instant};
+
+use super::emit::Emit;
+use super::log::Log;
+use super::text::{brokers_after, value_after};
+use crate::distribution::ExactVersion;
+use crate::observe::observer::Observed;
+
+/// Earlier leaders write the ISR to ZooKeeper while they hold the partition's lock (KIP-497).
+const ALTER_PARTITION_SINCE: ExactVersion = ExactVersion([2, 7, 0]);
+/// How long a partition is blocked before this is reported, as in the model.
+const BLOCKED_REPORT_DELAY: Duration = Duration::from_secs(1);
+
+/// A partition's state in a LeaderAndIsr request. Old releases do not log all of it.
+pub struct RequestedState {
+    pub controller_epoch: ControllerEpoch,
+    pub leader: BrokerId,
+    pub isr: Arc<[BrokerId]>,
+    pub partition_epoch: i32,
+}
+
+pub struct Partition {
+    pub log: Log,
+    pub topic_id: Uuid,
+    pub is_leader: bool,
+    /// The last fetch offset of each follower in this epoch.
+    followers: BTreeMap<BrokerId, Offset>,
+    /// Whether a follower has fetched in this simulation step.
+    was_fetched: bool,
+    /// The epoch and the log end offset of the last truncation that had no effect.
+    ineffective_truncation: Option<(LeaderEpoch, Offset)>,
+    epoch: LeaderEpoch,
+    epoch_start: Offset,
+    partition_epoch: i32,
+    /// The ISR that the replica last used as the leader.
+    isr: Arc<[BrokerId]>,
+    proposed_isr: Option<Arc<[BrokerId]>>,
+    /// Set while the partition waits for ZooKeeper; [`Instant::NEVER`] once that is reported.
+    report_blocked_at: Option<Instant>,
+}
+
+impl Partition {
+    pub fn new(log: Log, topic_id: Uuid) -> Self {
+        Self {
+            log,
+            topic_id,
+            is_leader: false,
+            followers: BTreeMap::new(),
+            was_fetched: false,
+            ineffective_truncation: None,
+            epoch: LeaderEpoch::UNKNOWN,
+            epoch_start: Offset::ZERO,
+            partition_epoch: 0,
+            isr: Arc::default(),
+            proposed_isr: None,
+            report_blocked_at: None,
+        }
+    }
+
+    pub fn became_leader(
+        &mut self,
+        epoch: LeaderEpoch,
+        text: &str,
+        requested: Option<&RequestedState>,
+        cx: &mut Observed<'_>,
+    ) -> Option<()> {
+        self.is_leader = true;
+        self.epoch = epoch;
+        self.epoch_start = Offset(value_after(text, "from offset ")?);
+        self.isr = brokers_after(text, " ISR ").or_else(|| Some(requested?.isr.clone()))?;
+        self.partition_epoch =
+            value_after(text, "partition epoch ").or_else(|| Some(requested?.partition_epoch))?;
+        self.proposed_isr = None;
+        self.followers.clear();
+        let high_watermark = Offset(value_after(text, "high watermark ")?);
+        cx.emit(BrokerEvent::BecameLeader {
+            partition: self.log.partition.clone(),
+            topic_id: self.topic_id,
+            epoch,
+            controller_epoch: requested.map(|state| state.controller_epoch).unwrap_or_default(),
+            isr: self.isr.clone(),
+            partition_epoch: self.partition_epoch,
+            log_end: self.epoch_start,
+            high_watermark,
+        });
+        // A difference means that a change to the log went unobserved.
+        (self.epoch_start == self.log.end && high_watermark == self.log.high_watermark)
+            .then_some(())
+    }
+
+    pub fn became_follower(
+        &mut self,
+        epoch: LeaderEpoch,
+        text: &str,
+        requested: Option<&RequestedState>,
+        cx: &mut Observed<'_>,
+    ) -> Option<()> {
+        self.is_leader = false;
+        self.epoch = epoch;
+        let leader = value_after(text, "Current leader is ").map(BrokerId);
+        cx.emit(BrokerEvent::BecameFollower {
+            partition: self.log.partition.clone(),
+            topic_id: self.topic_id,
+            epoch,
+            controller_epoch: requested.map(|state| state.controller_epoch).unwrap_or_default(),
+            leader: leader.or_else(|| Some(requested?.leader))?,
+            log_end: self.log.end,
+            high_watermark: self.log.high_watermark,
+        });
+        Some(())
+    }
+
+    /// Called when the leader takes its ISR from the controller within a leader epoch.
+    pub fn remained_leader(&mut self, text: &str, cx: &mut Observed<'_>) -> Option<()> {
+        let isr = brokers_after(text, " ISR ")?;
+        self.partition_epoch = value_after(text, "partitionEpoch=")?;
+        let is_same = isr.len() == self.isr.len() && isr.iter().all(|id| self.isr.contains(id));
+        if self.proposed_isr.is_some() || !is_same {
+            self.update_isr(isr, cx);
+        }
+        Some(())
+    }
+
+    pub fn on_log_message(&mut self, text: &str, cx: &mut Observed<'_>) -> Option<()> {
+        if text.starts_with("Recorded replica") {
+            let offset = Offset(value_after(text, "position ")?);
+            self.followers.insert(BrokerId(value_after(text, "replica ")?), offset);
+            self.was_fetched = true;
+        } else if text.starts_with("Shrinking ISR") || text.starts_with("Expanding ISR") {
+            self.propose_isr(brokers_after(text, " to ")?, cx);
+        } else if (text.starts_with("Submitting ISR") || text.starts_with("Enqueued ISR"))
+            && text.contains("PendingExpandIsr")
+        {
+            let joining = BrokerId(value_after(text, "newInSyncReplicaId=")?);
+            let isr = self.isr.iter().copied().chain([joining]).collect();
+            // Kafka also logs each retry.
+            if self.proposed_isr.as_ref() != Some(&isr) {
+                self.propose_isr(isr, cx);
+            }
+        } else if text.starts_with("ISR updated") {
+            self.partition_epoch =
+                text.rsplit(' ').next()?.trim_matches(['[', ']']).parse().ok()?;
+            self.update_isr(brokers_after(text, " to ")?, cx);
+        } else if text.starts_with("Cached zkVersion")
+            || text.starts_with("Failed to alter partition")
+        {
+            self.proposed_isr = None;
+            if text.starts_with("Cached") || text.contains("epoch is") {
+                let partition = self.log.partition.clone();
+                let partition_epoch = self.partition_epoch;
+                cx.emit(BrokerEvent::IsrUpdateRejected { partition, partition_epoch });
+            }
+            self.unblock(cx);
+        }
+        Some(())
+    }
+
+    pub fn acknowledged(&self, base: Offset, last: Offset, acks: i16, cx: &mut Observed<'_>) {
+        let partition = self.log.partition.clone();
+        let epoch = self.epoch;
+        let in_sync = self.isr.len() as u32;
+        cx.emit(BrokerEvent::ProduceAcknowledged { partition, epoch, base, last, acks, in_sync });
+    }
+
+    /// A coordinator's writes are acknowledged inside the process when they are committed, which
+    /// cannot be observed. The history reports the loss of acknowledged records only, so this
+    /// infers the acknowledgement of the records that were committed from offset `from` onwards.
+    pub fn coordinator_writes_committed(&self, from: Offset, min_isr: u32, cx: &mut Observed<'_>) {
+        let base = from.max(self.epoch_start);
+        if base < self.log.high_watermark && self.isr.len() >= min_isr as usize {
+            self.acknowledged(base, Offset(self.log.high_watermark.0 - 1), -1, cx);
+        }
+    }
+
+    pub fn out_of_sync_followers(&self) -> Vec<BrokerId> {
+        self.followers.keys().copied().filter(|id| !self.isr.contains(id)).collect()
+    }
+
+    /// A follower that repeats such a truncation is stuck on an epoch without records.
+    pub fn truncation_had_no_effect(&mut self, cx: &mut Observed<'_>) {
+        let state = (self.epoch, self.log.end);
+        if self.ineffective_truncation.replace(state) == Some(state) {
+            cx.emit(BrokerEvent::EmptyEpochKept { partition: self.log.partition.clone() });
+        }
+    }
+
+    /// Reports what the leader is still waiting for at the end of a simulation step.
+    pub fn report_waits(&mut self, cx: &mut Observed<'_>) {
+        let offset = self.log.high_watermark;
+        let is_ahead = |id: &&BrokerId| self.followers.get(id).is_some_and(|end| *end > offset);
+        if std::mem::take(&mut self.was_fetched)
+            && offset < self.log.end
+            && self.isr.iter().filter(is_ahead).count() + 1 == self.isr.len()
+            && let Some((&follower, _)) = self.followers.iter().find(|(_, end)| **end == offset)
+        {
+            let partition = self.log.partition.clone();
+            cx.emit(BrokerEvent::FollowerOutsideIsrAwaited { partition, follower, offset });
+        }
+        if self.report_blocked_at.is_some_and(|at| at <= cx.now) {
+            self.report_blocked_at = Some(Instant::NEVER);
+            cx.emit(BrokerEvent::IsrUpdatePending { partition: self.log.partition.clone() });
+        }
+    }
+
+    fn propose_isr(&mut self, isr: Arc<[BrokerId]>, cx: &mut Observed<'_>) {
+        self.proposed_isr = Some(isr.clone());
+        if cx.version < ALTER_PARTITION_SINCE {
+            self.report_blocked_at = Some(cx.now + BLOCKED_REPORT_DELAY);
+        }
+        let partition = self.log.partition.clone();
+        let partition_epoch = self.partition_epoch;
+        cx.emit(BrokerEvent::IsrUpdateRequested { partition, isr, partition_epoch });
+    }
+
+    fn update_isr(&mut self, isr: Arc<[BrokerId]>, cx: &mut Observed<'_>) {
+        self.proposed_isr = None;
+        self.isr = isr.clone();
+        let partition = self.log.partition.clone();
+        let Self { epoch, partition_epoch, .. } = *self;
+        cx.emit(BrokerEvent::IsrUpdated { partition, epoch, isr, partition_epoch });
+        self.unblock(cx);
+    }
+
+    fn unblock(&mut self, cx: &mut Observed<'_>) {
+        if self.report_blocked_at.take() == Some(Instant::NEVER) {
+            cx.emit(BrokerEvent::IsrUpdateDone { partition: self.log.partition.clone() });
+        }
+    }
+}
