@@ -11,6 +11,11 @@ pub const LOG_LEVELS: &[(&str, &str)] = &[
     // Replication throttles.
     ("kafka.server.ReplicationQuotaManager", "trace"),
     ("org.apache.kafka.server.quota.ReplicationQuotaManager", "trace"),
+    // The transactions that a ZooKeeper server applies, and the ephemeral znodes that it deletes.
+    ("org.apache.zookeeper.server.FinalRequestProcessor", "debug"),
+    ("org.apache.zookeeper.server.DataTree", "debug"),
+    // The start of a session.
+    ("org.apache.zookeeper.server.SessionTrackerImpl", "trace"),
 ];
 
 /// The first line of a log entry: `[THREAD] LEVEL LOGGER - MESSAGE`.

@@ -5,10 +5,14 @@ pub mod log_line;
 pub mod observer;
 mod replicas;
 pub mod wire;
+mod zookeeper;
 
 use observer::Observer;
 
 /// The observers of one run, in the order in which they see each activity.
 pub fn observers() -> Vec<Box<dyn Observer>> {
-    vec![Box::<replicas::ReplicaObserver>::default()]
+    vec![
+        Box::<zookeeper::ZooKeeperObserver>::default(),
+        Box::<replicas::ReplicaObserver>::default(),
+    ]
 }

@@ -1,0 +1,109 @@
+//! Observes ZooKeeper servers, and the sessions and the controller of ZooKeeper-mode brokers.
+
+mod broker_session;
+mod controller;
+mod database;
+mod emit;
+mod quorum_peer;
+mod session_tracker;
+#[cfg(test)]
+mod tests;
+mod text;
+
+use std::collections::BTreeMap;
+
+use process::Activity;
+
+use super::log_line::LogLine;
+use super::observer::{Observed, Observer, Role};
+use super::wire::KafkaMessage;
+use controller::ZkController;
+use quorum_peer::QuorumPeer;
+
+/// The current process of each node, by node name.
+#[derive(Default)]
+pub struct ZooKeeperObserver {
+    servers: BTreeMap<String, QuorumPeer>,
+    brokers: BTreeMap<String, ZkController>,
+}
+
+impl Observer for ZooKeeperObserver {
+    /// A server's data tree is not visible, which rules out `zookeeper-trees-agree` and
+    /// `multi-is-atomic`. Neither is the moment at which a request gets its timestamp
+    /// (`znode-times`), nor a session's owner (`one-client-per-session`).
+    fn invariants(&self) -> &'static [&'static str] {
+        &[
+            "linearizable-writes",
+            "session-reply-order",
+            "consistent-znode-reads",
+            "ephemerals-end-with-session",
+            "session-expires-on-time",
+            "watch-fires-once",
+            "sequential-znodes-increase",
+            "live-session-reported-expired",
+            "sync-sees-committed",
+            "session-write-order",
+            "znode-permissions",
+            "committed-write-lost",
+            "one-zookeeper-leader-at-a-time",
+            "one-zookeeper-leader-per-epoch",
+            "zookeeper-epoch-order",
+            "zab-total-order",
+            "zab-primary-order",
+            "zab-primary-integrity",
+            "zab-integrity",
+            "zookeeper-sync-before-ack",
+            "zookeeper-recovers-history",
+            "zookeeper-epoch-promise",
+            "zookeeper-elects-leader",
+            "isolated-zookeeper-steps-down",
+            "one-controller-per-epoch",
+            "newest-controller-decides",
+            "replica-placement",
+            "partitions-keep-replicas",
+            "reassignment-keeps-old-replicas",
+        ]
+    }
+
+    fn on_activity(&mut self, activity: &Activity, cx: &mut Observed<'_>) {
+        if *activity == Activity::Started {
+            match cx.role {
+                Role::ZooKeeper(config) => {
+                    self.servers.insert(cx.node.to_owned(), QuorumPeer::new(config.clone()));
+                }
+                Role::Kafka(config) if config.roles.is_none() => {
+                    let controller = ZkController::new(&config.zookeeper_connect);
+                    self.brokers.insert(cx.node.to_owned(), controller);
+                }
+                _ => _ = self.brokers.remove(cx.node),
+            }
+        } else if let Some(server) = self.servers.get_mut(cx.node) {
+            server.on_activity(activity, cx);
+        } else if let Some(broker) = self.brokers.get_mut(cx.node)
+            && let Err(error) = broker.on_activity(activity, cx)
+        {
+            cx.gaps.push(format!("cannot decode a ZooKeeper message: {error}"));
+        }
+    }
+
+    fn on_log_line(&mut self, line: &LogLine<'_>, cx: &mut Observed<'_>) {
+        let understood = if let Some(server) = self.servers.get_mut(cx.node) {
+            server.on_log_line(line, cx)
+        } else if let Some(broker) = self.brokers.get_mut(cx.node) {
+            broker.on_log_line(line, cx)
+        } else {
+            return;
+        };
+        if understood.is_none() {
+            cx.gaps.push(format!("cannot interpret the log line \"{}\"", line.message));
+        }
+    }
+
+    fn on_message(&mut self, message: &KafkaMessage, cx: &mut Observed<'_>) {
+        if let Some(broker) = self.brokers.get_mut(cx.node)
+            && broker.on_message(message, cx).is_none()
+        {
+            cx.gaps.push(format!("cannot interpret a controller's {:?} request", message.api()));
+        }
+    }
+}
