@@ -12,7 +12,7 @@ use broker::topic_names::TRANSACTION_STATE;
 use history::MetadataOwner;
 use history::faults::FaultKind;
 use invariants::{Anomaly, KnownCauses};
-use kafka_client::KafkaClientView;
+use kafka_client::ClientKind;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use locales::{Message, message, phrase};
 use machine::{Duration, Instant, Machine, SortedSet};
@@ -399,7 +399,7 @@ impl GoalState {
             }
         }
         for (client, service) in unavailable {
-            if client_view(client, view.deployment).is_some_and(|client| client.is_finished) {
+            if is_finished(client, view.deployment) {
                 continue;
             }
             let node = view.deployment.nodes[client];
@@ -470,7 +470,7 @@ fn client_exemption(
     let is_needed = |partition: &TopicPartition| {
         topics.contains(&&*partition.topic) || offsets.is_some_and(|own| own.name == *partition)
     };
-    let known = client_view(client, deployment).map(|view| view.known_brokers).unwrap_or_default();
+    let known = known_brokers(client, deployment);
     let node = deployment.nodes[client];
     let knows_leader = |partition: &_| causes.knows_leader(node, partition);
     if view.exit_reason(client).is_some() && kafka.has_successor(node) {
@@ -481,8 +481,7 @@ fn client_exemption(
         Some(RecoveryExemption::TopicBeingDeleted)
     } else if deployment.history.keeps_state_of_deleted_topic(node, topic, knows_leader) {
         Some(RecoveryExemption::StateOfDeletedTopic)
-    } else if !known.is_empty()
-        && !known.iter().any(|id| is_participating(BrokerId(*id), deployment, nodes))
+    } else if !known.is_empty() && !known.iter().any(|id| is_participating(*id, deployment, nodes))
     {
         Some(RecoveryExemption::KnownBrokersLost)
     } else {
@@ -490,11 +489,32 @@ fn client_exemption(
     }
 }
 
-fn client_view(client: &str, deployment: &Deployment) -> Option<KafkaClientView> {
-    match deployment.world.machine(deployment.nodes[client])?.view() {
-        NodeView::KafkaClient(view) => Some(*view),
-        _ => None,
+/// Whether a running producer has completed all its batches. A Java client has no view, so the
+/// history decides.
+fn is_finished(client: &str, deployment: &Deployment) -> bool {
+    let node = deployment.nodes[client];
+    let Some(machine) = deployment.world.machine(node) else { return false };
+    if let NodeView::KafkaClient(view) = machine.view() {
+        return view.is_finished;
     }
+    let kind = deployment.client_config(node).map(|config| config.kind);
+    let Some(ClientKind::Producer(config)) = kind else { return false };
+    let Some(observed) = deployment.history.kafka.client_on(node) else { return false };
+    let batches = observed.counts.offered / u64::from(config.records_per_batch.max(1));
+    let waits = observed.open_waits(deployment.history.now);
+    config.batches_max.is_some_and(|max| batches >= max)
+        && waits.iter().all(|wait| wait.symptom.is_failure())
+}
+
+/// The brokers in a running client's metadata.
+fn known_brokers(client: &str, deployment: &Deployment) -> Vec<BrokerId> {
+    let node = deployment.nodes[client];
+    let Some(machine) = deployment.world.machine(node) else { return Vec::new() };
+    if let NodeView::KafkaClient(view) = machine.view() {
+        return view.known_brokers.into_iter().map(BrokerId).collect();
+    }
+    let observed = deployment.history.kafka.client_on(node);
+    observed.and_then(|client| client.known_brokers.as_deref()).unwrap_or_default().to_vec()
 }
 
 /// Returns `true` if a ZooKeeper server fails to start after a power loss on a disk with torn
