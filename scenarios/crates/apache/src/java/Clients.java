@@ -318,7 +318,7 @@ public class Clients {
     }
 
     static class Reader implements ConsumerRebalanceListener {
-        /** The errors after which a new consumer is created. Old releases lack the first. */
+        /** The errors after which a KIP-848 consumer is recreated. Old releases lack the first. */
         static final Set<String> REPLACED =
             Set.of("UNRELEASED_INSTANCE_ID", "FENCED_INSTANCE_ID", "GROUP_ID_NOT_FOUND");
         final String topic = SETTINGS.get("input");
@@ -354,7 +354,8 @@ public class Clients {
                 try {
                     poll();
                 } catch (ApiException e) {
-                    if (!REPLACED.contains(Errors.forException(e).name())) {
+                    if (!SETTINGS.containsKey("consumer.group.protocol")
+                            || !REPLACED.contains(Errors.forException(e).name())) {
                         throw e;
                     }
                     emit("replaced", Errors.forException(e).code());

@@ -16,6 +16,8 @@ pub const LOG_LEVELS: &[(&str, &str)] = &[
     ("org.apache.zookeeper.server.DataTree", "debug"),
     // The start of a session.
     ("org.apache.zookeeper.server.SessionTrackerImpl", "trace"),
+    // When a transaction state takes effect.
+    ("kafka.coordinator.transaction.TransactionStateManager", "debug"),
 ];
 
 /// The first line of a log entry: `[THREAD] LEVEL LOGGER - MESSAGE`.
@@ -40,6 +42,17 @@ impl<'a> LogLine<'a> {
             let is_level = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR"].contains(&level);
             is_level.then_some(Self { thread: &line[..end], level, logger, message })
         })
+    }
+
+    /// Parses the word that follows the first occurrence of `label` in the message.
+    pub fn value_after<T: std::str::FromStr>(&self, label: &str) -> Option<T> {
+        let word = self.message.split_once(label)?.1.split([' ', ',', ')', ']']).next()?;
+        word.trim_end_matches('.').parse().ok()
+    }
+
+    /// The text between the first occurrence of `start` in the message and the next `end`.
+    pub fn between(&self, start: &str, end: &str) -> Option<&'a str> {
+        Some(self.message.split_once(start)?.1.split_once(end)?.0)
     }
 }
 

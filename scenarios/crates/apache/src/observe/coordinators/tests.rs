@@ -1,0 +1,46 @@
+//! Replays hand-written records of the offsets topic.
+
+use broker::coordinator_records::GroupRecord;
+use bytes::Bytes;
+use kafka_wire::id::TransactionResult::{Abort, Commit};
+use kafka_wire::id::{LeaderEpoch, ProducerIdAndEpoch, TopicPartition};
+use kafka_wire::record_batch::{EndTransactionMarker, Record, build_batch, in_transaction};
+
+use super::group_log::GroupLog;
+use super::internal_log::valid_batches;
+
+const PRODUCER: ProducerIdAndEpoch = ProducerIdAndEpoch { id: 1, epoch: 0 };
+
+fn commit(offset: Option<i64>) -> Bytes {
+    let partition = TopicPartition::new("t", 0);
+    let record = GroupRecord::Offset { group: "g".to_owned(), partition, value: None }.to_record(0);
+    let value = offset.map(|offset| [&[0, 4][..], &offset.to_be_bytes()].concat().into());
+    build_batch(&[Record { value, ..record }])
+}
+
+fn loaded_offset(batches: &[&[u8]]) -> Option<i64> {
+    let mut log = GroupLog::default();
+    for (header, batch) in valid_batches(&batches.concat().into()) {
+        log.apply(&header, &batch).expect("the records are valid");
+    }
+    log.groups().flat_map(|group| group.offsets).map(|(_, offset)| offset.0).next()
+}
+
+#[test]
+fn only_a_commit_marker_makes_a_transactional_offset_count() {
+    let first = commit(Some(3));
+    let second = in_transaction(&commit(Some(9)), PRODUCER, 0);
+    let marker = |result| {
+        EndTransactionMarker { result, coordinator_epoch: LeaderEpoch(0) }.to_batch(PRODUCER, 0)
+    };
+    assert_eq!(loaded_offset(&[&first, &second]), Some(3));
+    assert_eq!(loaded_offset(&[&first, &second, &marker(Abort), &marker(Commit)]), Some(3));
+    assert_eq!(loaded_offset(&[&first, &second, &marker(Commit)]), Some(9));
+}
+
+#[test]
+fn an_offset_that_the_log_has_lost_is_not_loaded() {
+    let torn = &commit(Some(9))[..70];
+    assert_eq!(loaded_offset(&[&commit(Some(3)), torn]), Some(3));
+    assert_eq!(loaded_offset(&[&commit(Some(3)), &commit(None)]), None);
+}
