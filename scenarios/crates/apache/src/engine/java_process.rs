@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use history::{NodeEvent, RealEvent};
-use machine::{Context, DiskContents, Input, Instant, Level, Machine};
+use machine::{Context, DiskContents, Input, Instant, Level, Machine, WallTime};
 use process::Activity;
 use process::hosted::{HostedProcess, Termination};
 use runner::external::Program;
@@ -61,8 +61,9 @@ impl JavaProcess {
             None => process.insert(run.start(&monitor.node, &monitor.program, cx)?),
         };
         let now = cx.now();
+        let wall_time = cx.wall_time();
         let result = process.handle(input, cx, &mut |activity, disk| {
-            monitor.observe(activity, *version, now, disk, run)
+            monitor.observe(activity, *version, now, wall_time, disk, run)
         });
         monitor.events.drain(..).for_each(|event| cx.emit(event));
         result
@@ -99,6 +100,7 @@ impl Monitor {
         activity: &Activity,
         version: ExactVersion,
         now: Instant,
+        wall_time: WallTime,
         disk: &dyn DiskContents,
         run: &mut RunState,
     ) {
@@ -129,6 +131,7 @@ impl Monitor {
             role: &self.program,
             version,
             now,
+            wall_time,
             disk,
             events: &mut self.events,
             gaps: &mut run.gaps,

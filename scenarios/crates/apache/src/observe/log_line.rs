@@ -18,6 +18,8 @@ pub const LOG_LEVELS: &[(&str, &str)] = &[
     ("org.apache.zookeeper.server.SessionTrackerImpl", "trace"),
     // When a transaction state takes effect.
     ("kafka.coordinator.transaction.TransactionStateManager", "debug"),
+    // The high watermark of the metadata log.
+    ("org.apache.kafka.raft.KafkaRaftClient", "debug"),
 ];
 
 /// The first line of a log entry: `[THREAD] LEVEL LOGGER - MESSAGE`.

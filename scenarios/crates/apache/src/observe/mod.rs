@@ -3,6 +3,7 @@
 
 mod clients;
 mod coordinators;
+mod kraft;
 pub mod log_line;
 pub mod observer;
 mod offsets;
@@ -16,6 +17,7 @@ use observer::Observer;
 pub fn observers() -> Vec<Box<dyn Observer>> {
     vec![
         Box::<zookeeper::ZooKeeperObserver>::default(),
+        Box::<kraft::KRaftObserver>::default(),
         Box::<replicas::ReplicaObserver>::default(),
         Box::<coordinators::CoordinatorObserver>::default(),
         Box::<clients::ClientObserver>::default(),

@@ -1,7 +1,7 @@
 //! The interface of the components that derive events from a process's activity.
 
 use history::NodeEvent;
-use machine::{DiskContents, Instant};
+use machine::{DiskContents, Instant, WallTime};
 use process::Activity;
 pub use runner::external::Program as Role;
 
@@ -17,6 +17,8 @@ pub struct Observed<'a> {
     /// The Kafka release whose jars the process runs.
     pub version: ExactVersion,
     pub now: Instant,
+    /// The reading of the node's wall clock, which faults can set back.
+    pub wall_time: WallTime,
     pub disk: &'a dyn DiskContents,
     /// The events of this node, in order.
     pub events: &'a mut Vec<NodeEvent>,

@@ -1,0 +1,139 @@
+//! Reconstructs a controller's decisions from its records. Records do not say why they were
+//! written, so the reasons are inferred. Invariants use the records themselves, not the reasons.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
+use kafka_wire::messages::AlterPartitionRequest;
+use kraft::controller::{ControllerEvent, MetadataChange, StateChangeReason};
+use kraft::metadata::{
+    MetadataDelta, MetadataImage, MetadataRecord, PartitionRegistration, RECOVERING,
+    ZkMigrationState,
+};
+
+#[derive(Default)]
+pub struct MetadataReplay {
+    pub image: MetadataImage,
+    /// The brokers whose session has expired, until their fencing is committed.
+    pub expired_sessions: BTreeSet<BrokerId>,
+    /// For each topic id, partition and ISR, the highest partition epoch of a request for that ISR.
+    requested_isrs: BTreeMap<(Uuid, i32, Vec<BrokerId>), i32>,
+}
+
+impl MetadataReplay {
+    pub fn isr_requested(&mut self, request: &AlterPartitionRequest) {
+        for topic in &request.topics {
+            for partition in &topic.partitions {
+                let mut isr = partition.new_isr.clone();
+                isr.extend(partition.new_isr_with_epochs.iter().map(|member| member.broker_id));
+                let key = (topic.topic_id, partition.partition_index, isr);
+                let highest = self.requested_isrs.entry(key).or_default();
+                *highest = partition.partition_epoch.max(*highest);
+            }
+        }
+    }
+
+    /// Applies the next committed record, and returns the decisions that it stands for.
+    pub fn replay(&mut self, record: &MetadataRecord) -> Vec<MetadataChange> {
+        let mut changes = Vec::from_iter(self.cluster_event(record).map(MetadataChange::Event));
+        let name = self.changed_partition(record);
+        let was = name.as_ref().and_then(|name| self.image.partition(name));
+        let was = Box::new(was.cloned().unwrap_or_default());
+        self.image.replay(record, &mut MetadataDelta::default());
+        if let Some(name) = name
+            && let Some(now) = self.image.partition(&name)
+        {
+            let accepted = self.accepted_request(&was, now);
+            if let Some(partition_epoch) = accepted {
+                let partition = name.clone();
+                let event = ControllerEvent::IsrAccepted { partition, partition_epoch };
+                changes.push(MetadataChange::Event(event));
+            }
+            let reason = accepted.is_none().then(|| self.reason(&was, now));
+            changes.push(MetadataChange::Partition { name, was, now: now.clone().into(), reason });
+        }
+        changes
+    }
+
+    fn changed_partition(&self, record: &MetadataRecord) -> Option<TopicPartition> {
+        let (topic_id, number) = match record {
+            MetadataRecord::Partition(record) => (record.topic_id, record.partition_id),
+            MetadataRecord::PartitionChange(record) => (record.topic_id, record.partition_id),
+            _ => return None,
+        };
+        Some(TopicPartition::new(self.image.topic_name(topic_id)?.clone(), number))
+    }
+
+    fn cluster_event(&mut self, record: &MetadataRecord) -> Option<ControllerEvent> {
+        match record {
+            MetadataRecord::RegisterBroker(new) => {
+                let broker = new.broker_id;
+                let epoch = new.broker_epoch;
+                let previous = self.image.brokers.get(&broker).map(|old| old.broker_epoch);
+                (previous != Some(epoch))
+                    .then_some(ControllerEvent::BrokerRegistered { broker, epoch })
+            }
+            MetadataRecord::BrokerRegistrationChange(change) => {
+                let broker = change.broker_id;
+                if change.fenced > 0 {
+                    let is_expired = self.expired_sessions.remove(&broker);
+                    let was_fenced = self.image.brokers.get(&broker)?.fenced;
+                    (!was_fenced).then_some(ControllerEvent::BrokerFenced { broker, is_expired })
+                } else if change.fenced < 0 {
+                    Some(ControllerEvent::BrokerUnfenced(broker))
+                } else {
+                    let event = ControllerEvent::ControlledShutdownGranted(broker);
+                    change.in_controlled_shutdown.then_some(event)
+                }
+            }
+            _ => (*record == MetadataRecord::zk_migration_state(ZkMigrationState::PostMigration))
+                .then_some(ControllerEvent::MigrationFinalized),
+        }
+    }
+
+    /// The partition epoch of the AlterPartition request that caused a change. Only a leader
+    /// expands an ISR, so a stale request counts as the cause of an expansion. The controller may
+    /// have decided on a shrink by itself.
+    fn accepted_request(
+        &self,
+        was: &PartitionRegistration,
+        now: &PartitionRegistration,
+    ) -> Option<i32> {
+        let epoch = *self.requested_isrs.get(&(now.topic_id, now.partition_id, now.isr.clone()))?;
+        let changes_only_isr = was.leader == now.leader && was.replicas == now.replicas;
+        let expands = now.isr.iter().any(|id| !was.isr.contains(id));
+        (changes_only_isr && (expands || epoch == was.partition_epoch)).then_some(epoch)
+    }
+
+    fn reason(
+        &self,
+        was: &PartitionRegistration,
+        now: &PartitionRegistration,
+    ) -> StateChangeReason {
+        let is_election = now.leader != was.leader && now.leader.is_some();
+        let old_leader = self.image.brokers.get(&was.leader).filter(|_| now.leader != was.leader);
+        if was.replicas.is_empty() {
+            StateChangeReason::Created
+        } else if is_election && was.elr.contains(&now.leader) {
+            StateChangeReason::EligibleReplica
+        } else if is_election && now.leader_recovery_state == RECOVERING {
+            if was.elr.is_empty() && was.last_known_elr.contains(&now.leader) {
+                StateChangeReason::LastKnownLeader
+            } else if was.isr.contains(&now.leader) {
+                StateChangeReason::Offline
+            } else {
+                StateChangeReason::Unclean
+            }
+        } else if was.replicas != now.replicas {
+            StateChangeReason::Reassignment
+        } else if old_leader.is_some_and(|broker| broker.in_controlled_shutdown) {
+            StateChangeReason::ControlledShutdown
+        } else if !is_election {
+            StateChangeReason::ReplicaOffline
+        } else if now.isr.contains(&was.leader) {
+            StateChangeReason::Preferred
+        } else {
+            StateChangeReason::Offline
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! A copy of one process's `__cluster_metadata-0`, which follows the process's file operations.
+//! Each batch is read once, so later disk corruption is not mistaken for a truncation.
+
+use bytes::Bytes;
+use kafka_wire::id::Offset;
+use kraft::raft::{EncodedBatch, OffsetAndEpoch, RaftSnapshot, ReplicaKey, VoterSet, read_voters};
+use machine::DiskContents;
+
+use super::output::Unreadable;
+
+#[derive(Default)]
+pub struct MetadataLogCopy {
+    batches: Vec<StoredBatch>,
+    pub latest_snapshot: Option<RaftSnapshot>,
+}
+
+struct StoredBatch {
+    batch: EncodedBatch,
+    /// The path of the segment, and the position of the batch's end in that file.
+    segment: String,
+    end_position: u64,
+    is_synced: bool,
+}
+
+impl MetadataLogCopy {
+    /// Reads a directory that Kafka has just recovered. Returns the ids of its snapshots.
+    pub fn load(
+        &mut self,
+        dir: &str,
+        disk: &dyn DiskContents,
+    ) -> Result<Vec<OffsetAndEpoch>, Unreadable> {
+        let names = disk.entries(dir);
+        for name in names.iter().filter(|name| name.ends_with(".log")) {
+            let path = format!("{dir}/{name}");
+            for batch in self.unread_batches(&path, disk) {
+                self.append(&path, batch);
+            }
+            self.synced(&path, disk.file_len(&path).unwrap_or(0))?;
+        }
+        let snapshots = names.iter().filter_map(|name| Some((RaftSnapshot::id_of(name)?, name)));
+        if let Some((id, name)) = snapshots.clone().max() {
+            self.add_snapshot(id, &format!("{dir}/{name}"), disk)?;
+        }
+        Ok(snapshots.map(|(id, _)| id).collect())
+    }
+
+    pub fn end(&self) -> OffsetAndEpoch {
+        let end = self.batches.last().map(|stored| stored.batch.end());
+        end.unwrap_or_default().max(self.snapshot_end())
+    }
+
+    fn snapshot_end(&self) -> OffsetAndEpoch {
+        self.latest_snapshot.as_ref().map(|snapshot| snapshot.id).unwrap_or_default()
+    }
+
+    pub fn batches_from(&self, offset: Offset) -> impl DoubleEndedIterator<Item = &EncodedBatch> {
+        let first = self.batches.partition_point(|stored| stored.batch.end().offset <= offset);
+        self.batches[first..].iter().map(|stored| &stored.batch)
+    }
+
+    /// The latest voter set, committed or not. `None` in a static quorum.
+    pub fn voters(&self) -> Option<Box<[ReplicaKey]>> {
+        let keys = |voters: &VoterSet| voters.nodes().iter().map(|voter| voter.key).collect();
+        match self.batches_from(self.snapshot_end().offset).rev().find_map(read_voters) {
+            Some((_, voters)) => Some(keys(&voters)),
+            None => self.latest_snapshot.as_ref()?.voters.as_ref().map(keys),
+        }
+    }
+
+    fn segment_size(&self, segment: &str) -> u64 {
+        let last = self.batches.iter().rfind(|stored| stored.segment == segment);
+        last.map_or(0, |stored| stored.end_position)
+    }
+
+    /// The complete batches of a segment that have not been passed to [`Self::append`] yet.
+    pub fn unread_batches(&self, segment: &str, disk: &dyn DiskContents) -> Vec<EncodedBatch> {
+        let mut bytes = read_from(segment, self.segment_size(segment), disk);
+        std::iter::from_fn(|| EncodedBatch::split_from(&mut bytes)).collect()
+    }
+
+    pub fn append(&mut self, segment: &str, batch: EncodedBatch) {
+        let end_position = self.segment_size(segment) + batch.bytes.len() as u64;
+        let segment = segment.to_owned();
+        self.batches.push(StoredBatch { batch, segment, end_position, is_synced: false });
+    }
+
+    /// Records a sync of the first `length` bytes. Returns whether the whole log is now durable.
+    pub fn synced(&mut self, segment: &str, length: u64) -> Result<bool, Unreadable> {
+        for stored in self.batches.iter_mut().filter(|stored| !stored.is_synced) {
+            stored.is_synced = stored.segment == segment && stored.end_position <= length;
+        }
+        if (1..length).contains(&self.segment_size(segment)) {
+            return Err(Unreadable::File(segment.to_owned()));
+        }
+        Ok(self.batches.iter().all(|stored| stored.is_synced))
+    }
+
+    pub fn truncate(&mut self, segment: &str, length: u64) {
+        self.batches.retain(|stored| stored.segment != segment || stored.end_position <= length);
+    }
+
+    /// A snapshot beyond the end of the log replaces the log.
+    pub fn add_snapshot(
+        &mut self,
+        id: OffsetAndEpoch,
+        path: &str,
+        disk: &dyn DiskContents,
+    ) -> Result<(), Unreadable> {
+        let snapshot = RaftSnapshot::read(id, read_from(path, 0, disk));
+        let snapshot = snapshot.ok_or_else(|| Unreadable::File(path.to_owned()))?;
+        if id > self.end() {
+            self.batches.clear();
+        }
+        if id >= self.snapshot_end() {
+            self.latest_snapshot = Some(snapshot);
+        }
+        Ok(())
+    }
+}
+
+/// The rest of a file, which is empty if the file does not exist.
+pub fn read_from(path: &str, position: u64, disk: &dyn DiskContents) -> Bytes {
+    let length = disk.file_len(path).unwrap_or(0).saturating_sub(position);
+    disk.bytes(path, position, length as usize).unwrap_or_default()
+}

@@ -1,0 +1,146 @@
+//! Observes the KRaft quorum: the Raft replica of every controller and broker, the quorum
+//! controller, and the migration from ZooKeeper.
+
+mod controller;
+mod metadata_changes;
+mod metadata_log;
+mod migration;
+mod output;
+mod replica;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use broker::event::BrokerEvent;
+use kraft::raft::RaftEvent;
+use process::Activity;
+
+use super::log_line::LogLine;
+use super::observer::{Observed, Observer, Role};
+use super::wire::KafkaMessage;
+use controller::ControllerObserver;
+use migration::MigrationObserver;
+use output::emit;
+use replica::ReplicaObserver;
+
+/// `metadata-image-matches-log` is missing because a process does not reveal its metadata image.
+const INVARIANTS: &[&str] = &[
+    "one-quorum-leader-per-epoch",
+    "one-vote-per-epoch",
+    "committed-metadata-lost",
+    "metadata-on-a-majority",
+    "metadata-high-watermark",
+    "metadata-log-matching",
+    "committed-metadata-truncated",
+    "metadata-snapshot-at-log-start",
+    "one-voter-change-at-a-time",
+    "pre-vote-majority",
+    "stable-quorum-leader",
+    "isolated-quorum-leader-resigns",
+    "quorum-makes-progress",
+    "voter-catches-up",
+    "broker-fenced-early",
+    "controller-answers-after-commit",
+    "partition-epoch-fencing",
+    // The rest are evaluated on committed metadata.
+    "leader-in-isr",
+    "leader-from-isr",
+    "epoch-fencing",
+    "newest-controller-decides",
+    "replica-placement",
+    "partitions-keep-replicas",
+    "reassignment-keeps-old-replicas",
+    "fenced-broker-in-isr",
+    "eligible-replicas-are-complete",
+    "eligible-replicas-stay",
+    "broker-epochs",
+    "bootstrap-records-once",
+    "admin-command-takes-effect",
+    "migration-copies-everything",
+    "dual-write-keeps-up",
+    "finalized-after-brokers",
+    "rollback-keeps-metadata",
+];
+
+#[derive(Default)]
+pub struct KRaftObserver {
+    /// The latest process of each node, if that process has a metadata log.
+    processes: BTreeMap<String, KRaftProcess>,
+}
+
+struct KRaftProcess {
+    replica: ReplicaObserver,
+    controller: Option<ControllerObserver>,
+    migration: Option<MigrationObserver>,
+}
+
+impl KRaftProcess {
+    fn new(role: &Role) -> Option<Self> {
+        let Role::Kafka(config) = role else { return None };
+        let raft = config.raft_config();
+        (config.roles.is_some() || config.migration.is_some()).then(|| Self {
+            controller: raft.is_controller.then(ControllerObserver::default),
+            migration: config.migration.map(|_| MigrationObserver::new(config)),
+            replica: ReplicaObserver::new(raft),
+        })
+    }
+
+    /// Emits the replica's new events, together with the controller events that they imply.
+    fn emit_raft_events(&mut self, observed: &mut Observed<'_>) {
+        for event in self.replica.take_events() {
+            match (&event, &mut self.controller) {
+                (RaftEvent::HighWatermarkMoved(offset), Some(controller)) => {
+                    controller.commit(*offset, self.replica.log(), observed);
+                }
+                _ => emit(BrokerEvent::Raft(event), observed),
+            }
+        }
+    }
+}
+
+impl Observer for KRaftObserver {
+    fn invariants(&self) -> &'static [&'static str] {
+        INVARIANTS
+    }
+
+    fn on_activity(&mut self, activity: &Activity, observed: &mut Observed<'_>) {
+        if *activity == Activity::Started {
+            match KRaftProcess::new(observed.role) {
+                Some(process) => self.processes.insert(observed.node.to_owned(), process),
+                None => self.processes.remove(observed.node),
+            };
+        }
+        let Some(process) = self.processes.get_mut(observed.node) else { return };
+        if let Err(gap) = process.replica.on_activity(activity, observed) {
+            observed.gaps.push(gap.to_string());
+        }
+        process.emit_raft_events(observed);
+        if let (Activity::Idle, Some(controller)) = (activity, &mut process.controller) {
+            controller.on_idle(observed);
+        }
+    }
+
+    fn on_log_line(&mut self, line: &LogLine<'_>, observed: &mut Observed<'_>) {
+        let Some(process) = self.processes.get_mut(observed.node) else { return };
+        let results = [
+            Some(process.replica.on_log_line(line, observed)),
+            process.controller.as_mut().map(|controller| controller.on_log_line(line, observed)),
+            process.migration.as_mut().map(|migration| migration.on_log_line(line, observed)),
+        ];
+        observed.gaps.extend(results.into_iter().filter_map(|gap| Some(gap?.err()?.to_string())));
+        process.emit_raft_events(observed);
+    }
+
+    fn on_message(&mut self, message: &KafkaMessage, observed: &mut Observed<'_>) {
+        let Some(process) = self.processes.get_mut(observed.node) else { return };
+        let Some(controller) = process.controller.as_mut().filter(|_| message.is_server) else {
+            return;
+        };
+        let result = controller.on_message(message, observed);
+        if let Err(gap) = result.and(process.replica.on_message(message)) {
+            observed.gaps.push(gap.to_string());
+        }
+        process.emit_raft_events(observed);
+    }
+}
