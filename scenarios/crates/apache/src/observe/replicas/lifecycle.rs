@@ -9,6 +9,7 @@ use kafka_wire::{Api, Request, Response, error};
 use machine::DiskError;
 use process::Activity;
 
+use super::control_requests;
 use super::emit::Emit;
 use super::text::value_after;
 use crate::observe::observer::Observed;
@@ -34,6 +35,8 @@ pub struct Lifecycle {
     /// The number of consecutive registrations and heartbeats that were rejected.
     failed_attempts: u32,
     is_disk_full: bool,
+    /// The broker epoch of the last registration in ZooKeeper.
+    znode_epoch: BrokerEpoch,
     /// The UpdateMetadata requests that the broker has accepted.
     metadata: MetadataCache,
 }
@@ -78,6 +81,7 @@ impl Lifecycle {
             }
             ("KafkaZkClient", _) if text.starts_with("Registered broker") => {
                 let epoch = BrokerEpoch(value_after(text, "(broker epoch): ")?);
+                self.znode_epoch = epoch;
                 cx.emit(BrokerEvent::Registered { epoch });
             }
             ("LogManager", _) if text.starts_with("Stopping serving logs") => {
@@ -105,11 +109,14 @@ impl Lifecycle {
             Some(Api::BrokerRegistration | Api::BrokerHeartbeat | Api::ControlledShutdown) => {
                 !message.is_server
             }
-            Some(Api::UpdateMetadata) => message.is_server,
+            Some(Api::LeaderAndIsr | Api::StopReplica | Api::UpdateMetadata) => message.is_server,
             _ => false,
         };
         if !is_relevant || message.response_frame.is_none() {
             return Some(());
+        }
+        if let Some(event) = control_requests::event_of(message, self.znode_epoch) {
+            cx.emit(event);
         }
         let attempt = self.failed_attempts + 1;
         match (message.request()?, message.response()?) {

@@ -11,6 +11,7 @@
 
 mod batches;
 mod configs;
+mod control_requests;
 mod emit;
 mod files;
 mod lifecycle;
