@@ -64,15 +64,16 @@ pub struct QuorumPeer {
     connections: BTreeMap<Conn, QuorumConnection>,
     /// The zxid of the last snapshot. A server takes one just before it starts to lead.
     snapshot_zxid: Zxid,
-    /// The last proposal and commit in the last epoch that this process led.
+    /// The last proposal and commit of a leader. They are kept until the next election, because a
+    /// leader logs its remaining proposals while it shuts down.
     last_proposed: Option<Zxid>,
     last_committed: Option<Zxid>,
     /// The transaction that is being applied.
     applying: Option<Zxid>,
     /// Why the server is about to lose its role, if it has logged a reason.
     failure: Option<Phrase>,
-    /// Whether the next line is the exception that stops the server from starting.
-    is_failing_to_start: bool,
+    /// Whether the next line is the exception that stops the startup or the transaction log.
+    is_next_exception_fatal: bool,
 }
 
 impl QuorumPeer {
@@ -89,7 +90,7 @@ impl QuorumPeer {
             last_committed: None,
             applying: None,
             failure: None,
-            is_failing_to_start: false,
+            is_next_exception_fatal: false,
         }
     }
 
@@ -180,6 +181,8 @@ impl QuorumPeer {
                 }
                 self.db.finish_loading(cx);
                 self.state = PeerState::Looking;
+                self.last_proposed = None;
+                self.last_committed = None;
                 self.round += 1;
                 cx.emit(Event::LookingForLeader { round: self.round });
             }
@@ -206,7 +209,11 @@ impl QuorumPeer {
                 let last_kept = zxid_after(text, "0x")?;
                 self.db.loading.get_or_insert_default().truncated_to = Some(last_kept);
             }
-            "Learner" if says("Learner received NEWLEADER") => self.apply_direct_commits(cx),
+            "Learner" if says("Learner received NEWLEADER") => {
+                // In any other state, the connection to the leader was not recognised.
+                let PeerState::Following(_) = self.state else { return None };
+                self.apply_direct_commits(cx);
+            }
             // The QuorumPeer thread adds the sessions that a new leader inherits.
             "SessionTrackerImpl"
                 if self.sessions.leads_since.is_some()
@@ -232,12 +239,10 @@ impl QuorumPeer {
                 cx.emit(Event::ClientRefused("it has seen a later zxid"));
             }
             "ZooKeeperCriticalThread" if line.thread.starts_with("SyncThread") => {
-                let operation = phrase!("disk-write-log", "writing the transaction log");
-                self.failure = Some(operation);
-                cx.emit(Event::DiskFailed(operation));
+                self.is_next_exception_fatal = true;
             }
             _ if is_starting && line.level == "ERROR" => {
-                self.is_failing_to_start = says("Unable to load") || text.contains(", exiting");
+                self.is_next_exception_fatal = says("Unable to load") || text.contains(", exiting");
             }
             _ => {}
         }
@@ -245,13 +250,19 @@ impl QuorumPeer {
     }
 
     fn on_exception(&mut self, line: &str, cx: &mut Observed<'_>) {
-        if std::mem::take(&mut self.is_failing_to_start) && self.db.loading.take().is_some() {
+        let is_fatal = std::mem::take(&mut self.is_next_exception_fatal);
+        let is_starting = matches!(self.state, PeerState::Starting);
+        if is_fatal && is_starting && self.db.loading.take().is_some() {
             if line.starts_with("java.io.EOFException")
                 && let Some(file) = self.db.log_without_header(cx)
             {
                 cx.emit(Event::EmptyLogRefused { file: file.into() });
             }
             cx.emit(Event::StartupFailed(line.to_owned()));
+        } else if is_fatal && !is_starting && line.starts_with("java.io.") {
+            let operation = phrase!("disk-write-log", "writing the transaction log");
+            self.failure = Some(operation);
+            cx.emit(Event::DiskFailed(operation));
         } else if matches!(self.state, PeerState::Following(_))
             && line == "java.net.SocketTimeoutException: Read timed out"
         {
