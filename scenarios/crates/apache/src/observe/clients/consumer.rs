@@ -153,14 +153,14 @@ impl Consumer {
     ) -> Option<()> {
         let has = |text| line.message.contains(text);
         let partition = || line.value_after::<TopicPartition>(" for partition ");
-        if (has("] Truncation detected for ") || has(" is out of range for partition "))
+        if (has("Truncation detected for ") || has(" is out of range for partition "))
             && let Some(position) = self.positions.get_mut(&partition()?)
         {
             position.is_invalid = true;
         }
-        let offset = if has("] Setting offset for ") || has("] Resetting offset for ") {
+        let offset = if has("Setting offset for ") || has("Resetting offset for ") {
             line.value_after("{offset=").or_else(|| line.value_after(" to offset "))
-        } else if has("] Seeking to offset ") {
+        } else if has("Seeking to offset ") {
             line.value_after(" to offset ")
         } else if has(" known to diverge ") {
             line.value_after(" known to diverge FetchPosition{offset=")

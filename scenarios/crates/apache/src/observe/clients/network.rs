@@ -121,7 +121,7 @@ impl Network {
         if let Some(Response::Metadata(body)) = response
             && !body.brokers.is_empty()
         {
-            events.push(metadata_received(body, broker));
+            report_metadata(body, broker, events);
         }
         let correlation_id = message.decoded_request()?.correlation_id;
         let names = &self.names;
@@ -158,17 +158,19 @@ impl Network {
     }
 }
 
-fn metadata_received(body: &m::MetadataResponse, from: BrokerId) -> KafkaClientEvent {
-    let mut leaders = Vec::new();
-    for topic in &body.topics {
-        let Some(name) = &topic.name else { continue };
-        for entry in &topic.partitions {
-            let partition = TopicPartition::new(name.as_str(), entry.partition_index);
-            leaders.push((partition, entry.leader_id));
-        }
+/// An event describes one topic, but a producer that commits offsets also looks up its input.
+fn report_metadata(body: &m::MetadataResponse, from: BrokerId, events: &mut Vec<KafkaClientEvent>) {
+    let brokers = || body.brokers.iter().map(|broker| broker.node_id).collect();
+    if body.topics.is_empty() {
+        events.push(MetadataReceived { from, brokers: brokers(), count: 0, leaders: [].into() });
     }
-    let count = leaders.len() as u32;
-    leaders.retain(|(_, leader)| *leader != BrokerId::NONE);
-    let brokers = body.brokers.iter().map(|broker| broker.node_id).collect();
-    MetadataReceived { from, brokers, count, leaders: leaders.into() }
+    for topic in &body.topics {
+        let name = topic.name.as_ref().map_or("", |name| name.as_str());
+        let online = topic.partitions.iter().filter(|entry| entry.leader_id != BrokerId::NONE);
+        let leaders = online
+            .map(|entry| (TopicPartition::new(name, entry.partition_index), entry.leader_id))
+            .collect();
+        let count = topic.partitions.len() as u32;
+        events.push(MetadataReceived { from, brokers: brokers(), count, leaders });
+    }
 }
