@@ -1,7 +1,7 @@
 //! A copy of one process's `__cluster_metadata-0`, which follows the process's file operations.
 //! Each batch is read once, so later disk corruption is not mistaken for a truncation.
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use kafka_wire::id::Offset;
 use kraft::raft::{EncodedBatch, OffsetAndEpoch, RaftSnapshot, ReplicaKey, VoterSet, read_voters};
 use machine::DiskContents;
@@ -32,10 +32,10 @@ impl MetadataLogCopy {
         let names = disk.entries(dir);
         for name in names.iter().filter(|name| name.ends_with(".log")) {
             let path = format!("{dir}/{name}");
-            for batch in self.unread_batches(&path, disk) {
+            for batch in self.unread_batches(&path, disk)? {
                 self.append(&path, batch);
             }
-            self.synced(&path, disk.file_len(&path).unwrap_or(0))?;
+            self.synced(&path, u64::MAX);
         }
         let snapshots = names.iter().filter_map(|name| Some((RaftSnapshot::id_of(name)?, name)));
         if let Some((id, name)) = snapshots.clone().max() {
@@ -73,9 +73,19 @@ impl MetadataLogCopy {
     }
 
     /// The complete batches of a segment that have not been passed to [`Self::append`] yet.
-    pub fn unread_batches(&self, segment: &str, disk: &dyn DiskContents) -> Vec<EncodedBatch> {
+    pub fn unread_batches(
+        &self,
+        segment: &str,
+        disk: &dyn DiskContents,
+    ) -> Result<Vec<EncodedBatch>, Unreadable> {
         let mut bytes = read_from(segment, self.segment_size(segment), disk);
-        std::iter::from_fn(|| EncodedBatch::split_from(&mut bytes)).collect()
+        let batches = std::iter::from_fn(|| EncodedBatch::split_from(&mut bytes)).collect();
+        // Only an incomplete batch may remain. A batch's length follows its 8-byte base offset.
+        let length = bytes.try_get_i64().and_then(|_| bytes.try_get_u32());
+        if length.is_ok_and(|length| length as usize <= bytes.len()) {
+            return Err(Unreadable::File(segment.to_owned()));
+        }
+        Ok(batches)
     }
 
     pub fn append(&mut self, segment: &str, batch: EncodedBatch) {
@@ -85,14 +95,11 @@ impl MetadataLogCopy {
     }
 
     /// Records a sync of the first `length` bytes. Returns whether the whole log is now durable.
-    pub fn synced(&mut self, segment: &str, length: u64) -> Result<bool, Unreadable> {
+    pub fn synced(&mut self, segment: &str, length: u64) -> bool {
         for stored in self.batches.iter_mut().filter(|stored| !stored.is_synced) {
             stored.is_synced = stored.segment == segment && stored.end_position <= length;
         }
-        if (1..length).contains(&self.segment_size(segment)) {
-            return Err(Unreadable::File(segment.to_owned()));
-        }
-        Ok(self.batches.iter().all(|stored| stored.is_synced))
+        self.batches.iter().all(|stored| stored.is_synced)
     }
 
     pub fn truncate(&mut self, segment: &str, length: u64) {

@@ -80,12 +80,12 @@ impl ReplicaObserver {
         match activity {
             _ if self.role.is_none() => {}
             Activity::Wrote { path, .. } if self.is_segment(path) => {
-                for batch in self.log.unread_batches(path, observed.disk) {
+                for batch in self.log.unread_batches(path, observed.disk)? {
                     self.append(path, batch);
                 }
             }
             Activity::Synced { path, length } if self.is_segment(path) => {
-                self.events.extend(self.log.synced(path, *length)?.then_some(RaftEvent::Flushed));
+                self.events.extend(self.log.synced(path, *length).then_some(RaftEvent::Flushed));
             }
             Activity::Truncated { path, length } if self.is_segment(path) => {
                 self.truncate(path, *length);
