@@ -117,6 +117,9 @@ impl GroupCoordinator {
                 _ => {}
             }
             let is_removal = matches!(event, OffsetsRemoved { .. } | Removed);
+            if is_removal && self.deferred.contains(&(group.clone(), Removed)) {
+                continue;
+            }
             self.deferred.push((group, event));
             if !is_removal {
                 self.report_deferred(observed);
