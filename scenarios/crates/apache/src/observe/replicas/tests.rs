@@ -70,6 +70,7 @@ impl Broker {
             role: &Role::Kafka(Rc::new(config.expect("the config is valid").0)),
             version: ExactVersion([3, 9, 2]),
             now: Instant::ZERO,
+            wall_time: machine::WallTime::from_micros(0),
             disk: &self.files,
             events: &mut Vec::new(),
             gaps: &mut Vec::new(),

@@ -61,6 +61,7 @@ fn observe_leader(activities: &[Activity]) -> (Vec<NodeEvent>, Vec<String>) {
         role: &Role::ZooKeeper(config.into()),
         version: ExactVersion::OLDEST,
         now: Instant::ZERO,
+        wall_time: machine::WallTime::from_micros(0),
         disk: &EmptyDisk,
         events: &mut Vec::new(),
         gaps: &mut Vec::new(),
