@@ -51,9 +51,13 @@ public class Tools {
 
     /** Runs a tool in the calling thread of another program, and returns its exit code. */
     static int runInline(String mainClass, String... arguments) throws Exception {
+        // `Exit.resetExitProcedure` would not restore the default.
+        var procedure = findClass(EXIT_CLASSES).getDeclaredField("exitProcedure");
+        procedure.setAccessible(true);
+        Object original = procedure.get(null);
         captureExit();
         int exitCode = execute(new String[] {mainClass}, arguments).exitCode;
-        findClass(EXIT_CLASSES).getMethod("resetExitProcedure").invoke(null);
+        procedure.set(null, original);
         return exitCode;
     }
 
