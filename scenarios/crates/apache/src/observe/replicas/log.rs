@@ -21,6 +21,8 @@ pub struct Log {
     pub start: Offset,
     pub end: Offset,
     pub high_watermark: Offset,
+    /// Whether Kafka has logged a high watermark, as it does before the replica's first role.
+    pub is_traced: bool,
     /// The start of a batch that is not completely written yet.
     partial_batch: Bytes,
     /// A truncation that Kafka has announced, but that has not reached the files yet.
@@ -43,6 +45,7 @@ impl Log {
             start: Offset::ZERO,
             end: Offset::ZERO,
             high_watermark: Offset::ZERO,
+            is_traced: false,
             partial_batch: Bytes::new(),
             truncation: None,
             producers: BTreeSet::new(),
@@ -138,6 +141,7 @@ impl Log {
         let partition = self.partition.clone();
         if text.starts_with("Setting high watermark") {
             let offset = Offset(value_after(text, "offset=")?);
+            self.is_traced = true;
             if std::mem::replace(&mut self.high_watermark, offset) != offset {
                 cx.emit(BrokerEvent::HighWatermarkUpdated { partition, offset, as_leader });
             }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use broker::config::TopicConfig;
 use broker::event::BrokerEvent;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, Uuid};
 use machine::{Duration, Instant};
@@ -29,11 +30,12 @@ pub struct RequestedState {
 pub struct Partition {
     pub log: Log,
     pub topic_id: Uuid,
+    pub config: Arc<TopicConfig>,
     pub is_leader: bool,
     /// The last fetch offset of each follower in this epoch.
     followers: BTreeMap<BrokerId, Offset>,
-    /// Whether a follower has fetched in this simulation step.
-    was_fetched: bool,
+    /// The high watermark and the log end offset when a follower outside the ISR was last awaited.
+    awaited_at: Option<(Offset, Offset)>,
     /// The epoch and the log end offset of the last truncation that had no effect.
     ineffective_truncation: Option<(LeaderEpoch, Offset)>,
     epoch: LeaderEpoch,
@@ -51,9 +53,10 @@ impl Partition {
         Self {
             log,
             topic_id,
+            config: Arc::default(),
             is_leader: false,
             followers: BTreeMap::new(),
-            was_fetched: false,
+            awaited_at: None,
             ineffective_truncation: None,
             epoch: LeaderEpoch::UNKNOWN,
             epoch_start: Offset::ZERO,
@@ -132,7 +135,7 @@ impl Partition {
         if text.starts_with("Recorded replica") {
             let offset = Offset(value_after(text, "position ")?);
             self.followers.insert(BrokerId(value_after(text, "replica ")?), offset);
-            self.was_fetched = true;
+            self.unblock(cx);
         } else if text.starts_with("Shrinking ISR") || text.starts_with("Expanding ISR") {
             self.propose_isr(brokers_after(text, " to ")?, cx);
         } else if (text.starts_with("Submitting ISR") || text.starts_with("Enqueued ISR"))
@@ -172,9 +175,9 @@ impl Partition {
     /// A coordinator's writes are acknowledged inside the process when they are committed, which
     /// cannot be observed. The history reports the loss of acknowledged records only, so this
     /// infers the acknowledgement of the records that were committed from offset `from` onwards.
-    pub fn coordinator_writes_committed(&self, from: Offset, min_isr: u32, cx: &mut Observed<'_>) {
+    pub fn coordinator_writes_committed(&self, from: Offset, cx: &mut Observed<'_>) {
         let base = from.max(self.epoch_start);
-        if base < self.log.high_watermark && self.isr.len() >= min_isr as usize {
+        if base < self.log.high_watermark && self.has_min_isr() {
             self.acknowledged(base, Offset(self.log.high_watermark.0 - 1), -1, cx);
         }
     }
@@ -194,11 +197,14 @@ impl Partition {
     /// Reports what the leader is still waiting for at the end of a simulation step.
     pub fn report_waits(&mut self, cx: &mut Observed<'_>) {
         let offset = self.log.high_watermark;
+        let state = (offset, self.log.end);
         let is_ahead = |id: &&BrokerId| self.followers.get(id).is_some_and(|end| *end > offset);
-        if std::mem::take(&mut self.was_fetched)
+        if self.is_leader
             && offset < self.log.end
+            && self.has_min_isr()
             && self.isr.iter().filter(is_ahead).count() + 1 == self.isr.len()
-            && let Some((&follower, _)) = self.followers.iter().find(|(_, end)| **end == offset)
+            && let Some((&follower, _)) = self.followers.iter().find(|(_, end)| **end <= offset)
+            && self.awaited_at.replace(state) != Some(state)
         {
             let partition = self.log.partition.clone();
             cx.emit(BrokerEvent::FollowerOutsideIsrAwaited { partition, follower, offset });
@@ -228,7 +234,12 @@ impl Partition {
         self.unblock(cx);
     }
 
-    fn unblock(&mut self, cx: &mut Observed<'_>) {
+    fn has_min_isr(&self) -> bool {
+        self.isr.len() >= self.config.min_insync_replicas as usize
+    }
+
+    /// Also called for appends and fetches, because an exception ends an ISR update silently.
+    pub fn unblock(&mut self, cx: &mut Observed<'_>) {
         if self.report_blocked_at.take() == Some(Instant::NEVER) {
             cx.emit(BrokerEvent::IsrUpdateDone { partition: self.log.partition.clone() });
         }

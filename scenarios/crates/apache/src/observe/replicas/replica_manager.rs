@@ -213,7 +213,7 @@ impl ReplicaManager {
                 }
             }
             "ReplicationQuotaManager" if text.contains("Quota violated") => {
-                self.quota_exceeded(text.to_lowercase().starts_with("leader"), cx)?;
+                self.quota_exceeded(text.to_lowercase().starts_with("leader"), cx);
             }
             _ => {}
         }
@@ -225,6 +225,7 @@ impl ReplicaManager {
         let Some(name) = value_after(context, "partition=") else { return Some(()) };
         let Some(partition) = self.partitions.get_mut(&name) else { return Some(()) };
         if text.starts_with("Appended message set") {
+            partition.unblock(cx);
             // The append was attributed to the replica's role, so the thread must fit that role.
             return (partition.is_leader != line.thread.contains("ReplicaFetcherThread"))
                 .then_some(());
@@ -234,10 +235,8 @@ impl ReplicaManager {
         }
         let before = partition.log.high_watermark;
         partition.log.on_log_message(text, partition.is_leader, cx)?;
-        if partition.is_leader && is_internal(&name.topic) && before < partition.log.high_watermark
-        {
-            let config = self.configs.of(&name.topic, &self.config.topic_defaults)?;
-            partition.coordinator_writes_committed(before, config.min_insync_replicas, cx);
+        if partition.is_leader && is_internal(&name.topic) {
+            partition.coordinator_writes_committed(before, cx);
         }
         Some(())
     }
@@ -263,7 +262,7 @@ impl ReplicaManager {
         text: &str,
         cx: &mut Observed<'_>,
     ) -> Option<()> {
-        let partition = self.partitions.get_mut(&name)?;
+        let partition = self.partitions.get_mut(&name).filter(|known| known.log.is_traced)?;
         if let Some(id) = self.topic_ids.get(&name.topic) {
             partition.topic_id = *id;
         }
@@ -276,25 +275,25 @@ impl ReplicaManager {
     }
 
     fn report_configs(
-        &self,
+        &mut self,
         is_affected: impl Fn(&TopicPartition) -> bool,
         cx: &mut Observed<'_>,
     ) -> Option<()> {
-        for name in self.partitions.keys().filter(|name| is_affected(name)) {
+        for (name, partition) in self.partitions.iter_mut().filter(|(name, _)| is_affected(name)) {
             let config = Arc::new(self.configs.of(&name.topic, &self.config.topic_defaults)?);
+            partition.config = config.clone();
             cx.emit(BrokerEvent::LogConfigured { partition: name.clone(), config });
         }
         Some(())
     }
 
     /// Kafka does not log which replica it throttles, so this reports all that the quota covers.
-    fn quota_exceeded(&self, as_leader: bool, cx: &mut Observed<'_>) -> Option<()> {
+    fn quota_exceeded(&self, as_leader: bool, cx: &mut Observed<'_>) {
         for (name, partition) in &self.partitions {
-            let config = self.configs.of(&name.topic, &self.config.topic_defaults)?;
             let (throttled, followers) = if as_leader {
-                (config.leader_throttled, partition.out_of_sync_followers())
+                (&partition.config.leader_throttled, partition.out_of_sync_followers())
             } else {
-                (config.follower_throttled, vec![self.config.id])
+                (&partition.config.follower_throttled, vec![self.config.id])
             };
             if partition.is_leader == as_leader
                 && throttled.contains(name.partition, self.config.id)
@@ -307,7 +306,6 @@ impl ReplicaManager {
                 }
             }
         }
-        Some(())
     }
 
     // -- requests that the broker serves

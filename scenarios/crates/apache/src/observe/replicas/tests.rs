@@ -53,6 +53,7 @@ impl Broker {
         broker.does(Activity::Started);
         broker.logs("kafka.log.LogManager - Loaded 0 logs in 0ms");
         broker.does(Activity::Created { path: SEGMENT.into() });
+        broker.unified_log_logs("Setting high watermark (offset=0)");
         broker.leads_from(0);
         broker.writes(batch(0));
         broker
