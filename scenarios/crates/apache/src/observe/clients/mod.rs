@@ -68,7 +68,11 @@ impl ClientProcess {
                 producer.on_closed(*conn, reason, events);
                 consumer.on_closed(*conn, reason, events);
             }
-            Activity::Idle => producer.report_retries(events),
+            Activity::Sent { conn, .. } => network.on_write(*conn),
+            Activity::Idle => {
+                producer.report_retries(events);
+                network.report_waits(config, now, events);
+            }
             _ => {}
         }
         Some(())

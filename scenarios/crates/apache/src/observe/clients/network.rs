@@ -8,10 +8,13 @@ use kafka_client::{ClientConfig, coordinator_connection};
 use kafka_proxy::frames::{TopicNames, expects_response};
 use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
 use kafka_wire::{Api, Request, Response, messages as m};
-use machine::{Conn, Instant};
+use machine::{Conn, Duration, Instant};
 
 use crate::clients::parts_of;
 use crate::observe::wire::KafkaMessage;
+
+/// The default `retry.backoff.max.ms`, after which a client that needs metadata tries to get it.
+const METADATA_BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 /// A request that a client has just sent, or whose response it has just read.
 pub struct Exchange<'a> {
@@ -39,14 +42,21 @@ pub struct Network {
     names: TopicNames,
     /// The group coordinator that the client has just found, and will connect to next.
     new_coordinator: Option<BrokerId>,
+    /// When a connection was lost, which makes a client refresh its metadata, until it asks.
+    needs_metadata_since: Option<Instant>,
 }
 
+#[derive(Default)]
 struct Connection {
     address: String,
     /// The client's node id for this connection, until the first response arrives.
     attempt: Option<BrokerId>,
     /// The unanswered requests with their send times, oldest first.
     in_flight: VecDeque<(Api, Instant)>,
+    /// Whether `MetadataAwaitsConnection` has been reported for the attempt.
+    is_awaited: bool,
+    /// Whether this step's last write ended in the middle of a request.
+    has_partial_write: bool,
 }
 
 impl Network {
@@ -67,8 +77,38 @@ impl Network {
         let has_timeout = config.release.clients.has_connection_setup_timeout;
         events.push(ConnectionAttemptBegan { to, has_timeout });
         let address = address.to_owned();
-        let in_flight = VecDeque::new();
-        self.connections.insert(conn, Connection { address, attempt: Some(to), in_flight });
+        let connection = Connection { address, attempt: Some(to), ..Connection::default() };
+        self.connections.insert(conn, connection);
+    }
+
+    /// Called before [`Self::on_message`], if the write completes a request.
+    pub fn on_write(&mut self, conn: Conn) {
+        self.connections.entry(conn).and_modify(|open| open.has_partial_write = true);
+    }
+
+    /// Reports the waits of an idle client that are the causes of known issues.
+    pub fn report_waits(
+        &mut self,
+        config: &ClientConfig,
+        now: Instant,
+        events: &mut Vec<KafkaClientEvent>,
+    ) {
+        let has_acks_zero = parts_of(config).0.is_some_and(|producer| producer.acks == 0);
+        let is_untried =
+            |address: &String| self.connections.values().all(|open| open.address != *address);
+        let awaits_metadata =
+            self.needs_metadata_since.is_some_and(|since| now > since + METADATA_BACKOFF_MAX)
+                && self.brokers.keys().any(is_untried);
+        for open in self.connections.values_mut() {
+            let Some(&to) = self.brokers.get(&open.address) else { continue };
+            if std::mem::take(&mut open.has_partial_write) && has_acks_zero {
+                events.push(SendBufferFilled { to });
+            }
+            if awaits_metadata && open.attempt == Some(to) && !open.is_awaited {
+                open.is_awaited = true;
+                events.push(MetadataAwaitsConnection { to });
+            }
+        }
     }
 
     /// Returns why the requests in flight on this connection have failed.
@@ -82,6 +122,7 @@ impl Network {
         let Some(closed) = self.connections.remove(&conn) else {
             return RequestFailure::Disconnected;
         };
+        self.needs_metadata_since.get_or_insert(now);
         events.extend(closed.attempt.map(|to| ConnectionAttemptEnded { to }));
         if closed.in_flight.iter().any(|(api, _)| *api == Api::JoinGroup) {
             events.push(JoinGroupEnded);
@@ -107,6 +148,10 @@ impl Network {
         let conn = message.conn;
         let connection = self.connections.get_mut(&conn)?;
         let request = message.request()?;
+        connection.has_partial_write = false;
+        if request.api() == Api::Metadata {
+            self.needs_metadata_since = None;
+        }
         let mut sent_at = now;
         if message.response_frame.is_some() {
             events.extend(connection.attempt.take().map(|to| ConnectionAttemptEnded { to }));
@@ -147,9 +192,12 @@ impl Network {
                     Some(node) => (node.node_id, &node.host, node.port),
                     None => (body.node_id, &body.host, body.port),
                 };
+                if id == BrokerId::NONE {
+                    return;
+                }
                 add(id, host, port);
                 let is_for_group = asked.key_type == 0;
-                if is_for_group && id.0 >= 0 {
+                if is_for_group {
                     self.new_coordinator = Some(id);
                 }
             }
