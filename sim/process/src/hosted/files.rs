@@ -61,8 +61,7 @@ impl Kernel<'_, '_> {
             Storage::Disk => self.write_to_disk(path, start, bytes)?,
             Storage::Mounted(_) => return Err(Errno::EBADF.into()),
             Storage::Memory(old) => {
-                let mut new = old.to_vec();
-                new.resize(old.len().max(end as usize), 0);
+                let mut new = resized(&old, end.max(old.len() as u64));
                 new[start as usize..end as usize].copy_from_slice(&bytes);
                 self.state.descriptors.file(fd)?.storage = Storage::Memory(new.into());
             }
@@ -110,7 +109,7 @@ impl Kernel<'_, '_> {
                 let path = path.clone();
                 self.set_length(&path, length)?;
             }
-            Storage::Memory(bytes) => bytes.truncate(length as usize),
+            Storage::Memory(bytes) => *bytes = resized(bytes, length).into(),
             Storage::Mounted(_) => return Err(Errno::EINVAL.into()),
         }
         Ok(0)
@@ -154,4 +153,11 @@ impl Kernel<'_, '_> {
         self.state.syncs.insert(ticket, Activity::Synced { path, length: length.unwrap_or(0) });
         Err(CallError::Blocked(Wait::Disk(ticket)))
     }
+}
+
+/// Copies `bytes`, truncated or padded with zeros.
+pub fn resized(bytes: &[u8], length: u64) -> Vec<u8> {
+    let mut copy = bytes.to_vec();
+    copy.resize(length as usize, 0);
+    copy
 }

@@ -17,8 +17,8 @@ use super::memory::Memory;
 use super::trace::describe;
 use crate::activity::Activity;
 use crate::driver::Escape;
-use crate::os;
 use crate::sandbox::Sandbox;
+use crate::{os, procfs};
 
 /// Higher than any id that Linux assigns.
 const PROCESS_ID: i64 = 5_000_000;
@@ -119,6 +119,13 @@ impl HostedProcess {
         let mut threads = Threads { deadline_us: None, ..self.threads };
         threads.blocked.values_mut().for_each(|call| call.wait = Wait::UNTIL_READY);
         Snapshot { child: Mutex::new(self.child), state: self.state.detached(), threads }
+    }
+
+    /// The real CPU time that the process has used, or zero if the kernel does not report it.
+    pub fn cpu_time(&self) -> std::time::Duration {
+        let statistics = procfs::read(self.child.control.pid, "schedstat");
+        let nanos = statistics.split(' ').next().and_then(|nanos| nanos.parse().ok());
+        std::time::Duration::from_nanos(nanos.unwrap_or(0))
     }
 
     /// See [`machine::Machine::wake_at`].

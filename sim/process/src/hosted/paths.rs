@@ -8,6 +8,7 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::descriptors::{Fd, Object, OpenFile, Storage};
+use super::files::resized;
 use super::host::Attributes;
 use super::kernel::{CallError, CallResult, Kernel};
 use crate::activity::Activity;
@@ -166,7 +167,8 @@ impl Kernel<'_, '_> {
             if let Object::File(file @ OpenFile { storage: Storage::Disk, .. }) = object
                 && file.path == path
             {
-                file.storage = Storage::Memory(contents.clone());
+                let length = self.host.attributes.get(path).sparse_len.max(contents.len() as u64);
+                file.storage = Storage::Memory(resized(contents, length).into());
             }
         }
     }

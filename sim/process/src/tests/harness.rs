@@ -14,8 +14,12 @@ pub const CLOCKS: &[Clock] = if cfg!(all(feature = "simulated-clock", target_arc
 
 /// Compiles `program.c` into the sandbox, and returns its path.
 pub fn compile(sandbox: &Sandbox, options: &[&str]) -> String {
+    compile_file("program.c", sandbox, options)
+}
+
+pub fn compile_file(name: &str, sandbox: &Sandbox, options: &[&str]) -> String {
     let path = sandbox.dir().join("program").display().to_string();
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/program.c");
+    let source = &format!("{}/src/tests/{name}", env!("CARGO_MANIFEST_DIR"));
     let status = Command::new("cc").args([source, "-pthread", "-o", &path]).args(options).status();
     assert!(status.expect("a C compiler is installed").success());
     path

@@ -3,6 +3,8 @@
 
 mod harness;
 #[cfg(all(feature = "simulated-clock", target_arch = "x86_64"))]
+mod hosted;
+#[cfg(all(feature = "simulated-clock", target_arch = "x86_64"))]
 mod simulated_clock;
 
 use std::process::Command;
