@@ -82,16 +82,30 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// Writes the record, and returns false if there is nothing to change.
-    pub fn write(mut self, mut reason: Option<StateChangeReason>) -> bool {
+    /// Whether the election would choose a broker that is not a replica yet. Kafka's
+    /// `LeaderAcceptor` throws an exception for such a broker, in `PartitionRegistration.directory`.
+    pub fn would_elect_new_replica(&mut self) -> bool {
+        let requested = self.target.clone();
+        self.prepare_election();
+        let (leader, _) = self.elect_leader();
+        self.target = requested;
+        leader.is_some() && !self.current.replicas.contains(&leader)
+    }
+
+    fn prepare_election(&mut self) {
         self.complete_reassignment();
         self.assign_directories();
-        let has_elr = self.is_elr_enabled;
-        if has_elr {
+        if self.is_elr_enabled {
             self.populate_elr();
         } else {
             self.target.elr.clear();
         }
+    }
+
+    /// Writes the record, and returns false if there is nothing to change.
+    pub fn write(mut self, mut reason: Option<StateChangeReason>) -> bool {
+        self.prepare_election();
+        let has_elr = self.is_elr_enabled;
         let (leader, exception) = self.elect_leader();
         let Self { current, target, .. } = &mut self;
         target.leader = leader;

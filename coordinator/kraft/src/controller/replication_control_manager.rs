@@ -227,6 +227,9 @@ pub fn reassign_partition(
     let is_contradicted = target.removing_replicas.iter().any(|id| replicas.contains(id))
         || target.adding_replicas.iter().any(|id| !replicas.contains(id));
     builder.election = LeaderElectionType::Online;
+    if builder.would_elect_new_replica() {
+        return Err(error::UNKNOWN_SERVER_ERROR.into());
+    }
     builder.write(Some(StateChangeReason::Reassignment));
     Ok(is_contradicted)
 }
