@@ -22,6 +22,8 @@ pub struct BrokerBehaviour {
     pub reports_late_transactions: bool,
     /// The metrics `ActiveBrokerCount` and `FencedBrokerCount` exist (KIP-748).
     pub reports_broker_counts: bool,
+    /// `KafkaServer.controlledShutdown` backs off even after its last attempt has failed.
+    pub sleeps_after_last_shutdown_attempt: bool,
     /// Two advertised listeners may have the same port.
     pub allows_shared_advertised_port: bool,
     /// `quota.producer.default` and `quota.consumer.default` have an effect.

@@ -98,6 +98,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
         has_topic_ids: false,
         reports_late_transactions: false,
         reports_broker_counts: false,
+        sleeps_after_last_shutdown_attempt: true,
         allows_shared_advertised_port: false,
         has_static_quotas: true,
         stores_epoch_at_shutdown: false,
@@ -444,8 +445,9 @@ const V3_0: &KafkaRelease = &KafkaRelease {
         ]),
     ]),
     broker: BrokerBehaviour {
-        reports_late_transactions: true, // 3.2
-        reports_broker_counts: true,     // 3.1
+        reports_late_transactions: true,           // 3.2
+        reports_broker_counts: true,               // 3.1
+        sleeps_after_last_shutdown_attempt: false, // 3.1
         mechanisms: BrokerMechanisms {
             isr_expand: IsrExpand::IfEligible, // 3.3, KIP-841
             producer_id_allocation: ProducerIdAllocation::FromController, // 3.0, KIP-730

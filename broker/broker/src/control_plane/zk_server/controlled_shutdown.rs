@@ -185,6 +185,11 @@ impl ControlledShutdown {
     }
 
     fn back_off(&mut self, cx: &mut BrokerContext<'_>) {
+        if self.remaining_attempts == 0
+            && !self.config.release.broker.sleeps_after_last_shutdown_attempt
+        {
+            return self.finish();
+        }
         self.state = State::Backoff { until: cx.now() + self.config.controlled_shutdown_backoff };
     }
 
