@@ -465,6 +465,7 @@ impl KafkaRaftServer {
                 let controlled = self.broker.config.controlled_shutdown;
                 cx.emit(BrokerEvent::ShuttingDown { controlled });
                 if controlled {
+                    self.broker.replica_manager.stop_fetching_outside_isr();
                     manager.begin_controlled_shutdown(cx.now());
                 } else {
                     self.close_logs(cx);

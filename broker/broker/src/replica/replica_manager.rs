@@ -86,6 +86,8 @@ pub struct ReplicaManager {
     log_dir_offline: bool,
     /// Whether no more fetchers are started, because the broker is shutting down.
     shutting_down: bool,
+    /// See [`Self::stop_fetching_outside_isr`].
+    fetches_only_in_isr: bool,
 }
 
 #[derive(Debug)]
@@ -159,6 +161,7 @@ impl ReplicaManager {
             next_isr_shrink: None,
             log_dir_offline: false,
             shutting_down: false,
+            fetches_only_in_isr: false,
         }
     }
 
@@ -602,6 +605,12 @@ impl ReplicaManager {
     /// (`KafkaServer.isShuttingDown`). Otherwise the broker would rejoin the ISR.
     pub fn begin_controlled_shutdown(&mut self) {
         self.shutting_down = true;
+    }
+
+    /// From now on, a follower stops fetching when it learns that it is not in the ISR
+    /// (`isInControlledShutdown` in `ReplicaManager.applyLocalFollowersDelta`).
+    pub fn stop_fetching_outside_isr(&mut self) {
+        self.fetches_only_in_isr = true;
     }
 
     /// Starts a clean shutdown: stops all fetchers, completes all delayed requests, and closes the
@@ -1416,6 +1425,10 @@ impl ReplicaManager {
         ctx: &mut RequestContext<'_, '_>,
     ) {
         let Some(partition) = self.partitions.get_mut(index) else { return };
+        let stops_fetching = self.fetches_only_in_isr && !decision.isr.contains(&self.config.id);
+        if stops_fetching {
+            self.fetcher_manager.remove_fetcher_for_partition(index);
+        }
         if decision.leader_epoch <= partition.leader_epoch() {
             if partition.update_assignment_and_isr(decision, ctx.cx) {
                 self.continue_isr_update(index, Some(IsrUpdateStep::Complete), ctx);
@@ -1434,7 +1447,7 @@ impl ReplicaManager {
                 return;
             }
         });
-        let mut fetches = !self.shutting_down;
+        let mut fetches = !self.shutting_down && !stops_fetching;
         defect!(ctx.cx, StopsFetchingInNewEpoch => fetches &= partition.leader_id() != leader);
         let log = self.log_manager.log_mut(partition.log);
         defect!(ctx.cx, Kafka1647 if partition.leader_epoch() == LeaderEpoch::UNKNOWN => {
