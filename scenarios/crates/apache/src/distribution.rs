@@ -21,6 +21,8 @@ impl ExactVersion {
     /// The oldest supported release. Earlier clients lack APIs that we need, and their ZooKeeper
     /// client cannot resolve addresses on Java 14 or later (ZOOKEEPER-3779).
     pub const OLDEST: Self = Self([2, 5, 0]);
+    /// The first release that rejects segment sizes below 1 MiB (KIP-1030).
+    pub const LARGE_SEGMENTS: Self = Self([4, 0, 0]);
 
     /// The minimum Java version for this release's brokers and for our own programs.
     fn java_needed(self) -> u32 {
@@ -140,6 +142,14 @@ impl Distribution {
     /// The full version of the JDK, such as `17.0.15+6-Debian-1deb12u1`.
     pub fn java_build(&self) -> &str {
         &self.jdk.build
+    }
+
+    /// The version of the ZooKeeper server that this release depends on, if any.
+    pub fn zookeeper_version(&self) -> Option<&str> {
+        self.classpath.iter().find_map(|jar| {
+            let version = jar.file_stem()?.to_str()?.strip_prefix("zookeeper-")?;
+            version.starts_with(char::is_numeric).then_some(version)
+        })
     }
 
     /// The root directory of the JDK.

@@ -58,6 +58,11 @@ pub fn is_withheld(key: &str, node: &Broker) -> bool {
     !is_replaced(key) && !broker::config::is_modelled_key(key, node.release)
 }
 
+/// Whether this config sets a segment size that Kafka 4 rejects (KIP-1030).
+pub fn is_small_segment_size(key: &str, value: &str) -> bool {
+    key.ends_with("segment.bytes") && value.parse().is_ok_and(|size: u64| size < 1 << 20)
+}
+
 /// The `zoo.cfg` keys that are kept.
 const ZOOKEEPER_KEYS: [&str; 10] = [
     "autopurge.purgeInterval",

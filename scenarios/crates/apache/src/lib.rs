@@ -25,6 +25,6 @@ pub use distribution::{Distribution, ExactVersion};
 pub use engine::engine;
 pub use engine_options::EngineOptions;
 pub use error::LaunchError;
-pub use layout::{SecureListener, TOOLS, is_withheld};
+pub use layout::{SecureListener, TOOLS, is_small_segment_size, is_withheld};
 pub use real_cluster::{ClusterEvent, EventKind, LaunchOptions, RealCluster};
 pub use relay::{CAN_BREAK_LINKS, LinkState};

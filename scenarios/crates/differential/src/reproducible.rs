@@ -17,9 +17,6 @@ use serde::{Deserialize, Serialize};
 /// The first release whose `kafka-reassign-partitions` talks to brokers instead of ZooKeeper.
 const REASSIGNMENT_TOOL: ExactVersion = ExactVersion([2, 6, 0]);
 
-/// The first release that rejects segment sizes below 1 MiB (KIP-1030).
-const LARGE_SEGMENTS: ExactVersion = ExactVersion([4, 0, 0]);
-
 const INTERNAL_STATE: &str = "a node's local view cannot be observed externally";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,7 +118,7 @@ pub fn remove_unreproducible(
 ) -> Vec<Unreproducible> {
     let mut found = withheld_settings(cluster);
     found.extend(remove_data_and_limits(plan, cluster));
-    if version >= LARGE_SEGMENTS {
+    if version >= ExactVersion::LARGE_SEGMENTS {
         found.extend(remove_small_segments(plan, cluster));
     }
     let mut never_fire: Vec<String> = Vec::new();
@@ -217,8 +214,7 @@ fn remove_data_and_limits(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unrepro
 fn remove_small_segments(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unreproducible> {
     let mut settings = BTreeSet::new();
     let mut keep = |key: &str, value: &str| {
-        let is_small =
-            key.ends_with("segment.bytes") && value.parse().is_ok_and(|size: u64| size < 1 << 20);
+        let is_small = apache::is_small_segment_size(key, value);
         settings.extend(is_small.then(|| format!("setting `{key}={value}`")));
         !is_small
     };

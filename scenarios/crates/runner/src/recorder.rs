@@ -139,6 +139,10 @@ impl<'w> Recorder<'w> {
         }
     }
 
+    pub fn builds_recording(&self) -> bool {
+        self.recording.is_some()
+    }
+
     /// Takes the scrape that is due.
     #[cold]
     pub fn scrape(&mut self, deployment: &Deployment) {

@@ -106,6 +106,17 @@ impl RunLog {
         self.add_to_timeline(TimelineEntry { step: self.timeline.current_step(), ..entry });
     }
 
+    /// Adds a line of Kafka's own log. It belongs to no step, so it is never shown as a cause.
+    #[cold]
+    pub(crate) fn add_java_line(&mut self, at: Instant, node: &str, text: &str) {
+        let entry =
+            TimelineEntry::new(at.as_micros(), TimelineKind::Event, node, Message::verbatim(text));
+        self.add_to_timeline(TimelineEntry {
+            logger: Some(machine::Component::Java.logger()),
+            ..entry
+        });
+    }
+
     /// Adds an entry whose simulation step is already set.
     pub(crate) fn add_to_timeline(&mut self, entry: TimelineEntry) {
         if let (Some(unlogged), None) = (&mut self.unlogged, entry.logger) {

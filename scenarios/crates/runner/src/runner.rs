@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use application::Bridge;
 use cluster::Cluster;
-use history::NodeEvent;
+use history::{NodeEvent, RealEvent};
 use invariants::InvariantFailure;
 use locales::{Message, message};
 use machine::{Duration, Event, Instant, Level};
@@ -370,6 +370,10 @@ impl<'w> Runner<'w> {
                 && self.deployment.feeder == Some(node)
             {
                 application.on_feeder_event(event);
+            }
+        } else if let NodeEvent::Real(RealEvent::Logged { level, text }) = event {
+            if *level > Level::Debug && self.recorder.builds_recording() {
+                self.log.add_java_line(at, self.deployment.world.name_of(node), text);
             }
         } else if let NodeEvent::Proxy(fired) = event {
             self.steps.request_reached(

@@ -1,6 +1,7 @@
 //! Connects one run on the Apache engine to the runner.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::io::BufWriter;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use cluster::Cluster;
 use kafka_client::{Client, ClientKind};
 use machine::Instant;
 use report::apache_build::ApacheBuild;
+use report::not_simulated::NotSimulated;
 use report::run::{InconclusiveKind, Run};
 use report::time::Micros;
 use runner::external::{ExternalProcess, ExternalRun, Program};
@@ -18,7 +20,7 @@ use super::admin_tool::AdminTool;
 use super::installation::Installation;
 use super::java_process::JavaProcess;
 use super::run_state::RunState;
-use super::support;
+use super::{launch, support};
 use crate::error::LaunchError;
 
 /// Later gaps are usually consequences of the first ones.
@@ -31,7 +33,7 @@ pub struct ApacheRun {
 
 impl ApacheRun {
     pub fn new(installation: Arc<Installation>, plan: &Plan, cluster: &Cluster) -> Self {
-        let mut state = RunState::new(installation, cluster);
+        let mut state = RunState::new(installation, plan, cluster);
         let prepared = prepare(&mut state, plan);
         state.failure = prepared.as_ref().err().map(|error| (Instant::ZERO, error.message.clone()));
         Self { state: Rc::new(RefCell::new(state)), build: prepared.ok() }
@@ -69,6 +71,10 @@ impl ExternalRun for ApacheRun {
     fn finish(&self, run: &mut Run) {
         let state = &mut *self.state.borrow_mut();
         run.apache.clone_from(&self.build);
+        run.statistics.cpu_seconds = state.cpu_time.as_secs_f64();
+        run.remarks.extend(state.remarks.iter().cloned());
+        update_not_simulated(run, &state.cluster);
+        run.not_simulated.extend(state.replaced_zookeeper.take());
         state.gaps.dedup();
         for gap in state.gaps.iter().take(REPORTED_GAPS_MAX) {
             run.inconclusive_reasons.push(InconclusiveKind::RealCluster.with(gap.clone()));
@@ -78,5 +84,25 @@ impl ExternalRun for ApacheRun {
             run.expectations.clear();
             run.inconclusive_reasons = vec![InconclusiveKind::RealCluster.with(message.clone())];
         }
+    }
+}
+
+/// Removes the limits of the model that do not apply to Apache's code, and adds this engine's.
+fn update_not_simulated(run: &mut Run, cluster: &Cluster) {
+    use NotSimulated::*;
+    let kafka = run.apache.as_ref().map(|build| &build.kafka);
+    run.not_simulated.retain(|limit| match limit {
+        Version { version, .. } => Some(version) != kafka,
+        ReplicationThrottles { .. }
+        | ClientQuotas { .. }
+        | TimestampLimits { .. }
+        | IgnoredSettings { .. }
+        | OtherFeatures => false,
+        _ => true,
+    });
+    let keys = cluster.kafka_nodes().flat_map(|node| &node.properties).map(|setting| &setting.key);
+    let withheld = BTreeSet::from_iter(keys.filter(|key| launch::is_withheld(key)).cloned());
+    if !withheld.is_empty() {
+        run.not_simulated.push(IgnoredSettings { settings: withheld.into_iter().collect() });
     }
 }

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use history::{NodeEvent, RealEvent};
-use machine::{Context, DiskContents, Input, Instant, Level, Machine, WallTime};
+use machine::{Context, DiskContents, Duration, Input, Instant, Level, Machine, WallTime};
 use process::Activity;
 use process::hosted::{HostedProcess, Termination};
 use runner::external::Program;
@@ -17,12 +17,16 @@ use crate::observe::wire::KafkaConnections;
 
 /// The exit code of a JVM after SIGTERM.
 const TERMINATED: i32 = 143;
+const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 
 pub struct JavaProcess {
     /// `None` until the process has booted. Dropped before `run`, which owns its snapshot.
     process: Option<(HostedProcess, ExactVersion)>,
     run: Rc<RefCell<RunState>>,
     monitor: Monitor,
+    /// The CPU time that has been added to the run's, and when to measure it again.
+    counted_cpu_time: std::time::Duration,
+    measure_at: Instant,
 }
 
 /// Passes the activity of one process to the run's observers and its log.
@@ -47,7 +51,13 @@ impl JavaProcess {
             level: Level::Info,
             events: Vec::new(),
         };
-        Self { process: None, run, monitor }
+        Self {
+            process: None,
+            run,
+            monitor,
+            counted_cpu_time: std::time::Duration::ZERO,
+            measure_at: Instant::ZERO,
+        }
     }
 
     fn step(&mut self, input: Input, cx: &mut Context<'_, NodeEvent>) -> Result<(), Termination> {
@@ -66,6 +76,12 @@ impl JavaProcess {
             monitor.observe(activity, *version, now, wall_time, disk, run)
         });
         monitor.events.drain(..).for_each(|event| cx.emit(event));
+        if now >= self.measure_at || result.is_err() {
+            let added = process.cpu_time().saturating_sub(self.counted_cpu_time);
+            self.counted_cpu_time += added;
+            run.cpu_time += added;
+            self.measure_at = now + CPU_SAMPLE_INTERVAL;
+        }
         result
     }
 }
@@ -121,7 +137,7 @@ impl Monitor {
             {
                 let text = String::from_utf8_lossy(bytes);
                 let id = text.lines().find_map(|line| line.strip_prefix("cluster.id="));
-                run.cluster_id = run.cluster_id.take().or(id.map(str::to_owned));
+                run.setup.generated_id = run.setup.generated_id.take().or(id.map(str::to_owned));
             }
             _ => {}
         }

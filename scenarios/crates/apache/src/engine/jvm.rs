@@ -51,7 +51,7 @@ const OPTIONS: &[&str] = &[
 ];
 
 pub struct Jvm {
-    distribution: Distribution,
+    pub distribution: Distribution,
     mounts: Arc<Mounts>,
     classpath: String,
     pub build: ApacheBuild,

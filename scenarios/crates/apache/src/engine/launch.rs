@@ -30,6 +30,14 @@ pub fn is_withheld(key: &str) -> bool {
     WITHHELD_KEY_PARTS.iter().any(|part| key.contains(part))
 }
 
+/// What all Kafka nodes of a run have in common.
+pub struct ClusterSetup {
+    /// The cluster id that brokers in ZooKeeper mode have generated, which a migration needs.
+    pub generated_id: Option<String>,
+    pub has_transaction_version_1: bool,
+    pub has_small_segments: bool,
+}
+
 #[derive(Default)]
 pub struct Launch {
     pub settings: BTreeMap<String, String>,
@@ -39,8 +47,7 @@ pub struct Launch {
 }
 
 impl Launch {
-    /// `cluster_id` is the id that brokers in ZooKeeper mode have generated, if any.
-    pub fn of(program: &Program, disk: &dyn DiskContents, cluster_id: Option<&str>) -> Self {
+    pub fn of(program: &Program, disk: &dyn DiskContents, setup: &ClusterSetup) -> Self {
         let mut launch = Self::default();
         match program {
             Program::ZooKeeper(config) => launch.add_zookeeper(config, disk),
@@ -49,7 +56,7 @@ impl Launch {
                 let meta_properties =
                     format!("{}/meta.properties", config.log_dir.trim_end_matches('/'));
                 if config.roles.is_some() && disk.file_len(&meta_properties).is_none() {
-                    launch.add_format(config, cluster_id.unwrap_or(&config.format.cluster_id));
+                    launch.add_format(config, setup);
                 }
                 launch.commands.push(format!("run\tkafka.Kafka\t{SETTINGS_FILE}"));
             }
@@ -135,7 +142,8 @@ impl Launch {
         }
     }
 
-    fn add_format(&mut self, config: &KafkaConfig, cluster_id: &str) {
+    fn add_format(&mut self, config: &KafkaConfig, setup: &ClusterSetup) {
+        let cluster_id = setup.generated_id.as_ref().unwrap_or(&config.format.cluster_id);
         let mut command = format!(
             "tool\tkafka.tools.StorageTool\tformat\t--cluster-id={cluster_id}\t-c\t{SETTINGS_FILE}"
         );
@@ -149,6 +157,9 @@ impl Launch {
                     format!("\t--initial-controllers={}", Vec::from_iter(voters).join(","))
                 }
             };
+        }
+        if setup.has_transaction_version_1 {
+            command += "\t--feature=transaction.version=1";
         }
         self.commands.push(command);
     }

@@ -12,10 +12,13 @@ use kafka_wire::release::KafkaRelease;
 use machine::address::is_loopback;
 use machine::{Context, Instant};
 use process::hosted::{FileAttributes, Host, HostedProcess, Termination};
+use report::not_simulated::NotSimulated;
 use runner::external::Program;
+use scenario::plan::Plan;
 
 use super::installation::{Installation, initial_release};
-use super::launch::{Launch, SETTINGS_FILE};
+use super::launch::{ClusterSetup, Launch, SETTINGS_FILE};
+use super::support;
 use crate::distribution::ExactVersion;
 use crate::layout::properties_text;
 use crate::observe::observer::Observer;
@@ -28,22 +31,34 @@ pub struct RunState {
     pub gaps: Vec<String>,
     /// When and why the engine itself failed. Nothing that follows is Kafka's behaviour.
     pub failure: Option<(Instant, String)>,
-    /// The cluster id that brokers in ZooKeeper mode have generated, which a migration needs.
-    pub cluster_id: Option<String>,
+    /// Set if the release's own ZooKeeper is not the version that the scenario has.
+    pub replaced_zookeeper: Option<NotSimulated>,
+    pub setup: ClusterSetup,
+    /// How this run deviates from a plain installation of Kafka.
+    pub remarks: BTreeSet<String>,
+    /// The CPU time of the JVMs.
+    pub cpu_time: std::time::Duration,
     pub trace: Option<Rc<RefCell<dyn Write>>>,
     attributes: BTreeMap<String, FileAttributes>,
     processes_started: u32,
 }
 
 impl RunState {
-    pub fn new(installation: Arc<Installation>, cluster: &Cluster) -> Self {
+    pub fn new(installation: Arc<Installation>, plan: &Plan, cluster: &Cluster) -> Self {
         Self {
             installation,
             cluster: cluster.clone(),
             observers: crate::observe::observers(),
             gaps: Vec::new(),
             failure: None,
-            cluster_id: None,
+            setup: ClusterSetup {
+                generated_id: None,
+                has_transaction_version_1: support::needs_transaction_version_1(plan, cluster),
+                has_small_segments: support::needs_small_segments(plan, cluster),
+            },
+            remarks: BTreeSet::new(),
+            replaced_zookeeper: None,
+            cpu_time: std::time::Duration::ZERO,
             trace: None,
             attributes: BTreeMap::new(),
             processes_started: 0,
@@ -68,7 +83,25 @@ impl RunState {
             .map_err(|error| Termination::Escaped(format!("cannot start: {}", error.message)))?;
         let seed = cx.rng("java").next_u64().cast_signed();
         let disk = cx.disk().contents().expect("the disk is simulated");
-        let launch = Launch::of(program, disk, self.cluster_id.as_deref());
+        let mut launch = Launch::of(program, disk, &self.setup);
+        if matches!(program, Program::Kafka(_))
+            && self.setup.has_small_segments
+            && installed.version >= ExactVersion::LARGE_SEGMENTS
+        {
+            launch.commands.insert(0, "min-segment-bytes\t14".to_owned());
+            let remark = "Kafka's minimum segment size of 1 MiB was lifted for this scenario";
+            self.remarks.insert(remark.to_owned());
+        }
+        if let Program::ZooKeeper(config) = program
+            && let Some(actual) = installed.jvm.distribution.zookeeper_version()
+            && !actual.starts_with(&config.release.to_string())
+        {
+            self.replaced_zookeeper = Some(NotSimulated::Version {
+                software: "ZooKeeper".to_owned(),
+                version: config.release.to_string(),
+                model: actual.to_owned(),
+            });
+        }
         self.processes_started += 1;
         let input = format!(
             "seed\t{seed}\nproperty\trehearsal.process\t{}\n{}\n",

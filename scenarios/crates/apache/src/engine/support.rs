@@ -1,14 +1,167 @@
-//! The features of scenarios that the Apache engine cannot run.
+//! The features of scenarios that the Apache engine cannot run. A scenario that uses one is
+//! rejected, because ignoring the feature could turn a failure into a pass.
 
 use cluster::Cluster;
-use scenario::plan::Plan;
+use kafka_client::{ClientConfig, ClientKind};
+use machine::Duration;
+use scenario::action::ActionKind;
+use scenario::cluster_query::NodeState;
+use scenario::condition::{Condition, NumericExpr, Predicate};
+use scenario::plan::{Plan, Step, Trigger};
+use scenario::selector::Selector;
 
+use super::installation::initial_release;
+use crate::clients;
 use crate::error::LaunchError;
 
-pub fn check(plan: &Plan, _: &Cluster) -> Result<(), LaunchError> {
-    if plan.is_faithful() {
-        Ok(())
-    } else {
-        Err(LaunchError::new("the Apache engine does not support injected bugs", ""))
+pub fn check(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
+    let mut found = unsupported_setup(plan, cluster);
+    let has_version_1 = needs_transaction_version_1(plan, cluster);
+    for mut client in client_configs(plan, cluster) {
+        if let Some(version) = transaction_version(&mut client).filter(|_| has_version_1) {
+            *version = None;
+        }
+        found.extend(clients::unsupported(&client));
+    }
+    for step in plan.steps.iter().filter(|step| !is_supported(step)) {
+        found.push(format!("step `{}`", step.id));
+    }
+    let expect = &plan.expectations;
+    let windowed = expect.eventually.iter().chain(&expect.always).chain(&expect.never);
+    for stated in windowed.map(|(stated, _)| stated).chain(&expect.finally) {
+        if !is_observable(&stated.condition) {
+            found.push(format!("expectation `{}`", stated.text));
+        }
+    }
+    found.dedup();
+    if found.is_empty() {
+        return Ok(());
+    }
+    let message =
+        format!("{}: the Apache engine does not support {}", plan.scenario, found.join(", "));
+    Err(LaunchError::new(
+        message,
+        "use `--engine model`; docs/reference/apache-engine.md lists the limits",
+    ))
+}
+
+fn unsupported_setup(plan: &Plan, cluster: &Cluster) -> Vec<String> {
+    let starts_in_kraft_mode =
+        |node: &cluster::Broker| node.is_kraft() && !cluster.new_nodes.contains(&node.name);
+    let mut zookeeper_settings = cluster.zookeepers.iter().flat_map(|server| &server.properties);
+    let features = [
+        (!plan.is_faithful(), "mechanism overrides or injected bugs"),
+        (plan.application.is_some(), "an [application]"),
+        (!plan.guests.is_empty(), "guest programs"),
+        (plan.topics.iter().any(|topic| !topic.sizes.is_empty()), "the `size` of topics"),
+        (cluster.hardware.broker_stop_time > Duration::ZERO, "`broker-stop-time`"),
+        (cluster.hardware.catch_up_time > Duration::ZERO, "`catch-up-time`"),
+        (cluster.kafka_clusters.len() > 1, "several Kafka clusters"),
+        (
+            cluster.is_migrating() && cluster.kafka_nodes().any(starts_in_kraft_mode),
+            "a cluster that starts in the middle of a migration",
+        ),
+        (
+            zookeeper_settings.any(|setting| setting.key.starts_with("group.")),
+            "hierarchical quorums",
+        ),
+    ];
+    features.into_iter().filter(|(is_used, _)| *is_used).map(|(_, name)| name.to_owned()).collect()
+}
+
+fn client_configs(plan: &Plan, cluster: &Cluster) -> impl Iterator<Item = ClientConfig> {
+    plan.clients.iter().filter_map(|client| client.kafka_config(initial_release(cluster)))
+}
+
+/// The `transaction-version` setting of a transactional client.
+fn transaction_version(client: &mut ClientConfig) -> Option<&mut Option<u8>> {
+    let producer = match &mut client.kind {
+        ClientKind::Producer(producer) => producer,
+        ClientKind::Consumer(consumer) => consumer.output.as_deref_mut()?,
+        ClientKind::Admin(_) => return None,
+    };
+    Some(&mut producer.transactions.as_mut()?.version)
+}
+
+/// A Java producer always uses the cluster's transaction version. If all transactional clients ask
+/// for version 1, the cluster is therefore formatted with that version.
+pub fn needs_transaction_version_1(plan: &Plan, cluster: &Cluster) -> bool {
+    let clients = client_configs(plan, cluster);
+    let mut versions =
+        Vec::from_iter(clients.filter_map(|mut client| transaction_version(&mut client).copied()));
+    versions.dedup();
+    versions == [Some(1)] && initial_release(cluster).has_api(kafka_wire::Api::EndTxn, 5)
+}
+
+/// Whether a setting asks for smaller log segments than Kafka 4 accepts (KIP-1030).
+pub fn needs_small_segments(plan: &Plan, cluster: &Cluster) -> bool {
+    let of_nodes = cluster.kafka_nodes().flat_map(|node| &node.properties);
+    let of_topics = plan.topics.iter().flat_map(|topic| &topic.config);
+    let mut settings = of_nodes.map(|setting| (&setting.key, &setting.value)).chain(of_topics);
+    settings.any(|(key, value)| crate::layout::is_small_segment_size(key, value))
+}
+
+fn is_supported(step: &Step) -> bool {
+    let action = &step.action;
+    !matches!(action.kind, ActionKind::SetRate { .. } | ActionKind::ForceStandalone)
+        && !action.peers.iter().chain([&action.targets]).any(selects_frozen)
+        && !matches!(&step.trigger, Trigger::When { condition, .. } if !is_observable(&condition.condition))
+}
+
+/// Metrics and blocked request handlers are not visible from outside the JVM.
+fn is_observable(condition: &Condition) -> bool {
+    const FROZEN: Predicate = Predicate::Role(NodeState::Frozen);
+    let mut has_frozen_selector = false;
+    condition.clone().visit_selectors(&mut |nodes| has_frozen_selector |= selects_frozen(nodes));
+    match condition {
+        _ if has_frozen_selector => false,
+        Condition::Not(inner) => is_observable(inner),
+        Condition::All(parts) | Condition::Any(parts) => parts.iter().all(is_observable),
+        Condition::Is { predicate, .. } => *predicate != FROZEN,
+        Condition::Compare { left, right, .. } => [left, right].iter().all(|number| match number {
+            NumericExpr::NodeMetric { .. } => false,
+            NumericExpr::Count(_, predicate) => *predicate != FROZEN,
+            _ => true,
+        }),
+        Condition::Quorum(_)
+        | Condition::TopicExists(_)
+        | Condition::Done(_)
+        | Condition::Migration(_) => true,
+    }
+}
+
+fn selects_frozen(selector: &Selector) -> bool {
+    let mut is_found = false;
+    selector.map(&mut |part| {
+        is_found |= matches!(part, Selector::InState(NodeState::Frozen, _));
+        None
+    });
+    is_found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rejection(rest: &str) -> Option<String> {
+        let source = format!(
+            "name = 't'\nduration = '60s'\n[cluster]\ncontrollers = 1\nbrokers = 3\n{rest}"
+        );
+        let scenario = scenario::parse(&source, "test").expect("the scenario parses");
+        let cluster = scenario.build_cluster(None).expect("the cluster is defined inline");
+        let plan = scenario::plan::make_plan(&scenario, &cluster, 1);
+        check(&plan, &cluster).err().map(|error| error.message)
+    }
+
+    #[test]
+    fn features_that_would_have_no_effect_are_rejected_by_name() {
+        assert_eq!(rejection("[expect]\nnever = ['kafka-1 is down']"), None);
+        for (rest, named) in [
+            ("[expect]\nnever = ['kafka-1 is down or kafka-1 is frozen']", "is frozen"),
+            ("topics = [{ name = 'a', size = '1GiB' }]", "`size`"),
+            ("broker-stop-time = '40s'", "`broker-stop-time`"),
+        ] {
+            assert!(rejection(rest).is_some_and(|message| message.contains(named)), "{rest}");
+        }
     }
 }

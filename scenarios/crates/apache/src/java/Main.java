@@ -9,6 +9,7 @@ import java.util.Arrays;
 import java.util.Random;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
+import org.apache.kafka.common.config.ConfigDef;
 
 /**
  * The entry point of every JVM on the simulated clock. It reads commands from standard input, so
@@ -43,6 +44,9 @@ public class Main {
                     Class.forName("org.apache.zookeeper.server.SyncRequestProcessor")
                         .getMethod("setSnapCount", int.class)
                         .invoke(null, Integer.parseInt(words[1]));
+                    break;
+                case "min-segment-bytes":
+                    setMinSegmentBytes(Integer.parseInt(words[1]));
                     break;
                 case "tool":
                     if (Tools.runInline(words[1], rest) != 0) {
@@ -92,6 +96,17 @@ public class Main {
             output.getFD().sync();
         }
         partial.renameTo(file);
+    }
+
+    /** Replaces the lower bound that Kafka 4 enforces, so that short runs can roll segments. */
+    private static void setMinSegmentBytes(int bytes) throws ReflectiveOperationException {
+        Class<?> logConfig = Class.forName("org.apache.kafka.storage.internals.log.LogConfig");
+        var ofTopics = (ConfigDef) read(logConfig.getDeclaredField("CONFIG"));
+        var ofBrokers = (ConfigDef) kafka.server.KafkaConfig.class.getMethod("configDef").invoke(null);
+        Field validator = ConfigDef.ConfigKey.class.getField("validator");
+        validator.setAccessible(true);
+        validator.set(ofTopics.configKeys().get("segment.bytes"), ConfigDef.Range.atLeast(bytes));
+        validator.set(ofBrokers.configKeys().get("log.segment.bytes"), ConfigDef.Range.atLeast(bytes));
     }
 
     /** Java derives its default seeds from these static fields and the clock. */

@@ -155,6 +155,12 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));
     if run.verdict == report::run::Verdict::Fail && loaded.engine.is_model() {
         run.confirm = reproduce::confirm_command(&loaded.path, &plan, cluster, args.chaos, &target);
+    } else if run.verdict == report::run::Verdict::Fail
+        && run.apache.as_ref().is_some_and(|build| !build.is_cold_start)
+    {
+        let mut cold = target.clone();
+        cold.engine.cold_start = true;
+        run.confirm = Some(reproduce::rerun_command(&loaded.path, seed, args.chaos, &cold));
     }
     let sometimes_points = plan.expectations.sometimes;
     if args.total_runs() == 1 {
@@ -191,8 +197,8 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
 fn add_cost(statistics: &mut Statistics, cpu_micros: u64) {
     // Times below the resolution of the clock count as one microsecond, to avoid a division by
     // zero.
-    let seconds = cpu_micros.max(1) as f64 / 1e6;
-    statistics.cpu_seconds = cpu_micros as f64 / 1e6;
+    statistics.cpu_seconds += cpu_micros as f64 / 1e6;
+    let seconds = statistics.cpu_seconds.max(1e-6);
     statistics.events_per_cpu_second = (statistics.events as f64 / seconds).round();
     statistics.simulated_seconds_per_cpu_second = (statistics.simulated_seconds / seconds).round();
     statistics.peak_memory_bytes = peak_memory_bytes();

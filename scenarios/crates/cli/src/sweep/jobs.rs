@@ -117,7 +117,7 @@ impl Sweep {
         let cpu_before = thread_cpu_micros();
         let mut run = run_once(&scenario, seed);
         let cpu = thread_cpu_micros().saturating_sub(cpu_before);
-        run.statistics.cpu_seconds = cpu as f64 / 1e6;
+        run.statistics.cpu_seconds += cpu as f64 / 1e6;
         let target = self.target.for_replay(loaded);
         run.reproduce = rerun_command(&loaded.path, seed, true, &target);
         run.shrink = Some(shrink_command(&loaded.path, seed, true, &target));
