@@ -62,6 +62,8 @@ enum Task {
     },
     /// Download a Kafka release and print its class path; used by `runbooks`
     KafkaClasspath { kafka_version: String },
+    /// Check the Apache engine: replay, clean-up, known issues and agreement with the model
+    Apache(ScriptArgs),
     /// Execute the runbooks of `rehearsal plan` against real Kafka
     Runbooks(ScriptArgs),
     /// Test `rehearsal up` with real client libraries
@@ -96,6 +98,7 @@ fn main() -> Result<ExitCode> {
         }
         Task::RealKafka { cluster } => real_kafka::main(&cluster),
         Task::KafkaClasspath { kafka_version } => real_kafka::print_classpath(&kafka_version),
+        Task::Apache(args) => return args.run("tests/apache/run"),
         Task::Runbooks(args) => return args.run("tests/runbooks/run"),
         Task::Clients(args) => return args.run("tests/clients/run"),
         Task::Applications(args) => return args.run("scenarios/applications/run"),
