@@ -35,7 +35,13 @@ pub fn main(names: &[String]) -> Result<()> {
             let option = format!("-javaagent:{}={}{metrics}", agent.display(), output.display());
             let mut confirm = command::new(&rehearsal);
             confirm.stdin(Stdio::null()).env("JAVA_TOOL_OPTIONS", option).arg("confirm");
-            confirm.arg(&scenario).args(["--kafka-version", version, "--runs", "1"]);
+            confirm.arg(&scenario).args([
+                "--kafka-version",
+                version,
+                "--runs",
+                "1",
+                "--wall-clock",
+            ]);
             command::run_accepting(&mut confirm, &RESULT_EXIT_CODES)?;
             let text = merge(&output).with_context(|| format!("cannot record {name}"))?;
             fs::write(recording_path(&scenario, version), text)?;

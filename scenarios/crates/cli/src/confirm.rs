@@ -19,12 +19,14 @@ use scenario::plan::{self, Plan};
 use serde_json::json;
 
 use crate::diagnostics::exit_of;
+use crate::engine_args::{EngineArgs, EngineName};
 use crate::json::ObjectType;
 use crate::library;
-use crate::load::{LoadedScenario, quote};
+use crate::load::{LoadedScenario, TargetArgs, quote};
 use crate::options::JobsArgs;
 use crate::output::{Kind, OutputArgs, Outputs};
 use crate::progress;
+use crate::run::rerun_command;
 use crate::single_run::RunSelection;
 use crate::terminal::{self, Exit};
 
@@ -42,7 +44,8 @@ Examples:
   # Inject a seed's random faults, skipping those unsupported on real Kafka
   rehearsal confirm --chaos --seed 36 --skip-unsupported
 
-Requires a JDK, and Maven for the first download of each Kafka release. The
+Requires a JDK, and Maven for the first download of each Kafka release. Where possible, real Kafka
+runs on the simulated clock, as with `run --engine apache --cold-start`. On the wall clock, the
 command takes about 20 s longer than the scenario.
 
 Exit codes:
@@ -65,6 +68,10 @@ pub struct ConfirmArgs {
     /// reporting an error
     #[arg(long)]
     skip_unsupported: bool,
+    /// Run real Kafka on the wall clock, even if the Apache engine could run the scenario. Implied
+    /// by --record and --keep
+    #[arg(long)]
+    wall_clock: bool,
     /// Number of simulated runs to compare the real run with
     #[arg(long, value_name = "N", default_value_t = 50)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=10_000))]
@@ -111,20 +118,27 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
     // If the user requested an exact release, the scenario's expectations apply even if they were
     // written for another version.
     plan.is_moved &= args.exact_release().is_none();
-    reject_unsupported(&reproducible::blockers(&plan, &loaded.cluster), "")?;
-    let left_out = reproducible::remove_unreproducible(&mut plan, &mut loaded.cluster, version);
-    if !args.skip_unsupported {
-        reject_unsupported(
-            &left_out,
-            "use --skip-unsupported to omit unsupported parts from both the real and the \
+    let apache_target = select_apache_engine(args, &mut loaded);
+    let mut left_out = Vec::new();
+    if apache_target.is_none() {
+        reject_unsupported(&reproducible::blockers(&plan, &loaded.cluster), "")?;
+        left_out = reproducible::remove_unreproducible(&mut plan, &mut loaded.cluster, version);
+        if !args.skip_unsupported {
+            reject_unsupported(
+                &left_out,
+                "use --skip-unsupported to omit unsupported parts from both the real and the \
              simulated runs",
-        )?;
+            )?;
+        }
     }
     let kafka_variant =
         KafkaVariant::of(&loaded.cluster).expect("the cluster has Kafka nodes").to_string();
     let progress = progress::start(None, "starting");
     let recordings = match &args.recorded {
         Some(file) => read_recordings(file, &plan, &kafka_variant, args.exact_release()),
+        None if let Some(target) = &apache_target => {
+            Ok(vec![run_on_engine(args, target, &loaded, &plan, &progress)])
+        }
         None => record(args, &loaded, &plan, version, left_out, &progress)
             .map(|recording| vec![recording]),
     };
@@ -188,6 +202,51 @@ fn reject_unsupported(parts: &[Unreproducible], help: &str) -> Result<(), Scenar
     if diagnostics.is_empty() { Ok(()) } else { Err(diagnostics.into()) }
 }
 
+/// Selects the Apache engine if it can run the scenario, and returns the options that select it.
+fn select_apache_engine(args: &ConfirmArgs, loaded: &mut LoadedScenario) -> Option<TargetArgs> {
+    let files = [&args.record, &args.recorded, &args.keep];
+    if args.wall_clock || files.iter().any(|file| file.is_some()) {
+        return None;
+    }
+    KafkaVariant::of(&loaded.cluster)?;
+    let mut target = args.run.target.for_replay(loaded);
+    target.deny = args.run.deny.clone();
+    target.engine = EngineArgs { engine: Some(EngineName::Apache), jars: None, cold_start: true };
+    if let Err(error) = target.select_engine(loaded) {
+        let reason = &error.diagnostics()[0].message;
+        terminal::print_warning(&format!("using the wall clock: {reason}"));
+        return None;
+    }
+    Some(target)
+}
+
+fn run_on_engine(
+    args: &ConfirmArgs,
+    target: &TargetArgs,
+    loaded: &LoadedScenario,
+    plan: &Plan,
+    progress: &ProgressBar,
+) -> RealRecording {
+    let build = loaded.apache.clone().expect("the Apache engine is selected");
+    let mut plan = plan.clone();
+    // As in the simulated runs, a known issue counts as a failure.
+    plan.expectations.known.clear();
+    let mut on_progress = |at| progress.set_message(format!("running: {at} of {}", plan.duration));
+    RealRecording {
+        scenario: plan.scenario.clone(),
+        kafka: build.kafka,
+        model: KafkaVariant::of(&loaded.cluster).expect("the cluster has Kafka nodes").to_string(),
+        seed: plan.seed,
+        command: rerun_command(&loaded.path, plan.seed, args.run.chaos, target),
+        java: build.java,
+        left_out: Vec::new(),
+        unread: Vec::new(),
+        load: None,
+        is_on_simulated_clock: true,
+        run: Observation::on_engine(&loaded.engine, &plan, &loaded.cluster, &mut on_progress),
+    }
+}
+
 fn record(
     args: &ConfirmArgs,
     loaded: &LoadedScenario,
@@ -222,6 +281,7 @@ fn record(
         left_out,
         unread: executed.unread,
         load: executed.load,
+        is_on_simulated_clock: false,
         run: executed.observation,
     })
 }

@@ -10,7 +10,7 @@ use scenario::ScenarioError;
 
 use crate::options::RequestedKafka;
 
-/// Names a directory for system call traces. See `cargo xtask divergence`.
+/// Names a directory for system call traces. See `cargo xtask apache divergence`.
 const TRACE_VARIABLE: &str = "REHEARSAL_SYSCALL_TRACES";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

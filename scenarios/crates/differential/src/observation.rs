@@ -14,8 +14,8 @@ use kafka_wire::topic_names;
 use kraft::metadata::{MetadataDelta, MetadataImage};
 use report::run::{ExpectationStatus, Run, Verdict};
 use report::time::Micros;
-use runner::RunObserver;
 use runner::invariant_list::{EXPECT, OUTAGE};
+use runner::{Engine, RunObserver};
 use scenario::action::ActionKind;
 use scenario::admin::AdminToolCommand;
 use scenario::plan::Plan;
@@ -52,7 +52,7 @@ pub struct Failure {
     /// The unmet expectation; `None` for an invariant violation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expectation: Option<String>,
-    /// The known issue that explains the failure. Only simulated runs can identify it.
+    /// The known issue that explains the failure. Runs on the wall clock cannot identify it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known: Option<String>,
 }
@@ -167,12 +167,27 @@ impl Observation {
         // Real servers start before the run, so their heartbeats have arbitrary phases.
         let mut cluster = cluster.clone();
         cluster.hardware.start_spread = HEARTBEAT_INTERVAL;
-        let mut observer = Observer::new(&plan);
+        Self::on_engine(&Engine::Model, &plan, &cluster, &mut |_| {})
+    }
+
+    /// Runs a plan on the simulated clock. `on_progress` receives the simulated time.
+    pub fn on_engine(
+        engine: &Engine,
+        plan: &Plan,
+        cluster: &Cluster,
+        on_progress: &mut dyn FnMut(machine::Instant),
+    ) -> Self {
+        let mut on_progress = |at| on_progress(at);
+        let mut observer = Observer::new(plan);
         let mut on_event = |node: &str, event: &NodeEvent, history: &History| {
             observer.on_event(node, event, history);
         };
-        let mut callbacks = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
-        let run = runner::run(&plan, &cluster, &mut callbacks);
+        let mut callbacks = RunObserver {
+            on_event: Some(&mut on_event),
+            on_progress: Some(&mut on_progress),
+            ..RunObserver::default()
+        };
+        let run = engine.run(plan, cluster, &mut callbacks);
         observer.finish(&run)
     }
 

@@ -29,6 +29,9 @@ pub struct RealRecording {
     /// The peak one-minute load average per core. Only available on Linux.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load: Option<u32>,
+    /// Whether the run used the Apache engine. Such runs are replayed instead of being stored.
+    #[serde(skip)]
+    pub is_on_simulated_clock: bool,
     pub run: Observation,
 }
 

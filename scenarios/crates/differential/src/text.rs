@@ -225,12 +225,21 @@ fn record_rows(real: &Observation, simulated: &[&Observation]) -> Vec<Vec<String
 }
 
 fn remarks(real: &RealRecording) -> Vec<String> {
-    let mut remarks = vec![format!(
-        "The real run was checked against the scenario's expectations and the {} invariants (out \
+    let method = if real.is_on_simulated_clock {
+        format!(
+            "Apache's code ran on the simulated clock, where computation takes no time. Use \
+             --wall-clock for real timings. For the full report: {}",
+            real.command
+        )
+    } else {
+        format!(
+            "The real run was checked against the scenario's expectations and the {} invariants (out \
          of {}) that need no internal broker state.",
-        REAL_RUN_INVARIANTS.len(),
-        ALL_INVARIANTS.len()
-    )];
+            REAL_RUN_INVARIANTS.len(),
+            ALL_INVARIANTS.len()
+        )
+    };
+    let mut remarks = vec![method];
     let unmet = real.run.unmet.iter();
     remarks.extend(unmet.map(|message| {
         format!("Expectation not met (written for another Kafka version or mode): {message}.")
