@@ -303,7 +303,6 @@ fn is_documented_upstream(issue: KnownIssue) -> bool {
 
 #[test]
 fn each_finding_without_a_ticket_has_a_page() {
-    let fixes = read(&root().join("scenarios/real/proposed-fixes.patch"));
     let index = read(&root().join("docs/found-in-kafka/README.md"));
     for issue in KnownIssue::ALL {
         let known = issue.description();
@@ -314,7 +313,8 @@ fn each_finding_without_a_ticket_has_a_page() {
         {
             continue;
         }
-        assert!(fixes.contains(&format!("Proposed fix for {name}:")), "{name} has no proposed fix");
+        let page = read(&root().join(&path));
+        assert!(page.contains("## Proposed fix"), "{name} has no proposed fix");
         let title = regenerate(&path, &generated_half(*issue));
         let row = format!("| [{title}]({name}.md) | {} |", known.evidence.seen_on().join(", "));
         assert!(index.contains(&row), "add this row to the index, ordered by severity: {row}");

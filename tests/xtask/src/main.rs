@@ -8,7 +8,6 @@ mod real_kafka;
 mod real_snapshot;
 mod record;
 mod record_metrics;
-mod try_fixes;
 mod up_beside_kafka;
 
 use std::process::ExitCode;
@@ -42,8 +41,6 @@ enum Task {
         /// Recordings, such as leader-killed.4.4.0-kraft [default: all]
         names: Vec<String>,
     },
-    /// Test the fixes that docs/found-in-kafka proposes, in a copy of the repository
-    TryFixes,
     /// Test `snapshot` and `what-if` against real Kafka with TLS and SASL
     RealSnapshot {
         #[arg(default_value = "4.4.0")]
@@ -89,7 +86,6 @@ fn main() -> Result<ExitCode> {
         Task::Coverage(args) => coverage::main(&args)?,
         Task::Record { names } => record::main(&names)?,
         Task::RecordMetrics { names } => record_metrics::main(&names)?,
-        Task::TryFixes => try_fixes::main()?,
         Task::RealSnapshot { kafka_version } => {
             real_snapshot::main(build_rehearsal(&tests::root())?, &kafka_version);
         }
