@@ -104,6 +104,18 @@ impl NodeEvent {
     }
 }
 
+impl From<BrokerEvent> for NodeEvent {
+    fn from(event: BrokerEvent) -> Self {
+        Self::Broker(event)
+    }
+}
+
+impl From<QuorumPeerEvent> for NodeEvent {
+    fn from(event: QuorumPeerEvent) -> Self {
+        Self::ZooKeeper(event)
+    }
+}
+
 impl From<RuleFired> for NodeEvent {
     fn from(event: RuleFired) -> Self {
         Self::Proxy(event)

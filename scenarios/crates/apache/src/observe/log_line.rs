@@ -48,8 +48,7 @@ impl<'a> LogLine<'a> {
 
     /// Parses the word that follows the first occurrence of `label` in the message.
     pub fn value_after<T: std::str::FromStr>(&self, label: &str) -> Option<T> {
-        let word = self.message.split_once(label)?.1.split([' ', ',', ')', ']']).next()?;
-        word.trim_end_matches('.').parse().ok()
+        super::text::value_after(self.message, label)
     }
 
     /// The text between the first occurrence of `start` in the message and the next `end`.

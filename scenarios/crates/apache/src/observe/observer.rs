@@ -1,5 +1,6 @@
 //! The interface of the components that derive events from a process's activity.
 
+use bytes::Bytes;
 use history::NodeEvent;
 use machine::{DiskContents, Instant, WallTime};
 use process::Activity;
@@ -24,6 +25,18 @@ pub struct Observed<'a> {
     pub events: &'a mut Vec<NodeEvent>,
     /// Activity that an observer could not interpret. Any entry makes the run inconclusive.
     pub gaps: &'a mut Vec<String>,
+}
+
+impl Observed<'_> {
+    pub fn emit(&mut self, event: impl Into<NodeEvent>) {
+        self.events.push(event.into());
+    }
+}
+
+/// The rest of a file, which is empty if the file does not exist.
+pub fn read_from(disk: &dyn DiskContents, path: &str, position: u64) -> Bytes {
+    let length = disk.file_len(path).unwrap_or(0).saturating_sub(position);
+    disk.bytes(path, position, length as usize).unwrap_or_default()
 }
 
 /// Derives the events of one subsystem. One instance sees all processes of a run.

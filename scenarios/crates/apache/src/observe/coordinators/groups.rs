@@ -8,7 +8,6 @@ use broker::config::KafkaConfig;
 use broker::event::BrokerEvent;
 use broker::event::GroupEvent::{self, *};
 use bytes::Bytes;
-use history::NodeEvent;
 use kafka_client::event::OffsetCommit;
 use kafka_client::group_error_of;
 use kafka_proxy::frames::TopicNames;
@@ -50,7 +49,7 @@ pub struct GroupCoordinator {
 }
 
 fn emit(group: &str, event: GroupEvent, observed: &mut Observed<'_>) {
-    observed.events.push(NodeEvent::Broker(BrokerEvent::Group(group.into(), event)));
+    observed.emit(BrokerEvent::Group(group.into(), event));
 }
 
 // The methods return `None` if they cannot interpret their input.
@@ -86,7 +85,7 @@ impl GroupCoordinator {
     pub fn end_join(&mut self, conn: Conn, observed: &mut Observed<'_>) {
         if let Some((request, _)) = self.joins.remove(&conn) {
             self.report_deferred(observed);
-            observed.events.push(NodeEvent::Broker(BrokerEvent::JoinAnswered { request }));
+            observed.emit(BrokerEvent::JoinAnswered { request });
         }
     }
 
@@ -183,7 +182,7 @@ impl GroupCoordinator {
         }
         log.marked.clear();
         let groups = log.groups().collect();
-        observed.events.push(NodeEvent::Broker(BrokerEvent::GroupsLoaded { partition, groups }));
+        observed.emit(BrokerEvent::GroupsLoaded { partition, groups });
         self.logs.insert(number, log);
         self.loaded_at.insert(number, observed.now);
         Some(())

@@ -55,7 +55,7 @@ impl TransactionCoordinator {
                 return self.has_stored_state.then_some(());
             }
             let event = BrokerEvent::ProducerIdGenerated(body.producer_id.0);
-            observed.events.push(NodeEvent::Broker(event));
+            observed.emit(event);
         }
         Some(())
     }
@@ -65,7 +65,7 @@ impl TransactionCoordinator {
     }
 
     pub fn on_append(&mut self, batch: &Bytes, observed: &mut Observed<'_>) -> Option<()> {
-        let mut emit = |event| observed.events.push(NodeEvent::Broker(event));
+        let mut emit = |event| observed.emit(event);
         for (_, record) in decompress_records(batch).ok()? {
             let (id, next) = read_transaction_record(&record)?;
             let transactional_id = id.as_str().into();

@@ -12,7 +12,7 @@ use kraft::raft::RaftEvent;
 
 use super::metadata_changes::MetadataReplay;
 use super::metadata_log::MetadataLogCopy;
-use super::output::{Unreadable, emit, number_after};
+use super::unreadable::{Unreadable, number_after};
 use crate::observe::log_line::LogLine;
 use crate::observe::observer::Observed;
 use crate::observe::wire::KafkaMessage;
@@ -51,13 +51,13 @@ impl ControllerObserver {
         } else {
             return Ok(());
         };
-        emit(BrokerEvent::Controller(event), observed);
+        observed.emit(BrokerEvent::Controller(event));
         Ok(())
     }
 
     pub fn on_idle(&mut self, observed: &mut Observed<'_>) {
         for event in self.renewals.drain(..) {
-            emit(BrokerEvent::Controller(event), observed);
+            observed.emit(BrokerEvent::Controller(event));
         }
     }
 
@@ -80,7 +80,7 @@ impl ControllerObserver {
                 if response.error_code == error::NONE {
                     let offset = Offset(response.broker_epoch);
                     let event = ControllerEvent::WriteAnswered { api: api.name(), offset };
-                    emit(BrokerEvent::Controller(event), observed);
+                    observed.emit(BrokerEvent::Controller(event));
                 }
             }
             _ => {}
@@ -134,7 +134,7 @@ impl ControllerObserver {
                             && was.adding_replicas.iter().any(|id| !target.contains(id)));
                     let event =
                         ControllerEvent::ReassignmentAccepted { partition, is_contradicted };
-                    emit(BrokerEvent::Controller(event), observed);
+                    observed.emit(BrokerEvent::Controller(event));
                 }
             }
         }
@@ -147,7 +147,7 @@ impl ControllerObserver {
             Vec::new()
         });
         let epoch = ControllerEpoch(self.active_epoch.unwrap_or_default().0);
-        let emit = &mut |event| emit(event, observed);
+        let emit = &mut |event| observed.emit(event);
         // `partition-epoch-fencing` compares an accepted request with the state before the commit.
         for accepted in changes.extract_if(.., |change| {
             matches!(change, MetadataChange::Event(ControllerEvent::IsrAccepted { .. }))

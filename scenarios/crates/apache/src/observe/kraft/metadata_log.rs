@@ -1,12 +1,13 @@
 //! A copy of one process's `__cluster_metadata-0`, which follows the process's file operations.
 //! Each batch is read once, so later disk corruption is not mistaken for a truncation.
 
-use bytes::{Buf, Bytes};
+use bytes::Buf;
 use kafka_wire::id::Offset;
 use kraft::raft::{EncodedBatch, OffsetAndEpoch, RaftSnapshot, ReplicaKey, VoterSet, read_voters};
 use machine::DiskContents;
 
-use super::output::Unreadable;
+use super::unreadable::Unreadable;
+use crate::observe::observer::read_from;
 
 #[derive(Default)]
 pub struct MetadataLogCopy {
@@ -78,7 +79,7 @@ impl MetadataLogCopy {
         segment: &str,
         disk: &dyn DiskContents,
     ) -> Result<Vec<EncodedBatch>, Unreadable> {
-        let mut bytes = read_from(segment, self.segment_size(segment), disk);
+        let mut bytes = read_from(disk, segment, self.segment_size(segment));
         let batches = std::iter::from_fn(|| EncodedBatch::split_from(&mut bytes)).collect();
         // Only an incomplete batch may remain. A batch's length follows its 8-byte base offset.
         let length = bytes.try_get_i64().and_then(|_| bytes.try_get_u32());
@@ -113,7 +114,7 @@ impl MetadataLogCopy {
         path: &str,
         disk: &dyn DiskContents,
     ) -> Result<(), Unreadable> {
-        let snapshot = RaftSnapshot::read(id, read_from(path, 0, disk));
+        let snapshot = RaftSnapshot::read(id, read_from(disk, path, 0));
         let snapshot = snapshot.ok_or_else(|| Unreadable::File(path.to_owned()))?;
         if id > self.end() {
             self.batches.clear();
@@ -123,10 +124,4 @@ impl MetadataLogCopy {
         }
         Ok(())
     }
-}
-
-/// The rest of a file, which is empty if the file does not exist.
-pub fn read_from(path: &str, position: u64, disk: &dyn DiskContents) -> Bytes {
-    let length = disk.file_len(path).unwrap_or(0).saturating_sub(position);
-    disk.bytes(path, position, length as usize).unwrap_or_default()
 }

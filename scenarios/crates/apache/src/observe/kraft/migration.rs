@@ -5,7 +5,7 @@ use broker::event::BrokerEvent;
 use broker::migration_event::{DriverState, MigrationEvent};
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch};
 
-use super::output::{Unreadable, emit, number_after};
+use super::unreadable::{Unreadable, number_after};
 use crate::observe::log_line::LogLine;
 use crate::observe::observer::Observed;
 
@@ -32,7 +32,7 @@ impl MigrationObserver {
             None
         };
         if let Some(event) = event {
-            emit(BrokerEvent::Migration(event), observed);
+            observed.emit(BrokerEvent::Migration(event));
         }
         Ok(())
     }

@@ -5,10 +5,10 @@ mod controller;
 mod metadata_changes;
 mod metadata_log;
 mod migration;
-mod output;
 mod replica;
 #[cfg(test)]
 mod tests;
+mod unreadable;
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,6 @@ use super::observer::{Observed, Observer, Role};
 use super::wire::KafkaMessage;
 use controller::ControllerObserver;
 use migration::MigrationObserver;
-use output::emit;
 use replica::ReplicaObserver;
 
 /// `metadata-image-matches-log` is missing because a process does not reveal its metadata image.
@@ -57,6 +56,8 @@ const INVARIANTS: &[&str] = &[
     "broker-epochs",
     "bootstrap-records-once",
     "admin-command-takes-effect",
+    "admin-operation-completes",
+    "preferred-leader-returns",
     "migration-copies-everything",
     "dual-write-keeps-up",
     "finalized-after-brokers",
@@ -93,7 +94,7 @@ impl KRaftProcess {
                 (RaftEvent::HighWatermarkMoved(offset), Some(controller)) => {
                     controller.commit(*offset, self.replica.log(), observed);
                 }
-                _ => emit(BrokerEvent::Raft(event), observed),
+                _ => observed.emit(BrokerEvent::Raft(event)),
             }
         }
     }

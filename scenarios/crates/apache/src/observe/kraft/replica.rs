@@ -18,10 +18,10 @@ use kraft::raft::{
 use machine::{DiskContents, Duration, WallTime};
 use process::Activity;
 
-use super::metadata_log::{MetadataLogCopy, read_from};
-use super::output::{Unreadable, number_after};
+use super::metadata_log::MetadataLogCopy;
+use super::unreadable::{Unreadable, number_after};
 use crate::observe::log_line::LogLine;
-use crate::observe::observer::Observed;
+use crate::observe::observer::{Observed, read_from};
 use crate::observe::wire::KafkaMessage;
 
 /// How the names of the `EpochState` classes start.
@@ -139,7 +139,7 @@ impl ReplicaObserver {
     fn file_completed(&mut self, path: &str, disk: &dyn DiskContents) -> Result<(), Unreadable> {
         let Some(name) = self.file_name(path) else { return Ok(()) };
         if name == QUORUM_STATE_FILE {
-            let election = ElectionState::from_json(&read_from(path, 0, disk));
+            let election = ElectionState::from_json(&read_from(disk, path, 0));
             self.election = election.ok_or_else(|| Unreadable::File(path.to_owned()))?;
         } else if let Some(id) = RaftSnapshot::id_of(name) {
             let is_fetched = id > self.log.end();
@@ -225,7 +225,7 @@ impl ReplicaObserver {
 
     fn recover(&mut self, disk: &dyn DiskContents) -> Result<(), Unreadable> {
         let path = format!("{}/meta.properties", machine::parent_dir(&self.dir));
-        let properties = read_from(&path, 0, disk);
+        let properties = read_from(disk, &path, 0);
         let properties = String::from_utf8_lossy(&properties);
         let id = properties.lines().find_map(|line| line.strip_prefix("directory.id="));
         self.directory_id =

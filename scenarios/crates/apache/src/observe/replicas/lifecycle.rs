@@ -10,9 +10,8 @@ use machine::DiskError;
 use process::Activity;
 
 use super::control_requests;
-use super::emit::Emit;
-use super::text::value_after;
 use crate::observe::observer::Observed;
+use crate::observe::text::value_after;
 use crate::observe::wire::KafkaMessage;
 
 /// The type of an UpdateMetadata request that lists all topics (KIP-866).

@@ -6,12 +6,11 @@ use broker::event::{BrokerEvent, RecoveredLog};
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::DiskContents;
 
-use super::emit::Emit;
 use super::files;
 use super::log::Log;
 use super::partition::Partition;
-use super::text::value_after;
 use crate::observe::observer::Observed;
+use crate::observe::text::value_after;
 
 pub struct LogLoader {
     clean_shutdown: bool,

@@ -10,10 +10,9 @@ use kafka_wire::record_batch::{EndTransactionMarker, split_batches};
 use machine::DiskContents;
 
 use super::batches::{BatchSplitter, TrackedBatch, is_tracked_whole};
-use super::emit::Emit;
 use super::files;
-use super::text::value_after;
 use crate::observe::observer::Observed;
+use crate::observe::text::value_after;
 
 pub struct Log {
     pub partition: TopicPartition,

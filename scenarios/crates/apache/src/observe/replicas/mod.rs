@@ -12,7 +12,6 @@
 mod batches;
 mod configs;
 mod control_requests;
-mod emit;
 mod files;
 mod lifecycle;
 mod loader;
@@ -21,7 +20,6 @@ mod partition;
 mod replica_manager;
 #[cfg(test)]
 mod tests;
-mod text;
 
 use std::collections::BTreeMap;
 
@@ -103,7 +101,7 @@ impl Observer for ReplicaObserver {
         let Some((lifecycle, replicas)) = self.processes.get_mut(cx.node) else { return };
         // Classes move between packages when they are rewritten in Java.
         let class = line.logger.rsplit('.').next().unwrap_or_default();
-        let (_, text) = text::split_context(line.message);
+        let (_, text) = super::text::split_context(line.message);
         if lifecycle.on_log_message(class, text, config, cx).is_none()
             || replicas.on_log_line(class, line, cx).is_none()
         {

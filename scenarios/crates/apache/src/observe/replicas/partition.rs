@@ -8,11 +8,10 @@ use broker::event::BrokerEvent;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, Uuid};
 use machine::{Duration, Instant};
 
-use super::emit::Emit;
 use super::log::Log;
-use super::text::{brokers_after, value_after};
 use crate::distribution::ExactVersion;
 use crate::observe::observer::Observed;
+use crate::observe::text::{brokers_after, value_after};
 
 /// Earlier leaders write the ISR to ZooKeeper while they hold the partition's lock (KIP-497).
 const ALTER_PARTITION_SINCE: ExactVersion = ExactVersion([2, 7, 0]);

@@ -17,15 +17,14 @@ use process::Activity;
 
 use super::batches::BatchSplitter;
 use super::configs::LoggedConfigs;
-use super::emit::Emit;
 use super::files;
 use super::loader::LogLoader;
 use super::log::Log;
 use super::partition::{Partition, RequestedState};
-use super::text::{split_context, value_after};
 use crate::distribution::ExactVersion;
 use crate::observe::log_line::LogLine;
 use crate::observe::observer::Observed;
+use crate::observe::text::{split_context, value_after};
 use crate::observe::wire::KafkaMessage;
 
 const METADATA_TOPIC: &str = "__cluster_metadata";

@@ -15,7 +15,6 @@ use zookeeper::wire::client::{
     Response, WatcherEvent, error_code, xid,
 };
 
-use super::emit::Emit;
 use crate::observe::observer::Observed;
 
 /// The length and the protocol version of a `ConnectRequest`. No Kafka request starts like this.

@@ -14,7 +14,6 @@ use zookeeper::jute::Malformed;
 use zookeeper::wire::client::{MultiResult, Request, Response, error_code};
 
 use super::broker_session::{HANDSHAKE_PREFIX, ZkConnection};
-use super::emit::Emit;
 use super::text::{address_of, number_after};
 use crate::observe::log_line::LogLine;
 use crate::observe::observer::Observed;

@@ -10,9 +10,8 @@ use zookeeper::id::{Epoch, SessionId, Zxid};
 use zookeeper::persistence::read_payloads;
 use zookeeper::txn::{Txn, TxnLogEntry};
 
-use super::emit::Emit;
 use super::text::zxid_after;
-use crate::observe::observer::Observed;
+use crate::observe::observer::{Observed, read_from};
 
 const LOG_HEADER_LEN: u64 = 16;
 /// The checksum, the length and the end marker of a log entry.
@@ -145,23 +144,18 @@ pub fn is_log(path: &str) -> bool {
 pub fn complete_snapshot(path: &str, cx: &Observed<'_>) -> Option<Zxid> {
     let zxid = zxid_after(path, "/version-2/snapshot.").filter(|_| !path.ends_with(".tmp"))?;
     let offset = cx.disk.file_len(path)?.checked_sub(SNAPSHOT_END.len() as u64)?;
-    (read_from(path, offset, cx) == SNAPSHOT_END).then_some(zxid)
+    (read_from(cx.disk, path, offset) == SNAPSHOT_END).then_some(zxid)
 }
 
 pub fn read_epoch(path: &str, cx: &Observed<'_>) -> Option<Epoch> {
-    str::from_utf8(&read_from(path, 0, cx)).ok()?.trim().parse().ok().map(Epoch)
-}
-
-fn read_from(path: &str, offset: u64, cx: &Observed<'_>) -> bytes::Bytes {
-    let length = cx.disk.file_len(path).unwrap_or(0).saturating_sub(offset);
-    cx.disk.bytes(path, offset, length as usize).unwrap_or_default()
+    str::from_utf8(&read_from(cx.disk, path, 0)).ok()?.trim().parse().ok().map(Epoch)
 }
 
 /// The complete entries from `offset` on, each with its end offset.
 fn read_log(path: &str, mut offset: u64, cx: &mut Observed<'_>) -> Vec<(u64, Arc<TxnLogEntry>)> {
     let header = cx.disk.bytes(path, 0, LOG_HEADER_LEN as usize).unwrap_or_default();
     let mut entries = Vec::new();
-    for payload in read_payloads(&[header, read_from(path, offset, cx)].concat()) {
+    for payload in read_payloads(&[header, read_from(cx.disk, path, offset)].concat()) {
         offset += payload.len() as u64 + ENTRY_OVERHEAD;
         match TxnLogEntry::decode(payload) {
             Ok(record) => entries.push((offset, normalise(record.into()))),

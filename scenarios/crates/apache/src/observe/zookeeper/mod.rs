@@ -3,7 +3,6 @@
 mod broker_session;
 mod controller;
 mod database;
-mod emit;
 mod quorum_peer;
 mod session_tracker;
 #[cfg(test)]

@@ -18,7 +18,6 @@ use zookeeper::txn::{Txn, TxnLogEntry};
 use zookeeper::wire::quorum_packet::{QuorumPacket, QuorumPacketStream};
 
 use super::database::{self, Database, UNKNOWN_TREE};
-use super::emit::Emit;
 use super::session_tracker::SessionTracker;
 use super::text::{address_of, number_after, session_in, zxid_after};
 use crate::observe::log_line::LogLine;

@@ -8,7 +8,6 @@ use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::SessionId;
 use zookeeper::wire::client::{ConnectRequest, ConnectResponse, MAX_REQUEST_FRAME};
 
-use super::emit::Emit;
 use crate::observe::observer::Observed;
 
 struct ServerCnxn {

@@ -1,16 +1,7 @@
-//! The two results of observing a KRaft process: events, and gaps in the evidence.
+//! Evidence from a KRaft process that cannot be interpreted.
 
 use std::fmt;
 use std::str::FromStr;
-
-use broker::event::BrokerEvent;
-use history::NodeEvent;
-
-use crate::observe::observer::Observed;
-
-pub fn emit(event: BrokerEvent, observed: &mut Observed<'_>) {
-    observed.events.push(NodeEvent::Broker(event));
-}
 
 /// Evidence that cannot be interpreted.
 #[derive(Debug)]
