@@ -24,8 +24,6 @@ use crate::{os, procfs};
 const PROCESS_ID: i64 = 5_000_000;
 /// The request limit for one step. A JVM makes some 50,000 requests to start a broker.
 const REQUESTS_MAX: u32 = 2_000_000;
-/// As on Linux, a timeout ends slightly late.
-const TIMER_SLACK_US: i64 = 50;
 
 /// Why a hosted process has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -270,7 +268,7 @@ impl BlockedCall {
             Err(CallError::Blocked(wait)) => {
                 self.wait = wait;
                 if let Wait::Readiness { timeout_ms: timeout_ms @ 0.. } = wait {
-                    let deadline_us = now_us + i64::from(timeout_ms) * 1_000 + TIMER_SLACK_US;
+                    let deadline_us = now_us + with_timer_slack(i64::from(timeout_ms) * 1_000);
                     self.deadline_us = self.deadline_us.min(deadline_us);
                 }
                 return Ok(None);
@@ -286,4 +284,10 @@ impl BlockedCall {
         }
         Ok(Some(result))
     }
+}
+
+/// Linux ends a poll up to 0.1 % late (`select_estimate_accuracy`). Kafka's clients rely on this:
+/// they poll for exactly a request's timeout, and poll again unless more time than that has passed.
+fn with_timer_slack(timeout_us: i64) -> i64 {
+    timeout_us + (timeout_us / 1_000).clamp(50, 100_000)
 }
