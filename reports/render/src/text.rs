@@ -6,8 +6,8 @@ use std::cmp::Reverse;
 use report::diagnosis::{Diagnosis, Subject};
 use report::known::UNEXPLAINED;
 use report::run::{
-    AllowedMetadataLoss, ClientSummary, ExemptPeriod, Expectation, ExpectationStatus,
-    InvariantResults, Outage, ReaderSummary, Run, Verdict, Violation, Work,
+    AllowedMetadataLoss, ClientSummary, ExemptPeriod, Expectation, ExpectationStatus, Outage,
+    ReaderSummary, Run, Verdict, Violation, Work,
 };
 use report::run_data;
 use report::style::{
@@ -76,7 +76,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
     writer.list("Partitions", &impact::partition_lines(run));
     writer.losses();
     writer.main_diagnosis();
-    writer.list("Invariants", &invariant_lines(&run.invariants));
+    writer.list("Invariants", &invariant_lines(run));
     for (title, lines) in exemption_sections(run, true) {
         writer.list(title, &lines);
     }
@@ -554,12 +554,18 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
 
 /// Formats one line per kind of result (held, violated, etc.), with the count and names of its
 /// invariants.
-fn invariant_lines(results: &InvariantResults) -> Vec<String> {
+fn invariant_lines(run: &Run) -> Vec<String> {
+    let results = &run.invariants;
+    let not_evaluated = if run.apache.is_some() {
+        "not evaluated (precondition never met, or not observable on this engine)"
+    } else {
+        "not evaluated (precondition never met)"
+    };
     let groups = [
         ("violated", &results.violated),
         ("held", &results.held),
         ("partly evaluated", &results.partly_evaluated),
-        ("not evaluated (precondition never met)", &results.not_evaluated),
+        (not_evaluated, &results.not_evaluated),
     ];
     let groups = groups.into_iter().filter(|(_, names)| !names.is_empty());
     groups

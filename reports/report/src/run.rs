@@ -178,7 +178,7 @@ pub struct InvariantResults {
     /// loss.
     pub violated: Vec<&'static str>,
     /// Invariants whose precondition was never met, for example because the run had no
-    /// transactions, no election or no ZooKeeper.
+    /// transactions, no election or no ZooKeeper, and those that the engine cannot observe.
     pub not_evaluated: Vec<&'static str>,
 }
 

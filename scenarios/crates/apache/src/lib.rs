@@ -4,6 +4,8 @@
 //! them with the configuration of a [`cluster::Cluster`], and can kill, pause, wipe and partition
 //! its nodes. All processes and files live in a [`Sandbox`], which cleans them up however this
 //! program exits.
+//!
+//! [`engine`] runs the same JARs inside the simulated world instead, replayable by seed.
 
 pub mod clients;
 mod distribution;

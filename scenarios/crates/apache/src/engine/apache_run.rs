@@ -11,8 +11,7 @@ use kafka_client::{Client, ClientKind};
 use machine::Instant;
 use report::apache_build::ApacheBuild;
 use report::not_simulated::NotSimulated;
-use report::run::{InconclusiveKind, Run};
-use report::time::Micros;
+use report::run::Run;
 use runner::external::{ExternalProcess, ExternalRun, Program};
 use scenario::plan::Plan;
 
@@ -23,9 +22,6 @@ use super::run_state::RunState;
 use super::{launch, support};
 use crate::error::LaunchError;
 
-/// Later gaps are usually consequences of the first ones.
-const REPORTED_GAPS_MAX: usize = 3;
-
 pub struct ApacheRun {
     state: Rc<RefCell<RunState>>,
     build: Option<ApacheBuild>,
@@ -35,7 +31,9 @@ impl ApacheRun {
     pub fn new(installation: Arc<Installation>, plan: &Plan, cluster: &Cluster) -> Self {
         let mut state = RunState::new(installation, plan, cluster);
         let prepared = prepare(&mut state, plan);
-        state.failure = prepared.as_ref().err().map(|error| (Instant::ZERO, error.message.clone()));
+        if let Err(error) = &prepared {
+            state.fail(Instant::ZERO, error.message.clone());
+        }
         Self { state: Rc::new(RefCell::new(state)), build: prepared.ok() }
     }
 }
@@ -75,14 +73,8 @@ impl ExternalRun for ApacheRun {
         run.remarks.extend(state.remarks.iter().cloned());
         update_not_simulated(run, &state.cluster);
         run.not_simulated.extend(state.replaced_zookeeper.take());
-        state.gaps.dedup();
-        for gap in state.gaps.iter().take(REPORTED_GAPS_MAX) {
-            run.inconclusive_reasons.push(InconclusiveKind::RealCluster.with(gap.clone()));
-        }
-        if let Some((at, message)) = &state.failure {
-            run.violations.retain(|violation| violation.at.micros() < at.as_micros());
-            run.expectations.clear();
-            run.inconclusive_reasons = vec![InconclusiveKind::RealCluster.with(message.clone())];
+        if let Some(doubt) = &state.doubt {
+            doubt.apply_to(run);
         }
     }
 }

@@ -9,6 +9,7 @@ use process::Activity;
 use process::hosted::{HostedProcess, Termination};
 use runner::external::Program;
 
+use super::doubt::Doubt;
 use super::run_state::RunState;
 use crate::distribution::ExactVersion;
 use crate::observe::log_line::{LastError, LogLine};
@@ -62,7 +63,7 @@ impl JavaProcess {
 
     fn step(&mut self, input: Input, cx: &mut Context<'_, NodeEvent>) -> Result<(), Termination> {
         let run = &mut *self.run.borrow_mut();
-        if run.failure.is_some() {
+        if run.has_failed {
             return Err(Termination::Escaped("was stopped, because the engine failed".to_owned()));
         }
         let Self { process, monitor, .. } = self;
@@ -98,7 +99,7 @@ impl Machine for JavaProcess {
             Err(Termination::Escaped(reason)) => {
                 let message = format!("the JVM of {} {reason}", self.monitor.node);
                 cx.exit(1, &message);
-                self.run.borrow_mut().failure.get_or_insert((cx.now(), message));
+                self.run.borrow_mut().fail(cx.now(), message);
             }
         }
     }
@@ -142,6 +143,7 @@ impl Monitor {
             _ => {}
         }
         let messages = self.connections.messages(activity);
+        let mut gaps = Vec::new();
         let mut observed = Observed {
             node: &self.node,
             role: &self.program,
@@ -150,12 +152,16 @@ impl Monitor {
             wall_time,
             disk,
             events: &mut self.events,
-            gaps: &mut run.gaps,
+            gaps: &mut gaps,
         };
         for observer in &mut run.observers {
             observer.on_activity(activity, &mut observed);
             log_line.iter().for_each(|line| observer.on_log_line(line, &mut observed));
             messages.iter().for_each(|message| observer.on_message(message, &mut observed));
+        }
+        if let (None, Some(gap)) = (&run.doubt, gaps.first()) {
+            let reason = format!("{} could not be observed: {gap}", self.node);
+            run.doubt = Some(Doubt { since: now, reason });
         }
     }
 

@@ -5,6 +5,7 @@
 
 mod admin_tool;
 mod apache_run;
+mod doubt;
 mod installation;
 mod java_process;
 mod jvm;

@@ -16,6 +16,7 @@ use report::not_simulated::NotSimulated;
 use runner::external::Program;
 use scenario::plan::Plan;
 
+use super::doubt::Doubt;
 use super::installation::{Installation, initial_release};
 use super::launch::{ClusterSetup, Launch, SETTINGS_FILE};
 use super::support;
@@ -27,10 +28,9 @@ pub struct RunState {
     pub installation: Arc<Installation>,
     pub cluster: Cluster,
     pub observers: Vec<Box<dyn Observer>>,
-    /// Activity that the observers could not interpret.
-    pub gaps: Vec<String>,
-    /// When and why the engine itself failed. Nothing that follows is Kafka's behaviour.
-    pub failure: Option<(Instant, String)>,
+    pub doubt: Option<Doubt>,
+    /// Whether a process could not be simulated, which stops all other processes too.
+    pub has_failed: bool,
     /// Set if the release's own ZooKeeper is not the version that the scenario has.
     pub replaced_zookeeper: Option<NotSimulated>,
     pub setup: ClusterSetup,
@@ -49,8 +49,8 @@ impl RunState {
             installation,
             cluster: cluster.clone(),
             observers: crate::observe::observers(),
-            gaps: Vec::new(),
-            failure: None,
+            doubt: None,
+            has_failed: false,
             setup: ClusterSetup {
                 generated_id: None,
                 has_transaction_version_1: support::needs_transaction_version_1(plan, cluster),
@@ -63,6 +63,11 @@ impl RunState {
             attributes: BTreeMap::new(),
             processes_started: 0,
         }
+    }
+
+    pub fn fail(&mut self, since: Instant, reason: String) {
+        self.has_failed = true;
+        self.doubt.get_or_insert(Doubt { since, reason });
     }
 
     /// Starts a node's JVM, and returns it with its Kafka release.
