@@ -450,12 +450,14 @@ impl KafkaState {
             BrokerEvent::Session(..)
             | BrokerEvent::LogsLoaded { .. }
             | BrokerEvent::StartupFailed(..)
-            | BrokerEvent::Registered { .. }
-            | BrokerEvent::Serving
             | BrokerEvent::ShuttingDown { .. }
             | BrokerEvent::ControlledShutdownDone { .. }
             | BrokerEvent::HandlersExhausted { .. }
             | BrokerEvent::HandlersAvailable => self.on_lifecycle_event(by, event),
+            BrokerEvent::Registered { .. } | BrokerEvent::Serving => {
+                self.on_lifecycle_event(by, event);
+                self.confirm_early_leader(by);
+            }
             BrokerEvent::TopicUnlisted(..)
             | BrokerEvent::ControllerElected { .. }
             | BrokerEvent::ControllerResigned { .. }
@@ -554,7 +556,11 @@ impl KafkaState {
             let leader = self.broker_by_id(state.leader)?;
             let replica = partition.replica(leader)?;
             let leads = replica.role == ReplicaRole::Leading && replica.epoch == state.leader_epoch;
-            leads.then_some((leader, replica.high_watermark))
+            // A real KRaft broker takes its previous process's roles while its registration is
+            // being rejected. It accepts no connections in that state.
+            let has_joined =
+                self.broker(leader).broker_epoch.is_some() || self.broker(leader).is_serving;
+            (leads && has_joined).then_some((leader, replica.high_watermark))
         });
         let partition = &mut self.partitions[key.index()];
         let before =
@@ -578,6 +584,18 @@ impl KafkaState {
             self.record_losses(key, leader, lost);
             let lost = self.partitions[key.index()].advance_committed(leader, high_watermark);
             self.record_losses(key, leader, lost);
+        }
+    }
+
+    /// Confirms a broker as the leader where it took that role before it joined the cluster.
+    #[cold]
+    fn confirm_early_leader(&mut self, broker: BrokerKey) {
+        for key in self.partition_keys() {
+            let partition = self.partition(key);
+            let role = partition.replica(broker).map(|replica| replica.role);
+            if partition.confirmed_leader.is_none() && role == Some(ReplicaRole::Leading) {
+                self.update_confirmed_leader(key);
+            }
         }
     }
 

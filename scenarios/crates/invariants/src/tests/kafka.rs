@@ -89,10 +89,25 @@ fn disk_loss_on_the_last_in_sync_replica_is_a_permitted_loss() {
     kafka.kill_broker(1);
     kafka.set_partition_state(-1, 1, &[1]);
     kafka.restart_broker(1, 4);
+    kafka.broker_event(1, BrokerEvent::Registered { epoch: BrokerEpoch(101) });
     kafka.elect(1, 2, &[1]);
     kafka.expect(&[]);
     kafka.expect_losses(&[("committed-record-lost", LossCause::LastReplica, 1)]);
     assert!(LossCause::LastReplica.is_allowed_by(LossCause::LostDiskData));
+}
+
+#[test]
+fn a_restarted_leader_without_its_records_loses_them_only_if_it_joins_the_cluster() {
+    for joins in [BrokerEvent::Registered { epoch: BrokerEpoch(101) }, BrokerEvent::Serving] {
+        let mut kafka = InvariantHarness::kafka_with_records(3);
+        kafka.state.disk_damaged(broker(1), DiskDamage::PowerLoss, "");
+        kafka.kill_broker(1);
+        kafka.restart_broker(1, 1);
+        kafka.become_leader(1, 0, &[1, 2, 3]);
+        assert!(kafka.state.kafka.losses().is_empty());
+        kafka.broker_event(1, joins);
+        assert_eq!(kafka.state.kafka.losses()[0].records, 2);
+    }
 }
 
 #[test]
@@ -120,6 +135,7 @@ fn the_revived_records_exemption_covers_only_the_revived_records() {
         kafka.state.disk_damaged(broker(1), DiskDamage::PowerLoss, "");
         kafka.kill_broker(1);
         kafka.restart_broker(1, 2);
+        kafka.broker_event(1, BrokerEvent::Registered { epoch: BrokerEpoch(101) });
         kafka.elect(1, 1, &[1, 2, 3]);
         kafka.truncate(3, 3, kept_by_follower);
         kafka.failures.clear();
