@@ -161,8 +161,9 @@ fn a_run_continues_after_a_known_issue_that_loses_data() {
         steps = [
           { at = "10s", do = "reassign-partitions", topic = "scratch", replicas = [[1, 2]] },
           { at = "14s", do = "stop", nodes = "kafka-2" },
-          { at = "17s", do = "stop", nodes = "kafka-1" },
-          { at = "22s", do = "reassign-partitions", topic = "scratch", replicas = [[1, 3]], admin-client = true },
+          { at = "17s", do = "partition", from = "kafka-3", to = "kafka-1" },
+          { at = "18s", do = "reassign-partitions", topic = "scratch", replicas = [[1, 3]], admin-client = true },
+          { at = "22s", do = "kill", nodes = "kafka-1" },
           { at = "40s", do = "kill", nodes = "kafka-4" },
         ]
         [expect]

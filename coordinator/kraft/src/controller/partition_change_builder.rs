@@ -83,7 +83,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// Whether the election would choose a broker that is not a replica yet. Kafka's
-    /// `LeaderAcceptor` throws an exception for such a broker, in `PartitionRegistration.directory`.
+    /// `LeaderAcceptor` throws for such a broker, in `PartitionRegistration.directory`.
     pub fn would_elect_new_replica(&mut self) -> bool {
         let requested = self.target.clone();
         self.prepare_election();
