@@ -7,6 +7,9 @@ import java.util.*;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -167,6 +170,15 @@ public class Clients {
             + (isSimulated() ? System.getProperty(PROCESS_NUMBER) : ProcessHandle.current().pid());
         final KafkaProducer<String, String> producer;
         final Map<String, Long> tombstoneTimes = new HashMap<>();
+        final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor(task -> {
+            var thread = new Thread(task, "blocking-monitor");
+            thread.setDaemon(true);
+            return thread;
+        });
+        /** Guarded by {@code this}. */
+        boolean isAwaitingMetadata;
+        /** Set if the last wait for metadata timed out, which fails the records that needed it. */
+        TimeoutException metadataTimeout;
         long records;
         int nextPartition;
         long transactions;
@@ -216,12 +228,30 @@ public class Clients {
             if (SETTINGS.containsKey("partition")) {
                 return new TopicPartition(topic, (int) number("partition", 0));
             }
-            retry(() -> {
+            // A producer that reaches no broker discards its metadata (KIP-899), and blocks here.
+            setAwaitingMetadata(true);
+            timer.schedule(this::reportIfBlocked, 10, TimeUnit.MILLISECONDS);
+            metadataTimeout = null;
+            try {
                 if (nextPartition >= producer.partitionsFor(topic).size()) {
                     nextPartition = 0;
                 }
-            });
+            } catch (TimeoutException e) {
+                metadataTimeout = e;
+                nextPartition = 0;
+            }
+            setAwaitingMetadata(false);
             return new TopicPartition(topic, nextPartition++);
+        }
+
+        synchronized void setAwaitingMetadata(boolean isAwaiting) {
+            isAwaitingMetadata = isAwaiting;
+        }
+
+        synchronized void reportIfBlocked() {
+            if (isAwaitingMetadata) {
+                emit("blocked");
+            }
         }
 
         void send(TopicPartition partition) {
@@ -252,6 +282,10 @@ public class Clients {
                 }
             };
             emit("sent", partition, index, record);
+            if (metadataTimeout != null) {
+                callback.onCompletion(null, metadataTimeout);
+                return;
+            }
             try {
                 int number = partition.partition();
                 producer.send(new ProducerRecord<>(topic, number, timestamp, key, value), callback);
