@@ -449,7 +449,14 @@ impl<'r> TextReport<'r> {
 
     fn confirm(&mut self) {
         if let Some(command) = &self.run.confirm {
-            self.heading("Confirm on real Kafka", "requires Java");
+            self.heading(
+                if self.run.apache.is_some() {
+                    "Confirm from a cold start"
+                } else {
+                    "Confirm on real Kafka"
+                },
+                "requires Java",
+            );
             self.text.push_str(&format!("  {command}\n"));
         }
     }

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
+use crate::not_simulated::NotSimulated;
+
 /// Everything besides the scenario and the seed that a replay on the Apache engine depends on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ApacheBuild {
@@ -11,6 +13,9 @@ pub struct ApacheBuild {
     pub kafka: String,
     /// A checksum of that release's jars and any patched jars, as 8 hex digits.
     pub jars: String,
+    /// Whether some classes were replaced with `--jars`.
+    #[serde(rename = "patched")]
+    pub is_patched: bool,
     /// The JDK's `java.runtime.version`.
     pub java: String,
     /// Whether each process started a new JVM, instead of copying a warmed-up one.
@@ -18,10 +23,26 @@ pub struct ApacheBuild {
     pub is_cold_start: bool,
 }
 
+impl ApacheBuild {
+    /// Whether this code has a feature that the model lacks.
+    pub fn simulates(&self, limit: &NotSimulated) -> bool {
+        use NotSimulated::*;
+        match limit {
+            Version { software, version, .. } => software == "Kafka" && *version == self.kafka,
+            ReplicationThrottles { .. }
+            | ClientQuotas { .. }
+            | TimestampLimits { .. }
+            | OtherFeatures => true,
+            _ => false,
+        }
+    }
+}
+
 impl fmt::Display for ApacheBuild {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { kafka, jars, java, is_cold_start } = self;
+        let Self { kafka, jars, is_patched, java, is_cold_start } = self;
+        let patched = if *is_patched { "patched " } else { "" };
         let start = if *is_cold_start { ", cold start" } else { "" };
-        write!(f, "Apache Kafka {kafka}, jars {jars}, Java {java}{start}")
+        write!(f, "Apache Kafka {kafka}, {patched}jars {jars}, Java {java}{start}")
     }
 }

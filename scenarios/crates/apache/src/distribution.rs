@@ -21,6 +21,8 @@ impl ExactVersion {
     /// The oldest supported release. Earlier clients lack APIs that we need, and their ZooKeeper
     /// client cannot resolve addresses on Java 14 or later (ZOOKEEPER-3779).
     pub const OLDEST: Self = Self([2, 5, 0]);
+    /// The oldest release that the Apache engine can format and observe in KRaft mode.
+    pub const OLDEST_KRAFT: Self = Self([3, 9, 0]);
     /// The first release that rejects segment sizes below 1 MiB (KIP-1030).
     pub const LARGE_SEGMENTS: Self = Self([4, 0, 0]);
 
@@ -122,13 +124,20 @@ impl Distribution {
     /// Loads classes from the jars in `directory` first, so that they override the release's.
     ///
     /// # Errors
-    /// The directory cannot be read, or contains no jar.
-    pub fn prefer_jars_in(&mut self, directory: &Path) -> Result<(), LaunchError> {
+    /// The directory cannot be read, a jar is invalid, or no jar replaces a class.
+    pub fn prefer_jars_in(
+        &mut self,
+        directory: &Path,
+        sandbox: &Sandbox,
+    ) -> Result<(), LaunchError> {
         let help = "pass a directory with patched jars, or the `libs` directory of a Kafka build";
         let failed = |why| LaunchError::new(format!("`{}`: {why}", directory.display()), help);
         let jars = jars_in(directory).map_err(|error| failed(error.to_string()))?;
-        if jars.is_empty() {
-            return Err(failed("no jars found".to_owned()));
+        let mut checker = self.clone();
+        checker.add_class("CheckJars", include_str!("java/CheckJars.java"), sandbox)?;
+        let output = run(checker.java(sandbox).arg("CheckJars").args(&jars), "java", INSTALL_JAVA)?;
+        if !output.status.success() {
+            return Err(failed(String::from_utf8_lossy(&output.stdout).into_owned()));
         }
         self.classpath.splice(0..0, jars);
         Ok(())

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use apache::EngineOptions;
 use clap::{Args, ValueEnum, ValueHint};
-use report::apache_build::ApacheBuild;
+use cluster::Cluster;
 use runner::Engine;
-use scenario::ScenarioError;
+use scenario::{Scenario, ScenarioError};
 
 use crate::options::RequestedKafka;
 
@@ -36,13 +36,15 @@ pub struct EngineArgs {
 }
 
 impl EngineArgs {
-    /// `saved` describes a saved run, and provides the defaults.
+    /// A saved run provides the defaults.
     pub fn create(
         &self,
         kafka: Option<&RequestedKafka>,
-        saved: Option<&ApacheBuild>,
+        scenario: &Scenario,
+        cluster: &Cluster,
     ) -> Result<Engine, ScenarioError> {
-        let is_apache = self.engine.map_or(saved.is_some(), |name| name == EngineName::Apache);
+        let is_apache =
+            self.engine.map_or(scenario.apache.is_some(), |name| name == EngineName::Apache);
         if !is_apache {
             if self.jars.is_some() || self.cold_start {
                 let message = "--jars and --cold-start do not apply to the model";
@@ -56,7 +58,7 @@ impl EngineArgs {
             is_cold_start: self.cold_start,
             trace_directory: std::env::var_os(TRACE_VARIABLE).map(PathBuf::from),
         };
-        Ok(apache::engine(options.or_saved(saved))?)
+        Ok(apache::engine(options.for_scenario(scenario, cluster)?)?)
     }
 
     /// Formats these options as shell arguments, using `quote` for paths.

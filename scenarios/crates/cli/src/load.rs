@@ -51,7 +51,10 @@ impl LoadedScenario {
 
     /// The settings in the input files that are not simulated in any run of this scenario.
     pub fn settings_not_simulated(&self) -> impl Iterator<Item = NotSimulated> {
-        self.scenario.not_simulated(&self.cluster).into_iter().filter(NotSimulated::is_setting)
+        let applies = |limit: &NotSimulated| {
+            limit.is_setting() && !self.apache.as_ref().is_some_and(|build| build.simulates(limit))
+        };
+        self.scenario.not_simulated(&self.cluster).into_iter().filter(applies)
     }
 
     /// Warns about [`Self::settings_not_simulated`], for output that does not include a per-run
@@ -296,7 +299,7 @@ impl TargetArgs {
         let mut versions = self.kafka_versions.iter();
         let kafka = versions.find(|given| Some(given.variant) == loaded.kafka_variant);
         let saved = loaded.scenario.apache.as_ref();
-        loaded.engine = self.engine.create(kafka, saved)?;
+        loaded.engine = self.engine.create(kafka, &loaded.scenario, &loaded.cluster)?;
         if loaded.engine.is_model() {
             return Ok(());
         }
@@ -306,7 +309,7 @@ impl TargetArgs {
             && saved != now
         {
             terminal::print_warning(&format!(
-                "{} may not replay exactly\n  saved with: {saved}\n  running on: {now}",
+                "{} may not replay exactly. It was saved with {saved}. It now runs on {now}.",
                 loaded.title()
             ));
         }

@@ -51,7 +51,9 @@ pub struct Scenario {
     target: TargetCluster,
     seeds: RangeInclusive<u64>,
     is_chaos: bool,
-    engine: Engine,
+    /// The engine is created late, because it depends on the cluster.
+    #[cfg(feature = "apache")]
+    apache: Option<apache::EngineOptions>,
     #[cfg(feature = "guests")]
     guests: Vec<GuestSpec>,
 }
@@ -112,7 +114,8 @@ impl Scenario {
             target: TargetCluster::FromScenario,
             seeds: scenario.seed.map_or(1..=1, |seed| seed..=seed),
             is_chaos: false,
-            engine: Engine::Model,
+            #[cfg(feature = "apache")]
+            apache: None,
             scenario,
             #[cfg(feature = "guests")]
             guests: Vec::new(),
@@ -155,7 +158,8 @@ impl Scenario {
     /// is run.
     #[cfg(feature = "apache")]
     pub fn on_apache(mut self, options: apache::EngineOptions) -> Result<Self, ScenarioError> {
-        self.engine = apache::engine(options.or_saved(self.scenario.apache.as_ref()))?;
+        apache::engine(options.clone())?;
+        self.apache = Some(options);
         Ok(self)
     }
 
@@ -308,8 +312,8 @@ impl Scenario {
 
     fn cluster(&self) -> Result<Cluster, ScenarioError> {
         let cluster = self.target.resolve(&self.scenario)?;
-        if !self.engine.is_model() {
-            self.engine.prepare(&self.plan(&cluster, 1), &cluster)?;
+        if !self.runs_on_model() {
+            self.engine(&cluster)?.prepare(&self.plan(&cluster, 1), &cluster)?;
         } else if self.scenario.apache.is_some() {
             let message = "this scenario was saved from a run on Apache's code";
             let help = "call `on_apache` (feature `apache`), or remove the [apache] table";
@@ -328,10 +332,7 @@ impl Scenario {
             // The HTML report includes a diagnosis. That needs extra runs, which must not execute
             // the test's guest programs or application again.
             let has_report = run.verdict == Verdict::Fail && run_data::recording(&run).is_some();
-            if has_report
-                && run.application.is_none()
-                && !self.has_guests()
-                && self.engine.is_model()
+            if has_report && run.application.is_none() && !self.has_guests() && self.runs_on_model()
             {
                 let plan = self.plan(cluster, seed);
                 return diagnosis::run(&plan, cluster, &mut observer(&plan, command));
@@ -351,12 +352,29 @@ impl Scenario {
     ) -> InteractiveRun {
         let plan = self.plan(cluster, seed);
         let observer = RunObserver { logger, ..observer(&plan, command) };
+        let engine = self.engine(cluster).expect("the engine was created with the cluster");
         #[cfg(feature = "guests")]
-        return InteractiveRun::on_engine(&self.engine, plan, cluster, observer, |nodes| {
+        return InteractiveRun::on_engine(&engine, plan, cluster, observer, |nodes| {
             add_guests(&self.guests, cluster, seed, nodes)
         });
         #[cfg(not(feature = "guests"))]
-        InteractiveRun::on_engine(&self.engine, plan, cluster, observer, |_| None)
+        InteractiveRun::on_engine(&engine, plan, cluster, observer, |_| None)
+    }
+
+    fn runs_on_model(&self) -> bool {
+        #[cfg(feature = "apache")]
+        return self.apache.is_none();
+        #[cfg(not(feature = "apache"))]
+        true
+    }
+
+    #[cfg_attr(not(feature = "apache"), expect(unused_variables))]
+    fn engine(&self, cluster: &Cluster) -> Result<Engine, ScenarioError> {
+        #[cfg(feature = "apache")]
+        if let Some(options) = self.apache.clone() {
+            return Ok(apache::engine(options.for_scenario(&self.scenario, cluster)?)?);
+        }
+        Ok(Engine::Model)
     }
 
     fn plan(&self, cluster: &Cluster, seed: u64) -> Plan {
@@ -381,7 +399,7 @@ impl Scenario {
 
     /// The shell command that runs the scenario outside a test, if there is one.
     fn command(&self, seed: u64) -> Option<String> {
-        if !self.scenario.guests.is_empty() || !self.engine.is_model() {
+        if !self.scenario.guests.is_empty() || !self.runs_on_model() {
             return None;
         }
         let file = self.path.as_ref()?.display();

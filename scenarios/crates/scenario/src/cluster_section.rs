@@ -637,8 +637,10 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let zones = zones.into_iter().map(|(zone, nodes)| (zone.value, nodes)).collect();
     fields.not_both("racks", "zones");
     let is_kraft = matches!(source, Some(ServerSource::Controllers { .. }));
-    let kafka_version =
-        versions::read_kafka(fields, "kafka-version", "The Kafka version", is_kraft, |_| true);
+    let (stated, kafka_version) =
+        versions::read_kafka(fields, "kafka-version", "The Kafka version", is_kraft, |_| true)
+            .unzip();
+    fields.cx.kafka_versions.borrow_mut().of_cluster = stated;
     if let (Some(version), Some(source)) = (kafka_version, &source) {
         check_version(version, source, fields);
     }
@@ -852,6 +854,7 @@ fn read_run_on(fields: &mut TableReader<'_>) -> Option<KafkaVariant> {
     });
     let variant = variant.ok()?;
     let number = text.trim().split('-').next().unwrap_or_default();
+    cx.kafka_versions.borrow_mut().of_cluster = number.parse().ok();
     if let Some(approximation) = versions::approximation("Kafka", number, variant.version.name()) {
         cx.approximate(approximation, &text.span);
     }

@@ -11,7 +11,7 @@ use std::ops::{Deref, Range};
 use std::sync::Arc;
 
 use cluster::diagnostic::{Diagnostic, Severity};
-use cluster::did_you_mean;
+use cluster::{KafkaVersion, did_you_mean};
 use machine::SortedMap;
 use report::not_simulated::NotSimulated;
 use serde::{Deserialize, Serialize};
@@ -77,6 +77,17 @@ pub struct Source {
     /// Settings in the file that the simulation only approximates, such as a version with no model
     /// of its own.
     pub(crate) approximations: Vec<Located<NotSimulated>>,
+    pub kafka_versions: StatedVersions,
+}
+
+/// Kafka versions as the user wrote them. A scenario only has the releases that model them.
+#[derive(Clone, Debug, Default)]
+pub struct StatedVersions {
+    /// From `--kafka-version`.
+    pub requested: Option<KafkaVersion>,
+    /// From `run-on`, or else from `kafka-version`.
+    pub of_cluster: Option<KafkaVersion>,
+    pub of_steps: Vec<KafkaVersion>,
 }
 
 impl PartialEq for Source {
@@ -101,6 +112,7 @@ pub struct FileContext {
     found: RefCell<Vec<Diagnostic>>,
     mentions: RefCell<Vec<Located<String>>>,
     approximations: RefCell<Vec<Located<NotSimulated>>>,
+    pub(crate) kafka_versions: RefCell<StatedVersions>,
 }
 
 impl FileContext {
@@ -111,6 +123,7 @@ impl FileContext {
             found: RefCell::default(),
             mentions: RefCell::default(),
             approximations: RefCell::default(),
+            kafka_versions: RefCell::default(),
         }
     }
 
@@ -130,6 +143,7 @@ impl FileContext {
             text: self.source.clone(),
             mentions: mentions.into(),
             approximations: self.approximations.take(),
+            kafka_versions: self.kafka_versions.take(),
         }
     }
 

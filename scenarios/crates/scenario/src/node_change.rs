@@ -97,8 +97,11 @@ pub(crate) fn read_release(
     description: &str,
     is_possible: fn(&KafkaRelease) -> bool,
 ) -> Option<String> {
-    versions::read_kafka(fields, key, description, false, is_possible)
-        .map(|release| release.name().to_owned())
+    let (stated, release) = versions::read_kafka(fields, key, description, false, is_possible)?;
+    if key == "kafka-version" {
+        fields.cx.kafka_versions.borrow_mut().of_steps.push(stated);
+    }
+    Some(release.name().to_owned())
 }
 
 /// Reads the node change of a step; `None` if the step changes nothing.

@@ -70,6 +70,7 @@ impl Source {
 
     /// Records that the user requested Kafka `version` instead of the version in the file.
     pub fn request_kafka(&mut self, version: &str, model: &KafkaRelease) {
+        self.kafka_versions.requested = version.parse().ok();
         self.take_approximated_kafka();
         let value = approximation("Kafka", version, model.name());
         self.approximations.extend(value.map(|value| Located { value, span: NOWHERE }));
@@ -101,13 +102,13 @@ pub(crate) fn read_kafka(
     description: &str,
     is_kraft: bool,
     is_allowed: fn(&KafkaRelease) -> bool,
-) -> Option<&'static KafkaRelease> {
+) -> Option<(KafkaVersion, &'static KafkaRelease)> {
     let models = KafkaRelease::all().filter(|release| is_allowed(release));
     let models: Vec<_> = models.map(KafkaRelease::name).collect();
     let version = read_number(fields, key, description, &models)?;
     let model = kafka_model(&version, is_kraft).filter(|release| is_allowed(release));
     report(fields, "Kafka", &version, model.map(KafkaRelease::name), &models);
-    model
+    version.parse().ok().zip(model)
 }
 
 /// Reads `zookeeper-version`. Reports an error if the version has no model.

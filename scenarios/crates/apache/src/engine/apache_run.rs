@@ -70,7 +70,7 @@ impl ExternalRun for ApacheRun {
         let state = &mut *self.state.borrow_mut();
         run.apache.clone_from(&self.build);
         run.statistics.cpu_seconds = state.cpu_time.as_secs_f64();
-        run.remarks.extend(state.remarks.iter().cloned());
+        run.remarks.extend(state.remarks.iter().chain(state.first_exits.values()).cloned());
         update_not_simulated(run, &state.cluster);
         run.not_simulated.extend(state.replaced_zookeeper.take());
         if let Some(doubt) = &state.doubt {
@@ -81,20 +81,15 @@ impl ExternalRun for ApacheRun {
 
 /// Removes the limits of the model that do not apply to Apache's code, and adds this engine's.
 fn update_not_simulated(run: &mut Run, cluster: &Cluster) {
-    use NotSimulated::*;
-    let kafka = run.apache.as_ref().map(|build| &build.kafka);
-    run.not_simulated.retain(|limit| match limit {
-        Version { version, .. } => Some(version) != kafka,
-        ReplicationThrottles { .. }
-        | ClientQuotas { .. }
-        | TimestampLimits { .. }
-        | IgnoredSettings { .. }
-        | OtherFeatures => false,
-        _ => true,
+    // The settings that the model ignores are replaced with those that are withheld from Kafka.
+    run.not_simulated.retain(|limit| {
+        !matches!(limit, NotSimulated::IgnoredSettings { .. })
+            && !run.apache.as_ref().is_some_and(|build| build.simulates(limit))
     });
     let keys = cluster.kafka_nodes().flat_map(|node| &node.properties).map(|setting| &setting.key);
     let withheld = BTreeSet::from_iter(keys.filter(|key| launch::is_withheld(key)).cloned());
     if !withheld.is_empty() {
-        run.not_simulated.push(IgnoredSettings { settings: withheld.into_iter().collect() });
+        run.not_simulated
+            .push(NotSimulated::IgnoredSettings { settings: withheld.into_iter().collect() });
     }
 }

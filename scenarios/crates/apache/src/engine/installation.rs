@@ -12,7 +12,7 @@ use report::apache_build::ApacheBuild;
 use super::jvm::{self, Jvm};
 use super::warm_up;
 use crate::distribution::{Distribution, ExactVersion};
-use crate::engine_options::EngineOptions;
+use crate::engine_options::{EngineOptions, initial_release};
 use crate::error::LaunchError;
 
 pub struct Installation {
@@ -29,12 +29,6 @@ pub struct InstalledRelease {
     snapshots: [OnceLock<Result<Snapshot, Termination>>; 2],
 }
 
-/// The Kafka version with which a cluster starts. It also provides ZooKeeper and the clients.
-pub fn initial_release(cluster: &Cluster) -> &'static KafkaRelease {
-    let first = cluster.brokers.first().or(cluster.controllers.first());
-    first.map_or(KafkaRelease::LAST_WITH_ZOOKEEPER, |node| node.release)
-}
-
 impl Installation {
     pub fn new(options: EngineOptions) -> Result<Self, LaunchError> {
         Ok(Self { options, releases: Mutex::default(), sandbox: Sandbox::new()? })
@@ -42,18 +36,20 @@ impl Installation {
 
     /// Installs the cluster's initial release, and describes everything that a replay depends on.
     pub fn describe(&self, cluster: &Cluster) -> Result<ApacheBuild, LaunchError> {
-        let release = self.install(initial_release(cluster), true)?;
-        Ok(ApacheBuild { is_cold_start: self.options.is_cold_start, ..release.jvm.build.clone() })
+        let release = self.install(initial_release(cluster), cluster)?;
+        Ok(ApacheBuild {
+            is_cold_start: self.options.is_cold_start,
+            is_patched: self.options.jars.is_some(),
+            ..release.jvm.build.clone()
+        })
     }
 
     pub fn install(
         &self,
         release: &KafkaRelease,
-        is_initial: bool,
+        cluster: &Cluster,
     ) -> Result<Arc<InstalledRelease>, LaunchError> {
-        let requested = self.options.version.filter(|_| is_initial);
-        let version = requested.unwrap_or(ExactVersion(release.real_version));
-        let jars = self.options.jars.as_ref().filter(|_| is_initial);
+        let (version, jars) = self.options.code_of(release, cluster);
         let mut releases = self.releases.lock().expect("installing does not panic");
         if let Some(installed) = releases.get(&(version, jars.is_some())) {
             return Ok(installed.clone());
@@ -62,7 +58,7 @@ impl Installation {
         let mut distribution = Distribution::get(version, &self.sandbox, &on_download)?;
         jvm::add_classes(&mut distribution, &self.sandbox)?;
         if let Some(directory) = jars {
-            distribution.prefer_jars_in(directory)?;
+            distribution.prefer_jars_in(directory, &self.sandbox)?;
         }
         let jvm = Jvm::new(distribution)?;
         let installed = Arc::new(InstalledRelease { version, jvm, snapshots: Default::default() });

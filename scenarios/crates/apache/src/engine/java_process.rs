@@ -95,7 +95,13 @@ impl Machine for JavaProcess {
         match self.step(input, cx) {
             Ok(()) => {}
             Err(Termination::Exited(0 | TERMINATED)) => cx.exit(0, "stopped"),
-            Err(Termination::Exited(code)) => cx.exit(code, &self.monitor.last_error.to_string()),
+            Err(Termination::Exited(code)) => {
+                let Monitor { node, last_error, .. } = &self.monitor;
+                cx.exit(code, &last_error.to_string());
+                let remark =
+                    format!("{node} exited with code {code} at {}: {last_error}", cx.now());
+                self.run.borrow_mut().first_exits.entry(node.clone()).or_insert(remark);
+            }
             Err(Termination::Escaped(reason)) => {
                 let message = format!("the JVM of {} {reason}", self.monitor.node);
                 cx.exit(1, &message);

@@ -75,6 +75,7 @@ impl Jvm {
             jars: format!("{:08x}", checksum.finish() >> 32),
             java: distribution.java_build().to_owned(),
             is_cold_start: false,
+            is_patched: false,
         };
         Ok(Self { distribution, mounts: Arc::new(Mounts::new(targets)), classpath, build })
     }

@@ -17,10 +17,11 @@ use runner::external::Program;
 use scenario::plan::Plan;
 
 use super::doubt::Doubt;
-use super::installation::{Installation, initial_release};
+use super::installation::Installation;
 use super::launch::{ClusterSetup, Launch, SETTINGS_FILE};
 use super::support;
 use crate::distribution::ExactVersion;
+use crate::engine_options::initial_release;
 use crate::layout::properties_text;
 use crate::observe::observer::Observer;
 
@@ -36,6 +37,8 @@ pub struct RunState {
     pub setup: ClusterSetup,
     /// How this run deviates from a plain installation of Kafka.
     pub remarks: BTreeSet<String>,
+    /// The first error exit of each node.
+    pub first_exits: BTreeMap<String, String>,
     /// The CPU time of the JVMs.
     pub cpu_time: std::time::Duration,
     pub trace: Option<Rc<RefCell<dyn Write>>>,
@@ -57,6 +60,7 @@ impl RunState {
                 has_small_segments: support::needs_small_segments(plan, cluster),
             },
             remarks: BTreeSet::new(),
+            first_exits: BTreeMap::new(),
             replaced_zookeeper: None,
             cpu_time: std::time::Duration::ZERO,
             trace: None,
@@ -83,7 +87,7 @@ impl RunState {
             Program::ZooKeeper(_) => (initial, false),
             Program::Client(_) => (initial, self.cluster.is_kraft()),
         };
-        let installed = self.installation.install(release, release == initial);
+        let installed = self.installation.install(release, &self.cluster);
         let installed = installed
             .map_err(|error| Termination::Escaped(format!("cannot start: {}", error.message)))?;
         let seed = cx.rng("java").next_u64().cast_signed();

@@ -4,14 +4,15 @@
 use cluster::Cluster;
 use kafka_client::{ClientConfig, ClientKind};
 use machine::Duration;
+use report::not_simulated::NotSimulated;
 use scenario::action::ActionKind;
 use scenario::cluster_query::NodeState;
 use scenario::condition::{Condition, NumericExpr, Predicate};
 use scenario::plan::{Plan, Step, Trigger};
 use scenario::selector::Selector;
 
-use super::installation::initial_release;
 use crate::clients;
+use crate::engine_options::initial_release;
 use crate::error::LaunchError;
 
 pub fn check(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
@@ -49,7 +50,10 @@ fn unsupported_setup(plan: &Plan, cluster: &Cluster) -> Vec<String> {
     let starts_in_kraft_mode =
         |node: &cluster::Broker| node.is_kraft() && !cluster.new_nodes.contains(&node.name);
     let mut zookeeper_settings = cluster.zookeepers.iter().flat_map(|server| &server.properties);
+    // Records are identified by their content, which includes the producer's timestamp.
+    let replaces_timestamps = |limit| matches!(limit, &NotSimulated::LogAppendTime { .. });
     let features = [
+        (plan.not_simulated.iter().any(replaces_timestamps), "`LogAppendTime`"),
         (!plan.is_faithful(), "mechanism overrides or injected bugs"),
         (plan.application.is_some(), "an [application]"),
         (!plan.guests.is_empty(), "guest programs"),
@@ -105,7 +109,10 @@ fn is_supported(step: &Step) -> bool {
     let action = &step.action;
     !matches!(action.kind, ActionKind::SetRate { .. } | ActionKind::ForceStandalone)
         && !action.peers.iter().chain([&action.targets]).any(selects_frozen)
-        && !matches!(&step.trigger, Trigger::When { condition, .. } if !is_observable(&condition.condition))
+        && match &step.trigger {
+            Trigger::When { condition, .. } => is_observable(&condition.condition),
+            _ => true,
+        }
 }
 
 /// Metrics and blocked request handlers are not visible from outside the JVM.
@@ -159,6 +166,7 @@ mod tests {
         for (rest, named) in [
             ("[expect]\nnever = ['kafka-1 is down or kafka-1 is frozen']", "is frozen"),
             ("topics = [{ name = 'a', size = '1GiB' }]", "`size`"),
+            ("kafka-config = { 'log.message.timestamp.type' = 'LogAppendTime' }", "LogAppendTime"),
             ("broker-stop-time = '40s'", "`broker-stop-time`"),
         ] {
             assert!(rejection(rest).is_some_and(|message| message.contains(named)), "{rest}");

@@ -65,6 +65,11 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
         .map_err(|error| ScenarioError::new(file, format!("cannot read `{file}`: {error}"), ""))?;
     let imported = args.target.import_cluster()?;
     let loaded = args.target.load_scenario(file, imported.as_ref())?;
+    if loaded.scenario.apache.is_some() {
+        let message = "`accept` runs on the model, but this run was saved on the Apache engine";
+        let help = "edit [expect] by hand, or remove the [apache] table";
+        return Err(ScenarioError::new(file, message, help));
+    }
     if loaded.scenario.cluster_section.is_moved_to(&loaded.cluster) {
         let message = "cannot accept outages observed on a different Kafka version or mode than \
              the scenario's";

@@ -237,6 +237,25 @@ fn a_run_prints_the_verdict_first_and_details_with_verbose() {
 }
 
 #[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn the_apache_engine_never_falls_back_to_the_model() {
+    let (_directory, saved) = scenario(
+        "name = 'a'\nduration = '5s'\ncluster = { zookeeper = 1 }\n\
+         apache = { kafka = '3.9.2', jars = '0', java = '17' }",
+    );
+    for name in ["run", "sweep", "shrink", "explain"] {
+        for args in [&[name, "lose-the-leader", "--engine", "apache"][..], &[name, &saved]] {
+            let ran = run(command(args).env("JAVA_HOME", "/no/such/jdk"));
+            assert_eq!(ran.code, Some(3), "{args:?}");
+            assert_has(&ran.err, &["needs `java`", "install JDK 17"]);
+        }
+        assert_has(&rehearsal(&[name, "lose-the-leader", "--jars", "."]).err, &["--engine apache"]);
+    }
+    assert_has(&rehearsal(&["accept", &saved]).err, &["saved on the Apache engine"]);
+    assert_eq!(rehearsal(&["run", &saved, "--engine", "model"]).code, Some(0));
+}
+
+#[test]
 fn runs_are_printed_as_json() {
     let (_directory, file) = scenario(STEADY);
     let output = rehearsal(&["run", &file, "--seeds", "3..4", "--json"]);

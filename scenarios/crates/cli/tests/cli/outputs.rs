@@ -59,12 +59,13 @@ const INPUTS: [(&str, &str); 7] = [
 ];
 
 /// Path arguments that commands only read. Every other path argument needs a row in [`ROWS`].
-const INPUT_ARGUMENTS: [&str; 9] = [
+const INPUT_ARGUMENTS: [&str; 10] = [
     "--alerts",
     "--before",
     "--cluster",
     "--combine",
     "--command-config",
+    "--jars",
     "--recorded",
     "--samples",
     "--topics-from",

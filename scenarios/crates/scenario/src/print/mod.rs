@@ -51,6 +51,7 @@ impl Scenario {
                 ("jars", &build.jars),
                 ("java", &build.java),
             ]);
+            table.flag("patched", build.is_patched);
             table.flag("cold-start", build.is_cold_start);
             sections.push(("[apache]", table));
         }
