@@ -2,6 +2,7 @@
 //! counts the client's requests, and drops, delays or rejects those that match a [`Rule`].
 
 pub mod errors;
+mod fetch_session;
 pub mod frames;
 mod proxy;
 mod rules;

@@ -7,13 +7,14 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use kafka_wire::{Api, DecodedRequest};
+use kafka_wire::{Api, DecodedRequest, Request};
 use machine::{
     CloseReason, Conn, Context, Duration, FrameDecoder, Input, Instant, Machine, SocketCall,
     SortedMap,
 };
 
 use crate::errors;
+use crate::fetch_session::FetchSession;
 use crate::frames::{self, TopicNames};
 use crate::rules::{Moment, RequestFault, RuleFired, Rules};
 
@@ -38,6 +39,7 @@ struct Connection {
     /// Whether a request was dropped. If so, no later request on this connection reaches the
     /// broker.
     is_broken: bool,
+    fetch_session: FetchSession,
 }
 
 struct Exchange {
@@ -85,6 +87,7 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
                         responses: FrameDecoder::new(i32::MAX as usize),
                         exchanges: VecDeque::new(),
                         is_broken: false,
+                        fetch_session: FetchSession::default(),
                     };
                     self.connections.insert(conn, connection);
                 }
@@ -108,7 +111,7 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
         while !connection.is_broken
             && let Ok(Some(frame)) = connection.requests.next_frame()
         {
-            let Some(request) = frames::decode_request(&frame) else {
+            let Some(mut request) = frames::decode_request(&frame) else {
                 cx.send(conn, frames::with_length_prefix(&frame));
                 connection.exchanges.push_back(Exchange {
                     request: None,
@@ -117,6 +120,9 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
                 });
                 continue;
             };
+            if let Request::Fetch(fetch) = &mut request.body {
+                connection.fetch_session.add_implied_partitions(fetch);
+            }
             let now = cx.now();
             let matches =
                 rules.borrow_mut().count(Moment::Request, name, &request.body, topics, now);
