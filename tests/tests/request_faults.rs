@@ -78,3 +78,29 @@ fn guarantees_hold_for_every_error_code_of_every_api() {
         }
     }
 }
+
+#[test]
+fn failing_requests_are_an_outage_for_a_client_that_is_starting_or_idle() {
+    for (workload, api, error) in [
+        (
+            "produce = { topic = 't', transactional = true }",
+            "InitProducerId",
+            "COORDINATOR_LOAD_IN_PROGRESS",
+        ),
+        ("consume = { topic = 't', group-id = 'g' }", "JoinGroup", "NOT_COORDINATOR"),
+        ("consume = { topic = 't' }", "ListOffsets", "NOT_LEADER_OR_FOLLOWER"),
+        // The later fetches of an idle consumer list no partitions.
+        ("consume = { topic = 't' }", "Fetch", "NOT_LEADER_OR_FOLLOWER"),
+    ] {
+        let nth = if api == "Fetch" { 5 } else { 1 };
+        let source = format!(
+            "name = 'late'\nduration = '30s'\n\
+             cluster = {{ controllers = 1, brokers = 3, topics = [{{ name = 't' }}] }}\n\
+             clients = [{{ id = 'c', start = '10s', {workload} }}]\n\
+             [[timeline.steps]]\nrequest = {{ api = '{api}', nth = {nth} }}\n\
+             do = 'return-error'\nerror = '{error}'\nfor = '8s'\n[expect]\nfinally = ['c is up']"
+        );
+        let run = run_source(&source, "late", 1);
+        assert!(problems(&run).contains("had an outage"), "{api}: {}", problems(&run));
+    }
+}

@@ -49,6 +49,8 @@ pub struct Faults {
     active: Vec<FaultInterval>,
     ended: Vec<FaultInterval>,
     disk_errors: Vec<DiskErrors>,
+    /// When faults held up the requests of clients.
+    request_faults: Vec<std::ops::Range<Instant>>,
 }
 
 /// An interval during which a disk's operations can fail or return corrupt data.
@@ -179,6 +181,19 @@ impl Faults {
             _ => return,
         };
         self.disk_errors.push(DiskErrors { node, ended_by, to: Instant::NEVER });
+    }
+
+    /// Records that requests fail or are delayed from `now` on, for `duration`.
+    pub fn requests_held_up(&mut self, now: Instant, duration: Duration) {
+        self.request_faults.push(now..now + duration);
+    }
+
+    /// Whether request faults lasted for more than `minimum` in total between `from` and `to`.
+    pub fn were_requests_held_up(&self, from: Instant, to: Instant, minimum: Duration) -> bool {
+        let overlaps =
+            self.request_faults.iter().filter(|fault| fault.start < to && from < fault.end);
+        let lengths = overlaps.map(|fault| fault.end.min(to).duration_since(fault.start.max(from)));
+        lengths.fold(Duration::ZERO, |total, length| total + length) > minimum
     }
 
     /// Records that the node's own data has filled its disk.

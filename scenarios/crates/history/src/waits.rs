@@ -75,7 +75,9 @@ impl Wait {
         if !self.is_startup {
             return OUTAGE_MIN;
         }
-        let is_disrupted = faults.was_cluster_disrupted(self.from, self.from + self.length(now));
+        let to = self.from + self.length(now);
+        let is_disrupted = faults.was_cluster_disrupted(self.from, to)
+            || faults.were_requests_held_up(self.from, to, OUTAGE_MIN);
         match (is_disrupted, self.to) {
             (false, Some(_)) => STARTUP_TIME,
             (true, _) if self.symptom != Symptom::NotInGroup => OUTAGE_MIN,

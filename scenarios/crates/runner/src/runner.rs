@@ -15,6 +15,7 @@ use application::Bridge;
 use cluster::Cluster;
 use history::{NodeEvent, RealEvent};
 use invariants::InvariantFailure;
+use kafka_proxy::RequestFault;
 use locales::{Message, message};
 use machine::{Duration, Event, Instant, Level};
 use report::metrics::Metrics;
@@ -587,6 +588,11 @@ impl<'w> Runner<'w> {
             .iter()
             .filter_map(|name| self.deployment.nodes.get(name).copied())
             .collect();
+        if !is_left_out && let ActionKind::Request { fault, lasts } = step.action.kind {
+            let delay =
+                if let RequestFault::DelayResponse(by) = fault { by } else { Duration::ZERO };
+            self.deployment.history.faults.requests_held_up(now, lasts + delay);
+        }
         let target = firing.targets.first().cloned().unwrap_or_default();
         self.steps.record_firing(index, firing, &plan, &mut self.schedule);
         // Start the admin tool, or restart it if it was already used.
