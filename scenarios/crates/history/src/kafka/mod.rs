@@ -821,9 +821,11 @@ impl KafkaState {
             KafkaClientEvent::MetadataReceived { brokers, count, leaders, .. } => {
                 self.clients[index].known_brokers = Some(brokers.clone());
                 let ObservedKafkaClient { group, topic, .. } = &self.clients[index];
-                if group.is_some()
-                    && leaders.iter().any(|(name, _)| Some(&name.topic) == topic.as_ref())
-                {
+                let is_about = |topic: &Arc<str>| {
+                    leaders.iter().any(|(name, _)| name.topic == *topic)
+                        || *count == 0 && !self.topic_exists(topic)
+                };
+                if group.is_some() && topic.as_ref().is_some_and(is_about) {
                     self.changes.push(StateChange::PartitionsFound { client, count: *count });
                 }
             }
