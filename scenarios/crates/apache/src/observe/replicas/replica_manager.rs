@@ -241,9 +241,10 @@ impl ReplicaManager {
     }
 
     fn on_state_change(&mut self, text: &str, cx: &mut Observed<'_>) -> Option<()> {
-        if text.starts_with("Creating new partition") {
+        // The second message is for a new replica of an existing topic.
+        if text.starts_with("Creating new partition") || text.starts_with("Expected partition") {
             let name: TopicPartition = value_after(text, "partition ")?;
-            let id = text.split_once("topic id ")?.1.split('.').next()?;
+            let id = text.split_once("topic id ")?.1.split(['.', ' ']).next()?;
             self.topic_ids.insert(name.topic, Uuid::parse(id)?);
         } else if let Some(epoch) = value_after(text, " starts at leader epoch ") {
             let name = text.split(' ').find_map(|word| word.parse().ok())?;
