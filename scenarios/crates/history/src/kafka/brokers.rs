@@ -61,6 +61,8 @@ pub struct ObservedBroker {
     pub disk_damage: DiskDamage,
     /// Whether the broker's current disk has corrupted data, which any later recovery may discover.
     pub was_disk_corrupted: bool,
+    /// Whether the broker loaded corrupted logs after a clean shutdown, without checking them.
+    pub has_unchecked_corruption: bool,
 }
 
 impl ObservedBroker {
@@ -93,6 +95,7 @@ impl ObservedBroker {
             metadata_version_max: None,
             disk_damage: DiskDamage::Undamaged,
             was_disk_corrupted: false,
+            has_unchecked_corruption: false,
         }
     }
 

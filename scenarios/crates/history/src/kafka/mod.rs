@@ -527,6 +527,9 @@ impl KafkaState {
             DiskDamage::PowerLoss if broker.was_disk_corrupted => DiskDamage::Corrupted,
             damage => damage,
         };
+        broker.has_unchecked_corruption = clean_shutdown
+            && broker.was_disk_corrupted
+            && (broker.has_unchecked_corruption || disk_damage == DiskDamage::Corrupted);
         if disk_damage != DiskDamage::Undamaged {
             recovered.iter().for_each(|log| self.match_topic_id(by, log));
         }

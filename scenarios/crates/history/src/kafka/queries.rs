@@ -269,7 +269,7 @@ impl KafkaState {
     }
 
     /// Whether every replica with a partition's last committed record is on a disk that lost power
-    /// or was corrupted. What survived is only known once one of these brokers restarts.
+    /// or was corrupted. What survived is only known once one of these brokers recovers its logs.
     pub fn may_have_lost_records(&self, partition: &ObservedPartition) -> bool {
         let end = partition.committed.end();
         let replicas = self.brokers.iter().zip(&partition.replicas);
@@ -277,6 +277,11 @@ impl KafkaState {
         let damages = complete.map(|(broker, _)| match broker.disk_damage {
             DiskDamage::Corrupted if broker.is_alive && !partition.may_be_corrupt => {
                 DiskDamage::Undamaged
+            }
+            DiskDamage::Undamaged
+                if broker.has_unchecked_corruption && partition.may_be_corrupt =>
+            {
+                DiskDamage::Corrupted
             }
             damage => damage,
         });
