@@ -540,14 +540,14 @@ impl<'w> Runner<'w> {
                     &mut self.deployment,
                     &mut self.log,
                 ) {
-                    self.apply_fault(&Fault::Kill { node });
+                    self.kill_before_restart(node, now);
                     self.start_after_exit(node, now);
                 }
             }
             ScheduledAction::ProbeLiveness(node, incarnation) => {
                 let Self { restart_manager, deployment, schedule, log, .. } = self;
                 if restart_manager.probe_liveness(node, incarnation, deployment, schedule, log) {
-                    self.apply_fault(&Fault::Kill { node });
+                    self.kill_before_restart(node, now);
                     self.apply_fault(&Fault::Restart { node });
                 }
             }
@@ -561,6 +561,13 @@ impl<'w> Runner<'w> {
             ScheduledAction::PollApplication => self.poll_application(now),
         }
         self.evaluate(now);
+    }
+
+    /// Expectations must see that the node is down, even if it restarts at the same instant.
+    fn kill_before_restart(&mut self, node: NodeId, now: Instant) {
+        self.apply_fault(&Fault::Kill { node });
+        let Self { plan, deployment, steps, evaluator, log, .. } = self;
+        evaluator.check_conditions(now, &steps.view(plan, deployment), log);
     }
 
     /// Performs a start that was deferred until the previous process exited.
