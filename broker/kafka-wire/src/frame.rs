@@ -1,5 +1,6 @@
 //! Messages with their headers. Encoded frames include the length prefix; frames to decode do not.
 
+use crate::error;
 use crate::messages::StrBytes;
 use bytes::{Buf, BufMut, Bytes};
 
@@ -223,7 +224,11 @@ pub fn read_response(
 /// # Errors
 /// As for [`decode_request`].
 pub fn decode_response(frame: Bytes, api: Api, version: i16) -> Result<Response, Malformed> {
-    Response::decode(api, response_body(frame, api, version)?, version).ok_or_else(invalid_body)
+    let body = response_body(frame, api, version)?;
+    // A broker rejects an ApiVersions request that is too new with a version 0 response (KIP-511).
+    let is_too_new =
+        api == Api::ApiVersions && body.starts_with(&error::UNSUPPORTED_VERSION.to_be_bytes());
+    Response::decode(api, body, if is_too_new { 0 } else { version }).ok_or_else(invalid_body)
 }
 
 /// Like [`decode_response`], for a statically known request type.
@@ -250,4 +255,19 @@ fn response_body(mut frame: Bytes, api: Api, version: i16) -> Result<Bytes, Malf
         frame.advance(tags_len(&frame, &frame)?);
     }
     Ok(frame)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_broker_rejects_api_versions_in_version_0() {
+        let frame = Bytes::from_static(&[0, 0, 0, 7, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 3]);
+        let Ok(Response::ApiVersions(body)) = decode_response(frame, Api::ApiVersions, 4) else {
+            panic!("the response is not decoded");
+        };
+        assert_eq!(body.error_code, error::UNSUPPORTED_VERSION);
+        assert_eq!(body.api_keys[0].max_version, 3);
+    }
 }
