@@ -651,7 +651,11 @@ impl SimDisk {
             }
             DiskFault::BitRot { path_contains } => self.flip_random_bit(path_contains),
             DiskFault::LyingSync(on) => self.lying_sync = *on,
-            DiskFault::LoseRenames(on) => self.lose_renames = *on,
+            DiskFault::LoseRenames(on) => {
+                // Renames that are due for write-back are already durable, even on an idle disk.
+                self.write_back(queue.now());
+                self.lose_renames = *on;
+            }
             DiskFault::TornTail(on) => self.torn_tail = *on,
         }
         Vec::new()

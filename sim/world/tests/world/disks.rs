@@ -182,6 +182,14 @@ fn a_strict_disk_loses_renames_without_a_directory_sync() {
 }
 
 #[test]
+fn a_disk_that_becomes_strict_keeps_the_renames_that_were_written_back() {
+    let mut test = TestWorld::new(1, [|| replacer(false)]);
+    test.run(ms(60_000));
+    disk(&mut test, DiskFault::LoseRenames(true)).power_loss(0);
+    assert_eq!(file(&test, "/f").as_deref(), Some(&b"new"[..]));
+}
+
+#[test]
 fn any_sync_persists_earlier_directory_operations() {
     fn remover() -> Script {
         Script::default()
