@@ -8,6 +8,8 @@ pub mod log_line;
 pub mod observer;
 mod offsets;
 mod replicas;
+#[cfg(test)]
+mod test_node;
 mod text;
 pub mod wire;
 mod zookeeper;

@@ -1,12 +1,6 @@
 //! Feeds the observer the activity of an imaginary controller.
 
-use std::collections::BTreeMap;
-use std::rc::Rc;
-
-use broker::config::KafkaConfig;
 use broker::event::BrokerEvent;
-use broker::mechanism::Mechanisms;
-use bytes::Bytes;
 use history::NodeEvent;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
 use kafka_wire::messages::AlterPartitionRequest;
@@ -18,48 +12,24 @@ use kraft::metadata::{
     EmptyRecord, MetadataRecord, PartitionChangeRecord, PartitionRegistration, TopicRecord,
 };
 use kraft::raft::{EncodedBatch, OffsetAndEpoch, RaftEvent};
-use machine::{DiskContents, Instant, WallTime};
+use machine::DiskContents;
 use process::Activity;
 
 use super::KRaftObserver;
 use super::metadata_changes::MetadataReplay;
-use crate::distribution::ExactVersion;
-use crate::observe::log_line::LogLine;
-use crate::observe::observer::{Observed, Observer, Role};
+use crate::observe::test_node::TestNode;
 
 const SEGMENT: &str = "/data/__cluster_metadata-0/00000000000000000000.log";
 
-#[derive(Default)]
-struct Files(BTreeMap<&'static str, Vec<u8>>);
-
-impl DiskContents for Files {
-    fn file_len(&self, path: &str) -> Option<u64> {
-        Some(self.0.get(path)?.len() as u64)
-    }
-
-    fn bytes(&self, path: &str, offset: u64, length: usize) -> Option<Bytes> {
-        Some(self.0.get(path)?.iter().skip(offset as usize).take(length).copied().collect())
-    }
-
-    fn is_dir(&self, _: &str) -> bool {
-        false
-    }
-
-    fn entries(&self, path: &str) -> Vec<String> {
-        self.0.keys().filter_map(|file| Some(file.strip_prefix(path)?[1..].to_owned())).collect()
-    }
-}
-
-#[derive(Default)]
-struct FakeController {
-    observer: KRaftObserver,
-    files: Files,
-    gaps: Vec<String>,
-}
+type FakeController = TestNode<KRaftObserver>;
 
 impl FakeController {
     fn leader() -> Self {
-        let mut controller = Self::default();
+        let mut controller = Self::kafka(
+            table::V4_2,
+            "process.roles=controller node.id=1 listeners=CONTROLLER://a:9093 log.dirs=/data \
+             controller.listener.names=CONTROLLER controller.quorum.voters=1@a:9093,2@b:9093",
+        );
         let state = br#"{"leaderId":1,"leaderEpoch":1,"votedId":-1}"#;
         controller.files.0.insert("/data/__cluster_metadata-0/quorum-state", state.to_vec());
         controller.act(Activity::Started);
@@ -68,33 +38,7 @@ impl FakeController {
     }
 
     fn act(&mut self, activity: Activity) -> Vec<RaftEvent> {
-        let properties = [
-            ("process.roles", "controller"),
-            ("node.id", "1"),
-            ("listeners", "CONTROLLER://a:9093"),
-            ("controller.listener.names", "CONTROLLER"),
-            ("controller.quorum.voters", "1@a:9093,2@b:9093"),
-            ("log.dirs", "/data"),
-        ];
-        let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let config =
-            KafkaConfig::from_properties(&properties, table::V4_2, Mechanisms::of(table::V4_2));
-        let mut events = Vec::new();
-        let observed = &mut Observed {
-            node: "a",
-            role: &Role::Kafka(Rc::new(config.expect("the settings are valid").0)),
-            version: ExactVersion([4, 2, 0]),
-            now: Instant::ZERO,
-            wall_time: WallTime::from_micros(0),
-            disk: &self.files,
-            events: &mut events,
-            gaps: &mut self.gaps,
-        };
-        self.observer.on_activity(&activity, observed);
-        if let Activity::Logged(line) = &activity {
-            self.observer.on_log_line(&LogLine::parse(line).expect("a log line"), observed);
-        }
-        let raft_events = events.into_iter().filter_map(|event| match event {
+        let raft_events = self.observe(&activity).into_iter().filter_map(|event| match event {
             NodeEvent::Broker(BrokerEvent::Raft(event)) => Some(event),
             _ => None,
         });

@@ -1,55 +1,23 @@
 //! Feeds the observer the activity of one broker, without Java.
 
-use std::collections::BTreeMap;
-use std::rc::Rc;
-
-use broker::config::KafkaConfig;
-use broker::mechanism::Mechanisms;
 use bytes::{Bytes, BytesMut};
 use kafka_wire::id::{LeaderEpoch, Offset};
 use kafka_wire::record_batch::{Record, build_batch, set_offset_and_epoch};
 use kafka_wire::release::table;
-use machine::{DiskContents, Instant};
 use process::Activity;
 
 use super::ReplicaObserver;
-use crate::distribution::ExactVersion;
-use crate::observe::log_line::LogLine;
-use crate::observe::observer::{Observed, Observer, Role};
+use crate::observe::test_node::TestNode;
 
 const SEGMENT: &str = "/kafka/t-0/00000000000000000000.log";
 
-#[derive(Default)]
-struct Files(BTreeMap<&'static str, Bytes>);
-
-impl DiskContents for Files {
-    fn file_len(&self, path: &str) -> Option<u64> {
-        Some(self.0.get(path)?.len() as u64)
-    }
-
-    fn bytes(&self, path: &str, offset: u64, length: usize) -> Option<Bytes> {
-        Some(self.0.get(path)?.iter().skip(offset as usize).take(length).copied().collect())
-    }
-
-    fn is_dir(&self, path: &str) -> bool {
-        !self.entries(path).is_empty()
-    }
-
-    fn entries(&self, path: &str) -> Vec<String> {
-        self.0.keys().filter_map(|file| Some(file.strip_prefix(path)?[1..].to_owned())).collect()
-    }
-}
-
-#[derive(Default)]
-struct Broker {
-    observer: ReplicaObserver,
-    files: Files,
-}
+type Broker = TestNode<ReplicaObserver>;
 
 impl Broker {
     /// The leader of `t-0`, with two records in its log.
     fn leader() -> Self {
-        let mut broker = Self::default();
+        let mut broker =
+            Self::kafka(table::V3_9, "zookeeper.connect=zk:2181 broker.id=1 log.dirs=/kafka");
         broker.does(Activity::Started);
         broker.logs("kafka.log.LogManager - Loaded 0 logs in 0ms");
         broker.does(Activity::Created { path: SEGMENT.into() });
@@ -61,26 +29,7 @@ impl Broker {
 
     /// Returns the events and the gaps, as text.
     fn does(&mut self, activity: Activity) -> Vec<String> {
-        let properties =
-            [("zookeeper.connect", "zk:2181"), ("broker.id", "1"), ("log.dirs", "/kafka")];
-        let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let config =
-            KafkaConfig::from_properties(&properties, table::V3_9, Mechanisms::of(table::V3_9));
-        let mut cx = Observed {
-            node: "kafka-1",
-            role: &Role::Kafka(Rc::new(config.expect("the config is valid").0)),
-            version: ExactVersion([3, 9, 2]),
-            now: Instant::ZERO,
-            wall_time: machine::WallTime::from_micros(0),
-            disk: &self.files,
-            events: &mut Vec::new(),
-            gaps: &mut Vec::new(),
-        };
-        self.observer.on_activity(&activity, &mut cx);
-        if let Activity::Logged(line) = &activity {
-            self.observer.on_log_line(&LogLine::parse(line).expect("a log line"), &mut cx);
-        }
-        cx.events.iter().map(ToString::to_string).chain(cx.gaps.drain(..)).collect()
+        self.observe(&activity).iter().map(ToString::to_string).chain(self.gaps.drain(..)).collect()
     }
 
     fn logs(&mut self, line: &str) -> Vec<String> {
@@ -132,7 +81,7 @@ fn a_high_watermark_that_exceeds_the_log_or_decreases_is_reported_as_it_is() {
 fn a_truncation_counts_once_it_reaches_the_file() {
     let mut broker = Broker::leader();
     assert!(broker.unified_log_logs("Truncating to offset 0").is_empty());
-    broker.files.0.insert(SEGMENT, Bytes::new());
+    broker.files.0.insert(SEGMENT, Vec::new());
     let events = broker.does(Activity::Truncated { path: SEGMENT.into(), length: 0 });
     assert_eq!(events, ["truncates t-0 from offset 2 to 0"]);
 }

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use history::NodeEvent;
-use machine::{Conn, DiskContents, Instant};
+use machine::Conn;
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, SessionId, Zxid};
@@ -14,27 +13,11 @@ use zookeeper::wire::quorum_packet::QuorumPacket;
 
 use super::*;
 use crate::distribution::ExactVersion;
+use crate::observe::test_node::{TestNode, properties};
 
 const ZXID: Zxid = Zxid::new(Epoch(1), 1);
 const APPLIES: &str = "[w] DEBUG FinalRequestProcessor - Processing request:: sessionid:0x7 \
                        type:delete cxid:0x1 zxid:0x100000001 txntype:2 reqpath:n/a";
-
-struct EmptyDisk;
-
-impl DiskContents for EmptyDisk {
-    fn file_len(&self, _: &str) -> Option<u64> {
-        None
-    }
-    fn bytes(&self, _: &str, _: u64, _: usize) -> Option<Bytes> {
-        None
-    }
-    fn is_dir(&self, _: &str) -> bool {
-        false
-    }
-    fn entries(&self, _: &str) -> Vec<String> {
-        Vec::new()
-    }
-}
 
 fn record(txn: Txn) -> Arc<TxnLogEntry> {
     let header = TxnHeader { session: SessionId(7), cxid: 1, zxid: ZXID, time_ms: 0 };
@@ -43,42 +26,23 @@ fn record(txn: Txn) -> Arc<TxnLogEntry> {
 
 /// The events after `LeaderEstablished`, and the gaps.
 fn observe_leader(activities: &[Activity]) -> (Vec<NodeEvent>, Vec<String>) {
-    let properties = [
-        ("tickTime", "2000"),
-        ("initLimit", "5"),
-        ("syncLimit", "2"),
-        ("dataDir", "/data"),
-        ("server.1", "a:2888:3888"),
-        ("server.2", "b:2888:3888"),
-    ];
-    let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let properties = properties(
+        "tickTime=2000 initLimit=5 syncLimit=2 dataDir=/data server.1=a:2888:3888 \
+         server.2=b:2888:3888",
+    );
     let release = ZooKeeperRelease::DEFAULT;
     let (config, _) =
         QuorumPeerConfig::from_properties(&properties, Some("1"), release, release.mechanisms())
             .expect("the config is valid");
-    let cx = &mut Observed {
-        node: "zk-1",
-        role: &Role::ZooKeeper(config.into()),
-        version: ExactVersion::OLDEST,
-        now: Instant::ZERO,
-        wall_time: machine::WallTime::from_micros(0),
-        disk: &EmptyDisk,
-        events: &mut Vec::new(),
-        gaps: &mut Vec::new(),
-    };
+    let mut leader =
+        TestNode::<ZooKeeperObserver>::new(Role::ZooKeeper(config.into()), ExactVersion::OLDEST);
     let start = [
         Activity::Started,
         Activity::Accepted { conn: Conn(1), port: 2888 },
         Activity::Logged("[q] INFO Leader - Have quorum of supporters; zxid: 0x100000000".into()),
     ];
-    let mut observer = ZooKeeperObserver::default();
-    for activity in start.iter().chain(activities).chain([&Activity::Idle]) {
-        observer.on_activity(activity, cx);
-        if let Activity::Logged(line) = activity {
-            observer.on_log_line(&LogLine::parse(line).expect("the line is valid"), cx);
-        }
-    }
-    (cx.events.split_off(1), cx.gaps.clone())
+    let activities = start.iter().chain(activities).chain([&Activity::Idle]);
+    (activities.flat_map(|activity| leader.observe(activity)).skip(1).collect(), leader.gaps)
 }
 
 #[test]
