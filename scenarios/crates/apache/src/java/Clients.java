@@ -53,6 +53,7 @@ public class Clients {
             if (SETTINGS.containsKey("input")) {
                 new Reader().run();
             } else {
+                emit("blocked");
                 new Writer().runAlone();
             }
         } catch (RuntimeException e) {
@@ -190,7 +191,6 @@ public class Clients {
             var settings = settingsOf("producer.");
             // Without this setting, the application retries a call that times out.
             settings.putIfAbsent("max.block.ms", Integer.MAX_VALUE);
-            emit("blocked");
             var text = new StringSerializer();
             producer = new KafkaProducer<>(settings, text, text);
             if (isTransactional) {
