@@ -161,6 +161,8 @@ impl Launch {
         if setup.has_transaction_version_1 {
             command += "\t--feature=transaction.version=1";
         }
-        self.commands.push(command);
+        // The tool does not sync `bootstrap.checkpoint`. On a real node, that only matters until
+        // the first write-back, whereas most faults in a scenario occur before it.
+        self.commands.extend([command, format!("sync\t{}", config.log_dir)]);
     }
 }

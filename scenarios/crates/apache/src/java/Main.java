@@ -39,6 +39,9 @@ public class Main {
                 case "write":
                     write(new File(words[1]), words[2]);
                     break;
+                case "sync":
+                    sync(new File(words[1]));
+                    break;
                 case "snap-count":
                     // ZooKeeper reads this setting only once, which may have been in the warm-up.
                     Class.forName("org.apache.zookeeper.server.SyncRequestProcessor")
@@ -96,6 +99,16 @@ public class Main {
             output.getFD().sync();
         }
         partial.renameTo(file);
+    }
+
+    private static void sync(File directory) {
+        for (File file : directory.listFiles(File::isFile)) {
+            try (var output = new FileOutputStream(file, true)) {
+                output.getFD().sync();
+            } catch (IOException e) {
+                // As after the `sync` command, the server has to cope with a failing disk itself.
+            }
+        }
     }
 
     /** Replaces the lower bound that Kafka 4 enforces, so that short runs can roll segments. */
