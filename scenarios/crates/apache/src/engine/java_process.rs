@@ -10,6 +10,7 @@ use process::hosted::{HostedProcess, Termination};
 use runner::external::Program;
 
 use super::doubt::Doubt;
+use super::retry_limiter::{self, RetryLimiter};
 use super::run_state::RunState;
 use crate::distribution::ExactVersion;
 use crate::observe::log_line::{LastError, LogLine};
@@ -25,6 +26,7 @@ pub struct JavaProcess {
     process: Option<(HostedProcess, ExactVersion)>,
     run: Rc<RefCell<RunState>>,
     monitor: Monitor,
+    limiter: RetryLimiter,
     /// The CPU time that has been added to the run's, and when to measure it again.
     counted_cpu_time: std::time::Duration,
     measure_at: Instant,
@@ -56,9 +58,29 @@ impl JavaProcess {
             process: None,
             run,
             monitor,
+            limiter: RetryLimiter::default(),
             counted_cpu_time: std::time::Duration::ZERO,
             measure_at: Instant::ZERO,
         }
+    }
+
+    fn deliver(
+        &mut self,
+        input: Input,
+        cx: &mut Context<'_, NodeEvent>,
+    ) -> Result<(), Termination> {
+        while let Some(delayed) = self.limiter.take_due(cx.now()) {
+            self.step(delayed, cx)?;
+        }
+        if let Some(input) = self.limiter.admit(input, cx.now()) {
+            return self.step(input, cx);
+        }
+        self.run.borrow_mut().remarks.insert(format!(
+            "{} repeated a request without backoff, so those responses were delayed by {}",
+            self.monitor.node,
+            retry_limiter::DELAY
+        ));
+        Ok(())
     }
 
     fn step(&mut self, input: Input, cx: &mut Context<'_, NodeEvent>) -> Result<(), Termination> {
@@ -92,7 +114,7 @@ impl Machine for JavaProcess {
     type View = ();
 
     fn handle(&mut self, input: Input, cx: &mut Context<'_, NodeEvent>) {
-        match self.step(input, cx) {
+        match self.deliver(input, cx) {
             Ok(()) => {}
             Err(Termination::Exited(0 | TERMINATED)) => cx.exit(0, "stopped"),
             Err(Termination::Exited(code)) => {
@@ -111,7 +133,7 @@ impl Machine for JavaProcess {
     }
 
     fn wake_at(&self) -> Option<Instant> {
-        self.process.as_ref()?.0.wake_at()
+        self.process.as_ref()?.0.wake_at().into_iter().chain(self.limiter.wake_at()).min()
     }
 
     fn view(&self) {}

@@ -10,6 +10,7 @@ mod installation;
 mod java_process;
 mod jvm;
 mod launch;
+mod retry_limiter;
 mod run_state;
 mod support;
 mod warm_up;
