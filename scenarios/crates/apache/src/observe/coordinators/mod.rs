@@ -60,11 +60,16 @@ impl Observer for CoordinatorObserver {
         let Some((groups, transactions)) = self.processes.get_mut(observed.node) else { return };
         match activity {
             Activity::Wrote { path, bytes, .. } => {
-                let Some(partition) = internal_log::partition_of(path) else { return };
+                // The cleaner changes a batch's checksum, and a follower may then replicate it.
+                let cleaned = path.strip_suffix(".cleaned");
+                let Some(partition) = internal_log::partition_of(cleaned.unwrap_or(path)) else {
+                    return;
+                };
                 for (header, batch) in internal_log::valid_batches(bytes) {
                     let base = header.base_offset;
                     let epoch = header.partition_leader_epoch;
-                    if !self.written.insert((partition.clone(), base, epoch, header.crc)) {
+                    let is_new = self.written.insert((partition.clone(), base, epoch, header.crc));
+                    if !is_new || cleaned.is_some() {
                         continue;
                     }
                     let decoded = if *partition.topic == *CONSUMER_OFFSETS {

@@ -5,9 +5,13 @@ use bytes::Bytes;
 use kafka_wire::id::TransactionResult::{Abort, Commit};
 use kafka_wire::id::{LeaderEpoch, ProducerIdAndEpoch, TopicPartition};
 use kafka_wire::record_batch::{EndTransactionMarker, Record, build_batch, in_transaction};
+use kafka_wire::release::KafkaRelease;
+use process::Activity;
 
+use super::CoordinatorObserver;
 use super::group_log::GroupLog;
 use super::internal_log::valid_batches;
+use crate::observe::test_node::TestNode;
 
 const PRODUCER: ProducerIdAndEpoch = ProducerIdAndEpoch { id: 1, epoch: 0 };
 
@@ -43,4 +47,21 @@ fn an_offset_that_the_log_has_lost_is_not_loaded() {
     let torn = &commit(Some(9))[..70];
     assert_eq!(loaded_offset(&[&commit(Some(3)), torn]), Some(3));
     assert_eq!(loaded_offset(&[&commit(Some(3)), &commit(None)]), None);
+}
+
+#[test]
+fn a_batch_that_the_cleaner_rewrote_is_not_a_new_commit() {
+    let settings = "zookeeper.connect=zk:2181 broker.id=1";
+    let mut broker =
+        TestNode::<CoordinatorObserver>::kafka(KafkaRelease::LAST_WITH_ZOOKEEPER, settings);
+    broker.observe(&Activity::Started);
+    for (suffix, committed, gaps) in [(".cleaned", 3, 0), ("", 3, 0), ("", 4, 1)] {
+        let path = format!("/kafka/__consumer_offsets-0/00000000000000000000.log{suffix}");
+        broker.observe(&Activity::Wrote {
+            path: path.into(),
+            offset: 0,
+            bytes: commit(Some(committed)),
+        });
+        assert_eq!(broker.gaps.len(), gaps);
+    }
 }
