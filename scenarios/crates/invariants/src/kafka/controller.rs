@@ -268,6 +268,16 @@ fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
         let rack = if has_racks { rack.as_deref() } else { None };
         by_rack.entry(rack).or_default().push(*id);
     }
+    if let Some(ids) = by_rack.get_mut(&None) {
+        // Without racks, the list is in hash order (`MetadataCache.getAliveBrokers`). The leaders
+        // reveal that order only if there is a partition for each broker.
+        let leaders = Vec::from_iter(assignment.values().map(|replicas| replicas[0]));
+        if leaders.len() < ids.len() {
+            return SortedSet::from_iter(&leaders).len() == leaders.len()
+                && assignment.values().flatten().all(|id| ids.contains(id));
+        }
+        ids.sort_by_key(|id| leaders.iter().position(|leader| leader == id));
+    }
     let turn =
         |turn: usize| by_rack.iter().filter_map(move |(rack, ids)| Some((*ids.get(turn)?, *rack)));
     let in_turn: Vec<_> = (0..brokers.len()).flat_map(turn).collect();
@@ -533,5 +543,24 @@ impl Invariant for ReassignmentOrder {
             }));
             removed.is_none()
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn round_robin_allows_any_broker_order_but_no_uneven_placement() {
+        let holds = |partitions: &[[i32; 2]]| {
+            let brokers = [1, 2, 3, 4].map(|id| (BrokerId(id), None));
+            let replicas = partitions.iter().map(|ids| ids.map(BrokerId).to_vec());
+            is_round_robin(&brokers, &(0..).zip(replicas).collect())
+        };
+        assert!(holds(&[[4, 2], [2, 3]]));
+        assert!(holds(&[[4, 2], [2, 3], [3, 1], [1, 4]]));
+        assert!(!holds(&[[4, 2], [4, 3]]), "one broker leads both partitions");
+        assert!(!holds(&[[4, 2], [2, 5]]), "there is no broker 5");
+        assert!(!holds(&[[4, 2], [2, 3], [3, 2], [1, 2]]), "broker 2 has too many replicas");
     }
 }
