@@ -66,7 +66,7 @@ impl RecoveryTracker {
         now >= self.next_check_at
     }
 
-    /// Whether the cluster has recovered and the scenario ends on recovery.
+    /// Whether the scenario ends on recovery, and the cluster has recovered or failed to.
     #[inline]
     pub fn ends_run(&self) -> bool {
         self.ends_run
@@ -106,7 +106,11 @@ impl RecoveryTracker {
             return Vec::new();
         }
         self.next_check_at = Instant::NEVER;
-        violations(&attempt.goal.shortfalls, to.duration_since(from), view.deployment, known)
+        let violations =
+            violations(&attempt.goal.shortfalls, to.duration_since(from), view.deployment, known);
+        // The verdict is certain, and the scenario's time limit may be much later.
+        self.ends_run = recovery.ends_run && violations.iter().any(|(cause, _)| cause.is_none());
+        violations
     }
 
     /// Returns the result at the end of the run, or `None` if the scenario has no `recovers`.
