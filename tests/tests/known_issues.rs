@@ -33,6 +33,7 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
             "admin-command-takes-effect--second-reassignment-removes-kept-replica"
         }
         BrokerAheadOfQuorum => "broker-rejoins--broker-ahead-of-quorum-epoch",
+        UnregisteredBrokerLeads => "transaction-is-atomic--unregistered-broker-repeats-marker",
         OnlyVoterCommitsBeforeFlush => "committed-metadata-lost--only-voter-loses-power",
         EpochReusedAfterPowerLoss => "replicas-agree--same-epoch-after-power-loss",
         FirstStateAbandoned => "partition-gets-leader--initial-state-response-lost",

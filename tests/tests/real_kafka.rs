@@ -256,7 +256,7 @@ fn the_evidence_for_each_issue_matches_the_recordings() {
     for issue in KnownIssue::ALL {
         let name = issue.name();
         let evidence = issue.description().evidence;
-        if let Evidence::NotReproducible(_) | Evidence::SeenManually(_) = evidence {
+        if !matches!(evidence, Evidence::Seen(_)) {
             assert!(!scenario_of(name).exists(), "{name} must not have a real-Kafka scenario");
             continue;
         }
@@ -278,6 +278,33 @@ fn the_evidence_for_each_issue_matches_the_recordings() {
         }
     }
     assert!(errors.is_empty(), "{}", errors.join("\n"));
+}
+
+/// `cargo xtask apache known-issues` checks the same results on Apache's code.
+#[test]
+#[ignore = "full suite"]
+fn the_model_reproduces_the_issues_that_were_seen_with_the_apache_engine() {
+    use Evidence::{SeenOnKafkaJars, SeenOnZooKeeperJars};
+    for issue in KnownIssue::ALL {
+        if let SeenOnKafkaJars(_) | SeenOnZooKeeperJars(_) = issue.description().evidence {
+            let name = issue.name();
+            let run = |suffix, seed| {
+                let file = format!("tests/apache/known-issues/{name}{suffix}.toml");
+                // The file's own seed is the one for Apache's code.
+                let source = read(&root().join(file)).replace("\nseed ", "\n# seed ");
+                tests::run_source(&source, name, seed)
+            };
+            let mut violations = (1..=SEEDS).flat_map(|seed| run("", seed).violations);
+            assert!(
+                violations.any(|violation| violation
+                    .kind
+                    .known()
+                    .is_some_and(|known| known.name == name)),
+                "{name}"
+            );
+            assert_eq!(run("--control", 1).verdict, Verdict::Pass, "{name}");
+        }
+    }
 }
 
 /// Verifies the README's claim about Kafka 4.4 and 4.2.

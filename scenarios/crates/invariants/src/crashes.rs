@@ -26,7 +26,11 @@ declare_invariant! {
     }
 }
 
-const COPY_ABORTED: &str = "Aborting the ZK Migration: no longer the active controller";
+/// The exit reasons of the model and of Apache's code, whose last error does not name the cause.
+const COPY_ABORTED: [&str; 2] = [
+    "Aborting the ZK Migration: no longer the active controller",
+    "Encountered fatal fault: Aborting the ZK migration",
+];
 
 #[derive(Default)]
 pub struct ServerCrashes {
@@ -45,7 +49,7 @@ impl Invariant for ServerCrashes {
                 reason = crash.reason
             );
             let disk = Subject::Disk { node: crash.node, at: crash.at };
-            let anomaly = (crash.reason == COPY_ABORTED).then_some(Anomaly::CopyAborted);
+            let anomaly = COPY_ABORTED.contains(&&*crash.reason).then_some(Anomaly::CopyAborted);
             cx.report(Detection::new(message).about([disk, Subject::Crash(index)]).with(anomaly));
         }
         self.checked = state.crashes.len();

@@ -128,19 +128,23 @@ pub enum Evidence {
     /// Reproduced manually on these releases, with Kafka's own tools. `confirm` cannot run the
     /// scenario, so there is no recording.
     SeenManually(&'static [&'static str]),
-    /// The issue did not occur on this release. The second field says what may be wrong in the
-    /// simulator.
-    NotReproduced(&'static str, &'static str),
+    /// Reproduced on these Kafka releases by `tests/apache/known-issues/NAME.toml`, which needs the
+    /// Apache engine.
+    SeenOnKafkaJars(&'static [&'static str]),
+    /// Reproduced in the same way on this ZooKeeper release.
+    SeenOnZooKeeperJars(&'static str),
     /// No scenario reproduces the issue on real Kafka, for the given reason.
     NotReproducible(&'static str),
 }
 
 impl Evidence {
-    /// The real releases on which the issue was reproduced.
+    /// The real Kafka releases on which the issue was reproduced.
     pub fn seen_on(self) -> &'static [&'static str] {
         match self {
-            Self::Seen(releases) | Self::SeenManually(releases) => releases,
-            Self::NotReproduced(..) | Self::NotReproducible(_) => &[],
+            Self::Seen(releases)
+            | Self::SeenManually(releases)
+            | Self::SeenOnKafkaJars(releases) => releases,
+            Self::SeenOnZooKeeperJars(_) | Self::NotReproducible(_) => &[],
         }
     }
 }
@@ -155,11 +159,12 @@ impl fmt::Display for Evidence {
                 let releases = first_names(releases, releases.len());
                 write!(f, "reproduced manually on real Kafka {releases}")
             }
-            Self::NotReproduced(release, doubt) => {
-                write!(
-                    f,
-                    "not reproduced on real Kafka {release}, so the simulator may be wrong: {doubt}"
-                )
+            Self::SeenOnKafkaJars(releases) => {
+                let releases = first_names(releases, releases.len());
+                write!(f, "reproduced on Kafka {releases} with the Apache engine")
+            }
+            Self::SeenOnZooKeeperJars(release) => {
+                write!(f, "reproduced on ZooKeeper {release} with the Apache engine")
             }
             Self::NotReproducible(why) => {
                 write!(
@@ -335,6 +340,19 @@ known_issues! {
             the higher epoch.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
+    UnregisteredBrokerLeads {
+        name: "unregistered-broker-leads",
+        what_happens: "A broker that restarts within its session leads its old partitions in their \
+            old epochs while its registration is being rejected. If it has lost records, its \
+            coordinators reuse offsets in the internal topics, whose replicas then diverge. They \
+            can also repeat an old commit marker, which commits a later transaction.",
+        affects: "Kafka 3.5 and later in KRaft mode",
+        releases: SINCE_3_9,
+        triggers: &[PowerLoss, EmptyDisk, DiskFault],
+        source: "BrokerServer.startup, TopicDelta.localChanges",
+        workaround: "After a power loss, start a broker only once the controller has fenced it.",
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2", "4.1.2", "4.4.0"]),
+    }
     OnlyVoterCommitsBeforeFlush {
         name: "only-voter-commits-before-flush",
         what_happens: "A KRaft leader advances its own end offset before it flushes the log. If \
@@ -345,7 +363,7 @@ known_issues! {
         triggers: &[PowerLoss],
         source: "KafkaRaftClient.flushLeaderLog",
         workaround: "Run three voters.",
-        evidence: Evidence::NotReproducible("it requires a power loss"),
+        evidence: Evidence::SeenOnKafkaJars(&["4.4.0"]),
     }
 
     // -- the ZooKeeper-mode controller
@@ -438,7 +456,7 @@ known_issues! {
         triggers: &[PowerLoss, EmptyDisk],
         source: "KAFKA-14139, KafkaController.tryProcessAlterPartition",
         workaround: "Use KRaft, where the controller compares broker epochs (KIP-903).",
-        evidence: Evidence::NotReproducible("it requires a power loss while one request is delayed"),
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
     FollowerThrottlesItself {
         name: "follower-throttles-itself",
@@ -586,7 +604,7 @@ known_issues! {
         source: "Cleaner.cleanInto",
         workaround: "Set delete.retention.ms higher than the longest broker downtime. Wipe the \
              disk of any broker that was offline for longer than that.",
-        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
+        evidence: Evidence::SeenOnKafkaJars(&["4.4.0"]),
     }
     EpochStartCompacted {
         name: "epoch-start-compacted",
@@ -683,7 +701,7 @@ known_issues! {
         source: "ProducerStateEntry.findDuplicateBatch",
         workaround: "Make sure that the replicas of __transaction_state cannot all lose power at \
              the same time.",
-        evidence: Evidence::NotReproducible("it requires a power loss"),
+        evidence: Evidence::SeenOnKafkaJars(&["4.4.0"]),
     }
     LateEndOfTransaction {
         name: "late-end-of-transaction",
@@ -778,7 +796,7 @@ known_issues! {
         triggers: &[Fault],
         source: "KafkaApis.getCoordinator, CoordinatorRuntime.CoordinatorWriteEvent",
         workaround: "Stop any broker that clients can reach but the controller cannot.",
-        evidence: Evidence::NotReproducible("detecting it requires observing the members' heartbeats"),
+        evidence: Evidence::SeenOnKafkaJars(&["4.4.0"]),
     }
 
     // -- the migration from ZooKeeper
@@ -806,7 +824,7 @@ known_issues! {
         triggers: &[Fault],
         source: "KRaftMigrationDriver.MigrateMetadataEvent, QuorumController.abortMigration",
         workaround: "Restart the controller that exited. No metadata is lost.",
-        evidence: Evidence::NotReproducible("the copy is too short to aim a fault at"),
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
     FinalizedByAccident {
         name: "finalized-by-accident",
@@ -844,7 +862,7 @@ known_issues! {
         triggers: &[Fault],
         source: "KRaftMigrationDriver.WaitForControllerQuorumEvent",
         workaround: "Roll back, wipe the controllers' disks, and start the migration again.",
-        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
     DualWriteFails {
         name: "dual-write-fails",
@@ -857,7 +875,7 @@ known_issues! {
         source: "KRaftMigrationDriver.MetadataChangeEvent",
         workaround: "After any ZooKeeper incident, restart the active controller and monitor \
             ZkWriteBehindLag.",
-        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
     HybridMissesDeletion {
         name: "hybrid-misses-deletion",
@@ -870,7 +888,7 @@ known_issues! {
         source: "MigrationPropagator.sendRPCsToBrokersFromMetadataDelta",
         workaround: "Do not delete topics in hybrid mode, or restart the active controller after \
             all brokers have recovered.",
-        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
     HybridDiskNeverLeads {
         name: "hybrid-disk-never-leads",
@@ -895,7 +913,7 @@ known_issues! {
         source: "KRaftMigrationDriver, which writes to ZooKeeper asynchronously",
         workaround: "Stop the controllers only while ZkWriteBehindLag is 0 and the cluster is \
             otherwise idle.",
-        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
     RollbackPartitionEpoch {
         name: "rollback-partition-epoch",
@@ -910,7 +928,7 @@ known_issues! {
         workaround: "Restart all brokers soon after a rollback. Between restarts, wait only a \
              limited time for replicas to rejoin the ISR, because an affected leader cannot \
              expand its ISR.",
-        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
     RollbackMeetsNewDisk {
         name: "rollback-meets-new-disk",
@@ -922,7 +940,7 @@ known_issues! {
         triggers: &[EmptyDisk],
         source: "KAFKA-20762, MetaPropertiesEnsemble.verify",
         workaround: "Set version=0 and add broker.id in meta.properties, or wipe the disk.",
-        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
 
     // -- ZooKeeper
@@ -932,24 +950,24 @@ known_issues! {
         what_happens: "A ZooKeeper follower stores the state that it received from its leader only \
             in a snapshot, which it does not fsync. After a power loss, the follower starts with a \
             gap in its history.",
-        affects: "ZooKeeper 3.4",
+        affects: "ZooKeeper 3.4 and 3.5 (the model has it only in 3.4)",
         releases: Releases::ZooKeeper(&["3.4.6", "3.4.14"]),
         triggers: &[PowerLoss],
         source: "ZOOKEEPER-2872",
         workaround: "Upgrade to ZooKeeper 3.6.3 or later.",
-        evidence: Evidence::NotReproducible("it requires a power loss"),
+        evidence: Evidence::SeenOnZooKeeperJars("3.5.7"),
     }
     EpochEnteredBeforeHistory {
         name: "epoch-entered-before-history",
         what_happens: "A ZooKeeper follower persists a new epoch before it has persisted the \
             leader's transactions. After a crash, the follower has the epoch but not the \
             transactions, and can win an election against servers with a more complete history.",
-        affects: "ZooKeeper 3.4.14 and 3.6.3",
+        affects: "ZooKeeper 3.4.14, 3.6.3 and 3.8.4",
         releases: Releases::ZooKeeper(&["3.4.14", "3.6.3"]),
         triggers: &[Fault],
         source: "ZOOKEEPER-3911, ZOOKEEPER-4643",
         workaround: "Upgrade to ZooKeeper 3.9.3 or later.",
-        evidence: Evidence::NotReproducible("it requires a crash between two writes of one process"),
+        evidence: Evidence::SeenOnZooKeeperJars("3.8.4"),
     }
     EpochRenameUndone {
         name: "epoch-rename-undone",
@@ -962,7 +980,7 @@ known_issues! {
         source: "AtomicFileOutputStream.close",
         workaround: "Use a file system that makes renames durable immediately (the dirsync mount \
             option).",
-        evidence: Evidence::NotReproducible("it requires a power loss"),
+        evidence: Evidence::SeenOnZooKeeperJars("3.8.4"),
     }
     EmptyLogStopsZookeeper {
         name: "empty-log-stops-zookeeper",
@@ -973,6 +991,6 @@ known_issues! {
         triggers: &[PowerLoss, DiskFault],
         source: "ZOOKEEPER-2332",
         workaround: "Remove the empty file, and start the server again.",
-        evidence: Evidence::NotReproducible("it requires a full disk or a power loss"),
+        evidence: Evidence::SeenOnZooKeeperJars("3.8.4"),
     }
 }

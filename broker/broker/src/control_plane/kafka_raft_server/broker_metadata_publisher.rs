@@ -142,18 +142,17 @@ impl BrokerMetadataPublisher {
                 assignments.on_replica(&name, state.directory(id));
             }
             if broker_state == BrokerState::Starting {
-                // A broker becomes a follower even before it is registered. However, the image may
-                // be older than the local logs, and any leadership in the image belongs to the
-                // broker's previous process.
+                // A broker takes its roles even before it is registered, including the leadership
+                // of its previous process (`TopicDelta.localChanges`). However, the image may be
+                // older than the local logs.
                 let log = broker.replica_manager.log_manager.get(&name);
-                let may_follow = assigned.is_some_and(|(topic, state)| {
-                    state.leader != id
-                        && log.is_none_or(|log| {
-                            log.matches_topic_id(topic.id)
-                                && log.latest_epoch() <= Some(state.leader_epoch)
-                        })
+                let is_current = assigned.is_some_and(|(topic, state)| {
+                    log.is_none_or(|log| {
+                        log.matches_topic_id(topic.id)
+                            && log.latest_epoch() <= Some(state.leader_epoch)
+                    })
                 });
-                if !may_follow {
+                if !is_current {
                     continue;
                 }
             }

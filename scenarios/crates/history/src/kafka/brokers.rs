@@ -66,6 +66,12 @@ pub struct ObservedBroker {
 }
 
 impl ObservedBroker {
+    /// A KRaft broker takes its previous process's roles while its registration is being rejected.
+    /// It accepts no connections until it has joined the cluster.
+    pub fn has_joined(&self) -> bool {
+        self.broker_epoch.is_some() || self.is_serving
+    }
+
     pub(super) fn new(node: NodeId, name: &str, id: BrokerId) -> Self {
         Self {
             node,

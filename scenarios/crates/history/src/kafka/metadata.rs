@@ -161,7 +161,8 @@ impl KafkaState {
             && migration.is_claimed
             && !migration.zk_brokers.is_empty()
         {
-            migration.hybrid_deletions.insert(topic.into());
+            let fenced = self.metadata.brokers.iter().filter(|(_, broker)| broker.fenced);
+            migration.hybrid_deletions.insert(topic.into(), fenced.map(|(id, _)| *id).collect());
         }
         known.deleted_assignment = known.assignment.clone();
         for number in std::mem::take(&mut known.assignment).keys() {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use broker::migration_event::{DriverState, MigrationEvent};
 use broker::zk::znode::{self, MigrationZnode, TopicPartitionState};
 use bytes::Bytes;
-use kafka_wire::id::{ControllerEpoch, Offset, TopicPartition};
+use kafka_wire::id::{BrokerId, ControllerEpoch, Offset, TopicPartition};
 use kraft::metadata::{MetadataImage, ZkMigrationState};
 use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap, SortedSet};
@@ -46,8 +46,9 @@ pub struct ObservedMigration {
     /// The difference between the copied metadata and the znodes, determined before applying later
     /// records in the same commit.
     pub copy_difference: Option<Message>,
-    /// The topics that KRaft deleted while some brokers were in ZooKeeper mode.
-    pub hybrid_deletions: SortedSet<Arc<str>>,
+    /// The topics that KRaft deleted while some brokers were in ZooKeeper mode, each with the
+    /// brokers that were fenced at that time.
+    pub hybrid_deletions: SortedMap<Arc<str>, Vec<BrokerId>>,
     /// The number of times that all controller disks were wiped while ZooKeeper owned the metadata.
     pub replaced_quorums: u64,
     /// The partitions whose epoch jumped in a rollback to ZooKeeper.

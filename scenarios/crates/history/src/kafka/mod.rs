@@ -491,6 +491,10 @@ impl KafkaState {
                 let at = ReplicaKey { broker: by, partition: self.key_or_insert(partition) };
                 self.changes.push(StateChange::ReadReplicaSelected { at, follower: *follower });
             }
+            // No client sees this state, and it is loaded again in the next leader epoch.
+            BrokerEvent::TransactionStateChanged { is_loaded: true, .. }
+            | BrokerEvent::ProducerFenced { .. }
+                if !self.broker(by).has_joined() => {}
             BrokerEvent::GroupsLoaded { .. }
             | BrokerEvent::Group(..)
             | BrokerEvent::JoinAnswered { .. } => self.on_group_coordinator_event(by, event),
@@ -559,11 +563,7 @@ impl KafkaState {
             let leader = self.broker_by_id(state.leader)?;
             let replica = partition.replica(leader)?;
             let leads = replica.role == ReplicaRole::Leading && replica.epoch == state.leader_epoch;
-            // A real KRaft broker takes its previous process's roles while its registration is
-            // being rejected. It accepts no connections in that state.
-            let has_joined =
-                self.broker(leader).broker_epoch.is_some() || self.broker(leader).is_serving;
-            (leads && has_joined).then_some((leader, replica.high_watermark))
+            (leads && self.broker(leader).has_joined()).then_some((leader, replica.high_watermark))
         });
         let partition = &mut self.partitions[key.index()];
         let before =
@@ -826,7 +826,9 @@ impl KafkaState {
                 let ObservedKafkaClient { group, topic, .. } = &self.clients[index];
                 let is_about = |topic: &Arc<str>| {
                     leaders.iter().any(|(name, _)| name.topic == *topic)
-                        || *count == 0 && !self.topic_exists(topic)
+                        || *count == 0
+                            && (!self.topic_exists(topic)
+                                || self.topics_to_be_deleted.contains(topic))
                 };
                 if group.is_some() && topic.as_ref().is_some_and(is_about) {
                     self.changes.push(StateChange::PartitionsFound { client, count: *count });

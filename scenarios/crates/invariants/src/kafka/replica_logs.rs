@@ -159,8 +159,9 @@ impl Invariant for LeaderEpochOrder {
         cx.mark_evaluated_if(matches!(change, StateChange::Appended { .. }));
         match change {
             StateChange::Appended { at, .. } => {
-                let message = epoch_decreases(*at, cx);
-                cx.fail(message);
+                if let Some((anomaly, message)) = epoch_decreases(*at, cx) {
+                    cx.fail_with(anomaly, message);
+                }
             }
             StateChange::Truncated { at, to, last_epoch_start: Some(start), .. } if start >= to => {
                 let who = cx.state.kafka.describe_replica(*at);
@@ -179,7 +180,7 @@ impl Invariant for LeaderEpochOrder {
     }
 }
 
-fn epoch_decreases(at: ReplicaKey, cx: &mut InvariantContext<'_>) -> Option<Message> {
+fn epoch_decreases(at: ReplicaKey, cx: &mut InvariantContext<'_>) -> Option<(Anomaly, Message)> {
     let kafka = &cx.state.kafka;
     let log = &kafka.replica(at)?.log;
     let before = log.get(log.len().checked_sub(2)?)?;
@@ -194,11 +195,13 @@ fn epoch_decreases(at: ReplicaKey, cx: &mut InvariantContext<'_>) -> Option<Mess
     let reasons = [(corrupt(last) || corrupt(before), SkipReason::CorruptEpoch)];
     (!cx.skips(&kafka.partition(at.partition).name, &reasons)).then(|| {
         let who = kafka.describe_replica(at);
-        message!(
+        let message = message!(
             "batch-epoch-decreased",
             "{who} appends a batch with epoch {now} at offset {base}, after a batch with epoch \
              {was}"
-        )
+        );
+        let name = kafka.partition(at.partition).name.clone();
+        (Anomaly::RecordsDiffer(name, before.base_offset), message)
     })
 }
 

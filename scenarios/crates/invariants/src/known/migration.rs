@@ -78,9 +78,11 @@ fn has_missed_deletion(
     kafka: &KafkaState,
 ) -> bool {
     let deleted_at = kafka.topics.get(topic).and_then(|topic| topic.deleted_at);
-    deleted_at.zip(kafka.broker_on(node)).is_some_and(|(at, broker)| broker.registered_at > at)
+    let Some(fenced) = migration.hybrid_deletions.get(topic) else { return false };
+    deleted_at
+        .zip(kafka.broker_on(node))
+        .is_some_and(|(at, broker)| broker.registered_at > at || fenced.contains(&broker.id))
         && migration.zk_brokers.contains(&node)
-        && migration.hybrid_deletions.contains(topic)
 }
 
 fn has_deleted_replica(node: NodeId, name: &TopicPartition, kafka: &KafkaState) -> Option<bool> {

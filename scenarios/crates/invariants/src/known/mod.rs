@@ -188,6 +188,7 @@ impl KnownCauses {
                 self.controller.on_event(event, kafka);
                 self.producers.on_event(node, event, kafka);
                 self.replicas.on_event(node, event, kafka);
+                self.transactions.on_event(node, event, kafka);
                 if let BrokerEvent::IsrUpdated { partition, .. }
                 | BrokerEvent::BecameLeader { partition, .. } = event
                     && let Some(min_isr) = self.replicas.min_isr(partition, node)

@@ -6,6 +6,7 @@ use broker::event::{BrokerEvent, ControlRejection};
 use history::kafka::{ObservedReplica, ReplicaRole};
 use history::{KafkaState, MetadataOwner};
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::topic_names::is_internal;
 use machine::SortedMap;
 use scenario::known_issue::KnownIssue;
 use world::NodeId;
@@ -24,8 +25,8 @@ pub(super) struct ReplicaCauses {
     controllers: SortedMap<NodeId, ControllerEpoch>,
     previous_controllers: SortedMap<NodeId, ControllerEpoch>,
     /// Epochs whose leader lost records and then continued in the same epoch, each with the first
-    /// lost offset.
-    reused_epochs: SortedMap<(TopicPartition, LeaderEpoch), Offset>,
+    /// lost offset and the issue that let it continue.
+    reused_epochs: SortedMap<(TopicPartition, LeaderEpoch), (Offset, KnownIssue)>,
     min_isrs: SortedMap<Replica, usize>,
     /// Each leader's epoch and high watermark when lowering `min.insync.replicas` made its ISR
     /// large enough.
@@ -154,9 +155,9 @@ impl ReplicaCauses {
         }
     }
 
-    /// Marks the epoch as reused if a new controller lets a leader that has lost records continue
-    /// in it. Also records the offset ranges in which compaction hid the start of an epoch from the
-    /// leader.
+    /// Marks the epoch as reused if a leader that has lost records continues in it, either before
+    /// it has registered or under a new controller. Also records the offset ranges in which
+    /// compaction hid the start of an epoch from the leader.
     fn became_leader(&mut self, at: Replica, epoch: LeaderEpoch, kafka: &KafkaState) {
         let (name, node) = at.clone();
         let incarnation = incarnation(node, kafka);
@@ -166,11 +167,20 @@ impl ReplicaCauses {
             self.hidden_epoch_starts.push((name.clone(), gap.clone()));
         }
         let previous_controller = self.previous_controllers.get(&node);
+        let issue = if kafka.broker_on(node).is_some_and(|broker| !broker.has_joined()) {
+            // Only its own coordinators can write to it.
+            is_internal(&name.topic).then_some(KnownIssue::UnregisteredBrokerLeads)
+        } else {
+            previous_controller
+                .is_some_and(|previous| *previous < kafka.controller_epoch())
+                .then_some(KnownIssue::EpochReusedAfterPowerLoss)
+        };
         if led.is_some_and(|(led, led_by)| led == epoch && led_by < incarnation)
             && leader.lost_range.is_some()
-            && previous_controller.is_some_and(|previous| *previous < kafka.controller_epoch())
+            && let Some(issue) = issue
         {
-            let from = self.reused_epochs.entry((name, epoch)).or_insert(leader.log.end());
+            let (from, _) =
+                self.reused_epochs.entry((name, epoch)).or_insert((leader.log.end(), issue));
             *from = leader.log.end().min(*from);
         }
     }
@@ -214,9 +224,9 @@ impl ReplicaCauses {
             Anomaly::RecordsDiffer(name, offset) if self.is_kept_in_gap(name, *offset, kafka) => {
                 Some(KnownIssue::EpochStartCompacted)
             }
-            Anomaly::RecordsDiffer(name, offset) => self
-                .is_in_reused_epoch(name, *offset, kafka)
-                .then_some(KnownIssue::EpochReusedAfterPowerLoss),
+            Anomaly::RecordsDiffer(name, offset) => {
+                self.explain_reused_offset(name, *offset, kafka)
+            }
             Anomaly::TombstoneMissing(name, offset) => self
                 .was_compacted_unseen(name, *offset)
                 .then_some(KnownIssue::FollowerMissesTombstone),
@@ -330,13 +340,19 @@ impl ReplicaCauses {
             && batches.any(|batch| batch.epoch < committed.epoch)
     }
 
-    /// Returns `true` if some replica's batch at this offset belongs to an epoch in which the
+    /// Returns the cause if some replica's batch at this offset belongs to an epoch in which the
     /// offset was written twice.
-    fn is_in_reused_epoch(&self, name: &TopicPartition, at: Offset, kafka: &KafkaState) -> bool {
+    fn explain_reused_offset(
+        &self,
+        name: &TopicPartition,
+        at: Offset,
+        kafka: &KafkaState,
+    ) -> Option<KnownIssue> {
         let partition = kafka.find_partition(&name.topic, name.partition);
         let replicas = partition.into_iter().flat_map(|partition| &partition.replicas);
-        replicas.filter_map(|replica| replica.log.containing(at)).any(|batch| {
-            self.reused_epochs.get(&(name.clone(), batch.epoch)).is_some_and(|from| *from <= at)
+        replicas.filter_map(|replica| replica.log.containing(at)).find_map(|batch| {
+            let (from, issue) = self.reused_epochs.get(&(name.clone(), batch.epoch))?;
+            (*from <= at).then_some(*issue)
         })
     }
 

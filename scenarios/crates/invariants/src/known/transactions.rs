@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use broker::event::TransactionState;
+use broker::event::{BrokerEvent, TransactionState};
 use broker::topic_names::{TRANSACTION_STATE, partition_for};
 use history::KafkaState;
 use history::kafka::{PartitionKey, StateChange};
@@ -37,6 +37,9 @@ pub(super) struct TransactionCauses {
     ending: SortedSet<i64>,
     /// The indices of the transactions that were ended by an abandoned request.
     ended_by_duplicate: SortedSet<usize>,
+    /// The indices of the transactions that were open when an unregistered coordinator repeated the
+    /// markers of an earlier one.
+    ended_by_stale_marker: SortedSet<usize>,
     /// The transactional id of each producer id.
     ids: SortedMap<i64, Arc<str>>,
     /// The producer id and epoch that the coordinator last stored or loaded, keyed by transactional
@@ -71,6 +74,22 @@ impl TransactionCauses {
 
     pub fn end_abandoned(&mut self, producer: ProducerIdAndEpoch, result: TransactionResult) {
         self.abandoned_ends.push((producer, result));
+    }
+
+    pub fn on_event(&mut self, node: NodeId, event: &BrokerEvent, kafka: &KafkaState) {
+        if let BrokerEvent::TransactionStateChanged {
+            transactional_id,
+            state: TransactionState::Prepare(_),
+            is_loaded: true,
+            ..
+        } = event
+            && kafka.broker_on(node).is_some_and(|broker| !broker.has_joined())
+            && let Some(latest) = kafka.transactions.ids.get(transactional_id)
+            && latest.state == TransactionState::Ongoing
+            && let Some(producer) = latest.producer
+        {
+            self.ended_by_stale_marker.extend(kafka.transactions.current(producer));
+        }
     }
 
     pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) {
@@ -161,6 +180,9 @@ impl TransactionCauses {
     ) -> Option<KnownIssue> {
         if self.ended_by_duplicate.contains(&transaction) {
             return Some(KnownIssue::LateEndOfTransaction);
+        }
+        if self.ended_by_stale_marker.contains(&transaction) {
+            return Some(KnownIssue::UnregisteredBrokerLeads);
         }
         let split = &kafka.transactions.transactions[transaction];
         let mut batches = split.committed.into_iter().chain(split.aborted);
