@@ -1,0 +1,38 @@
+//! Runs Apache Kafka's own code through the library. Requires a JDK and Maven.
+
+use rehearsal::{ApacheOptions, Scenario, ScenarioError, Verdict};
+
+const DISK_FAILS: &str = r#"
+name     = "disk-fails"
+duration = "10s"
+cluster  = { controllers = 1, brokers = 1, topics = [{ name = "orders" }] }
+clients  = [{ id = "p1", produce = { topic = "orders" } }]
+timeline = { steps = [{ at = "7s", do = "fail-disk", nodes = "kafka-1", operations = "writes" }] }
+expect   = { finally = ["kafka-1 is up"] }
+"#;
+
+#[test]
+fn a_broker_that_exits_fails_the_run_and_its_error_is_reported() -> Result<(), ScenarioError> {
+    let runs = Scenario::parse(DISK_FAILS)?.on_apache(ApacheOptions::default())?.run()?;
+    let run = &runs[0];
+    assert!(run.apache.is_some());
+    assert_eq!(run.verdict, Verdict::Fail);
+    let remarks = run.remarks.join("\n");
+    assert!(remarks.contains("kafka-1 exited with code 1 at 7."), "{remarks}");
+    Ok(())
+}
+
+#[test]
+fn jars_that_would_patch_nothing_are_rejected() -> Result<(), ScenarioError> {
+    let empty_archive = [&b"PK\x05\x06"[..], &[0; 18]].concat();
+    for (contents, expected) in [(&b"text"[..], "cannot read"), (&empty_archive, "no jar replaces")]
+    {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        std::fs::write(directory.path().join("fix.jar"), contents).expect("it is writable");
+        let options = ApacheOptions { jars: Some(directory.path().into()), ..Default::default() };
+        let result = Scenario::parse(DISK_FAILS)?.on_apache(options)?.run();
+        let error = result.expect_err("the jars are rejected").to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+    Ok(())
+}
