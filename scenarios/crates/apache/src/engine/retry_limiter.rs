@@ -103,7 +103,7 @@ mod tests {
         let mut limiter = RetryLimiter::default();
         let mut now = Instant::ZERO;
         for id in 0..1_000 {
-            now = now + round_trip;
+            now += round_trip;
             if limiter.admit(response(id, body(id)), now).is_none() {
                 now = limiter.wake_at().expect("a response is delayed");
                 assert!(limiter.take_due(now).is_some());

@@ -57,11 +57,7 @@ fn a_batch_that_the_cleaner_rewrote_is_not_a_new_commit() {
     broker.observe(&Activity::Started);
     for (suffix, committed, gaps) in [(".cleaned", 3, 0), ("", 3, 0), ("", 4, 1)] {
         let path = format!("/kafka/__consumer_offsets-0/00000000000000000000.log{suffix}");
-        broker.observe(&Activity::Wrote {
-            path: path.into(),
-            offset: 0,
-            bytes: commit(Some(committed)),
-        });
+        broker.observe(&Activity::Wrote { path, offset: 0, bytes: commit(Some(committed)) });
         assert_eq!(broker.gaps.len(), gaps);
     }
 }
