@@ -9,6 +9,8 @@ use scenario::known_issue::KnownIssue;
 const RATES: &[(KnownIssue, u64)] = &[
     (KnownIssue::NoConnectionTimeout, 412),
     (KnownIssue::AcksZeroMissesNewLeader, 80),
+    // Measured only on 4.4.
+    (KnownIssue::UnregisteredBrokerLeads, 40),
     (KnownIssue::EpochEnteredBeforeHistory, 24),
     (KnownIssue::JoinWaitsForDeadCoordinator, 24),
     (KnownIssue::RepeatedIsrWrite, 16),
