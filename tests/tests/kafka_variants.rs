@@ -94,7 +94,13 @@ fn library_scenarios_keep_their_guarantees_in_the_other_mode() {
     for path in library_sample().iter().filter(|path| !stem(path).contains("reference-load")) {
         let (_, original) = tests::load(path);
         let kafka_variant = if original.is_kraft() { "3.9-zookeeper" } else { "4.4-kraft" };
-        let Some(run) = run_on(path, kafka_variant, 1) else { continue };
+        let Some(mut run) = run_on(path, kafka_variant, 1) else { continue };
+        if stem(path) == "broker-disk-full" {
+            // The scenario restarts a broker on a full disk, which triggers this bug in Kafka 4.
+            run.violations.retain(|violation| {
+                violation.kind.known().is_none_or(|known| known.name != "recovery-deletes-log")
+            });
+        }
         assert!(keeps_guarantees(&run), "{}: {}", run.title(), problems(&run));
         if !original.is_kraft() {
             for line in run_data::timeline(&run).iter() {

@@ -34,6 +34,10 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
         }
         BrokerAheadOfQuorum => "broker-rejoins--broker-ahead-of-quorum-epoch",
         UnregisteredBrokerLeads => "transaction-is-atomic--unregistered-broker-repeats-marker",
+        RegistrationKeepsLeadership => "fenced-broker-in-isr--registration-keeps-leadership",
+        RecoveryDeletesLog => "committed-metadata-truncated--restart-on-a-full-disk",
+        TruncationHidesVoterChange => "one-voter-change-at-a-time--voters-skipped-after-truncation",
+        UnattachedBrokerCrashes => "recovery--unattached-broker-crashes",
         OnlyVoterCommitsBeforeFlush => "committed-metadata-lost--only-voter-loses-power",
         EpochReusedAfterPowerLoss => "replicas-agree--same-epoch-after-power-loss",
         FirstStateAbandoned => "partition-gets-leader--initial-state-response-lost",
@@ -131,6 +135,17 @@ fn accepting_one_issue_does_not_accept_another() {
     let run = run_accepting(&source_of(CANCELLATION), "stray-leader");
     assert_eq!((run.verdict, run.accepted.len()), (Verdict::Fail, 0));
     assert_eq!(run_accepting(&source_of(CANCELLATION), "*").verdict, Verdict::Pass);
+}
+
+/// The new controller's quorum epoch is lower than its predecessor's epoch in ZooKeeper.
+#[test]
+fn a_reused_epoch_is_recognised_during_a_migration() {
+    let path =
+        root().join("tests/apache/known-issues/epoch-reused-after-power-loss--migration.toml");
+    let source = fs::read_to_string(path).expect("the scenario exists");
+    let run = run_accepting(&source, "epoch-reused-after-power-loss");
+    assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
+    assert!(run.accepted.iter().any(|violation| violation.invariant == "replicas-agree"));
 }
 
 #[test]
@@ -279,8 +294,12 @@ fn with_all_triggers(scenario: Scenario) -> Option<Scenario> {
 
 /// Issues whose violation message can be produced only by the issue's own cause. For these, the
 /// injected bug only has to violate the same invariant in a different way.
-const UNIQUE_SYMPTOM: [KnownIssue; 2] =
-    [KnownIssue::ConcurrentPartitionIncrease, KnownIssue::FollowerJoinsInOldEpoch];
+const UNIQUE_SYMPTOM: [KnownIssue; 4] = [
+    KnownIssue::RecoveryDeletesLog,
+    KnownIssue::TruncationHidesVoterChange,
+    KnownIssue::ConcurrentPartitionIncrease,
+    KnownIssue::FollowerJoinsInOldEpoch,
+];
 
 /// For each issue, there is a scenario in which an injected bug causes the same symptom, on an
 /// affected release and after the issue's trigger. That violation must not be attributed to any
@@ -351,6 +370,69 @@ fn a_single_voter_that_loses_flushed_metadata_has_no_known_issue() {
         run.violations.iter().any(|violation| violation.invariant == "committed-metadata-lost")
     );
     assert_eq!(run.accepted, []);
+}
+
+#[test]
+fn recovery_deletes_the_log_only_if_kafka_4_cannot_write_a_producer_snapshot() {
+    let full_disk = source_of(scenario_of(KnownIssue::RecoveryDeletesLog));
+    let failing_syncs = full_disk
+        .replace("\"full-disk\"", "'fail-disk'")
+        .replace("free-bytes = 0", "operations = 'syncs'");
+    // The snapshot from a clean shutdown is deleted first, which frees enough space.
+    let stop = "steps = [{ at = '5s', do = 'stop', nodes = 'controller-1' },";
+    for (source, is_deleted) in [
+        (failing_syncs, true),
+        (full_disk.replace("4.4", "4.0"), true),
+        (full_disk.replace("4.4", "3.9"), false),
+        (full_disk.replace("steps = [", stop), false),
+    ] {
+        let run = run_accepting(&source, "recovery-deletes-log");
+        assert_eq!(
+            (run.verdict, !run.accepted.is_empty()),
+            (Verdict::Pass, is_deleted),
+            "{source}"
+        );
+    }
+}
+
+/// What a coordinator does before it has registered is ignored, but nothing after that.
+#[test]
+fn a_coordinator_that_led_before_it_registered_must_still_fence_producers() {
+    let source = source_of("transaction-timeout--aborted-without-fencing")
+        .replace("zookeeper ", "kafka-version = '3.9'\ncontrollers ")
+        .replace("\"25s\"", "'45s'")
+        .replace("\"5s\"", "'15s'")
+        .replace("\"20s\"", "'40s'");
+    let restart =
+        "[timeline]\nsteps = [{ at = '12s', do = 'kill', nodes = 'brokers', for = '0.1s' }]";
+    let run = run_accepting(&format!("{source}{restart}"), "*");
+    assert!(run.violations.iter().any(|violation| violation.invariant == "transaction-timeout"));
+}
+
+/// A group need not read a topic that awaits deletion, but must still read all others.
+#[test]
+fn a_pending_deletion_does_not_excuse_an_unassigned_partition_of_another_topic() {
+    let source = source_of("group-reads-all-partitions--new-partition-is-ignored")
+        .replace("[{ name = ", "[{ name = 'old', replicas = [[3]] }, { name = ")
+        .replace(
+            "steps = [",
+            "steps = [{ at = '11s', do = 'stop', nodes = 'kafka-3' },\n\
+         { at = '13s', do = 'delete-topic', topic = 'old' },",
+        );
+    let run = run_accepting(&source, "*");
+    assert!(
+        run.violations.iter().any(|violation| violation.invariant == "group-reads-all-partitions")
+    );
+}
+
+#[test]
+fn a_run_that_ends_on_recovery_also_ends_once_recovery_has_failed() {
+    let source = "name = 'never'\nduration = '500s'\ncluster = { controllers = 1, brokers = 1 }\n\
+        timeline = { steps = [{ id = 'last', at = '5s', do = 'kill', nodes = 'kafka-1' }] }\n\
+        expect = { recovers = { within = '20s after last', ends-run = true } }";
+    let run = run_source(source, "never", 1);
+    assert_eq!(run.verdict, Verdict::Fail);
+    assert!(run.statistics.simulated_seconds < 30.0, "{:?}", run.statistics);
 }
 
 #[test]

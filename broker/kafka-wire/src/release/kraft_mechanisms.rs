@@ -13,6 +13,8 @@ pub struct KRaftMechanisms {
     pub broker_session_end: BrokerSessionEnd,
     pub directory_assignment: DirectoryAssignment,
     pub reassignment_completion: ReassignmentCompletion,
+    pub recovery_io_error: RecoveryIoError,
+    pub reregistration: Reregistration,
 }
 
 /// Whether a voter runs a pre-vote round before it starts an election.
@@ -95,4 +97,24 @@ pub enum ReassignmentCompletion {
     AllReplicas,
     /// Since 4.3 (KAFKA-19975): only the added replicas, unless the replication factor decreases.
     AddedReplicas,
+}
+
+/// The effect of an I/O error while a node recovers its metadata log (`LogLoader.recoverLog`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RecoveryIoError {
+    /// Up to 3.9: the node exits and keeps its log.
+    Exits,
+    /// Since 4.0 (KAFKA-14482): the node treats the log as corrupt and deletes it.
+    DeletesLog,
+}
+
+/// What happens to a broker's partitions if its new process registers before the old one is fenced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reregistration {
+    /// Up to 3.9: without ELR, the broker stays in its ISRs and remains the leader.
+    KeepsIsrs,
+    /// Since 4.0 (KAFKA-18106): the broker leaves its ISRs, as if it had been fenced.
+    LeavesIsrs,
 }

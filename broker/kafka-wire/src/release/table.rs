@@ -338,6 +338,8 @@ const V3_0: &KafkaRelease = &KafkaRelease {
             broker_session_end: BrokerSessionEnd::Fencing,
             directory_assignment: DirectoryAssignment::Off,
             reassignment_completion: ReassignmentCompletion::AllReplicas,
+            recovery_io_error: RecoveryIoError::Exits,
+            reregistration: Reregistration::KeepsIsrs,
         },
         metadata_versions: (1, 21),
         has_elr_feature: false,
@@ -515,6 +517,8 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
             pre_vote: PreVote::On, // KIP-996
             controller_tasks: ControllerTasks::Periodic,
             broker_session_end: BrokerSessionEnd::Timeout, // KAFKA-19047, KAFKA-19130
+            recovery_io_error: RecoveryIoError::DeletesLog, // KAFKA-14482
+            reregistration: Reregistration::LeavesIsrs,    // KAFKA-18106
             ..V3_9.kraft().mechanisms
         },
         metadata_versions: (7, 25),

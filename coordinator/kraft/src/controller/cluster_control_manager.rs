@@ -13,7 +13,7 @@ use super::feature_control_manager::METADATA_VERSION;
 use super::metadata_writer::MetadataWriter;
 use super::partition_change_builder::BrokerTransition::{Joins, Leaves, RestartsUncleanly};
 use super::replication_control_manager::update_leaders_and_isrs;
-use crate::mechanism::BrokerSessionEnd;
+use crate::mechanism::{BrokerSessionEnd, EligibleLeaderReplicas, Reregistration};
 use crate::metadata::{
     BrokerRegistration, BrokerRegistrationChangeRecord, ControllerRegistration, ListenerEndpoint,
     MetadataRecord, ProducerIdsRecord, SupportedFeature, UnregisterBrokerRecord,
@@ -101,7 +101,16 @@ impl ClusterControlManager {
                     was_clean = true;
                 });
                 let transition = if was_clean { Leaves(broker) } else { RestartsUncleanly(broker) };
-                update_leaders_and_isrs(metadata, transition, StateChangeReason::ReplicaOffline);
+                let mechanisms = &metadata.config.mechanisms;
+                if mechanisms.reregistration == Reregistration::LeavesIsrs
+                    || mechanisms.eligible_leader_replicas == EligibleLeaderReplicas::On
+                {
+                    update_leaders_and_isrs(
+                        metadata,
+                        transition,
+                        StateChangeReason::ReplicaOffline,
+                    );
+                }
                 self.heartbeats.remove(broker);
                 let mut epoch = BrokerEpoch(next_offset.0);
                 defect!(metadata.config.mechanisms, ReusesBrokerEpoch => {

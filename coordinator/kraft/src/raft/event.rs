@@ -65,6 +65,8 @@ pub enum RaftRole {
 pub enum RaftEvent {
     /// The replica recovered its state from disk at startup.
     Recovered(Box<RecoveredReplica>),
+    /// Log recovery failed, and the replica deleted its segments.
+    RecoveryDeletedLog,
     /// The replica's state or vote changed.
     Transitioned {
         role: RaftRole,
@@ -104,6 +106,8 @@ pub enum RaftEvent {
         voters: Box<[ReplicaKey]>,
         appended_at: Option<Offset>,
     },
+    /// The replica stored a new voter set at this offset, but continues to use the previous one.
+    VotersSkipped(Offset),
     /// The leader acknowledged a request to add or remove a voter.
     VoterChangeAcknowledged,
     /// An operator forced this controller to be the only voter.
@@ -139,6 +143,8 @@ impl Event for RaftEvent {
             | Self::CheckQuorumFailed
             | Self::VotersChanged { appended_at: Some(_), .. }
             | Self::ForcedStandalone
+            | Self::RecoveryDeletedLog
+            | Self::VotersSkipped(_)
             | Self::InconsistentClusterId(_) => Level::Notice,
             Self::Transitioned { is_voter: true, .. }
             | Self::TimerStalled(_)
@@ -165,6 +171,10 @@ impl RaftEvent {
     pub fn message(&self) -> Message {
         match self {
             Self::Recovered(replica) => verbatim!("recovers metadata up to {}", replica.log_end),
+            Self::RecoveryDeletedLog => message!(
+                "raft-recovery-deleted-log",
+                "deletes its metadata log after an error in log recovery"
+            ),
             Self::Transitioned { role, election, .. } => {
                 let epoch = election.epoch;
                 match (role, election.leader, election.voted) {
@@ -228,6 +238,9 @@ impl RaftEvent {
                     Some(_) => message!("raft-voters-changed", "changes the voter set to {ids}"),
                     None => verbatim!("learns that the voters are {ids}"),
                 }
+            }
+            Self::VotersSkipped(offset) => {
+                message!("raft-voters-skipped", "ignores the new voter set at offset {offset}")
             }
             Self::VoterChangeAcknowledged => verbatim!("acknowledges the voter change"),
             Self::ForcedStandalone => {

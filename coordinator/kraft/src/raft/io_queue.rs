@@ -2,7 +2,8 @@
 //!
 //! The real thread blocks while it writes and syncs. Here, it updates in-memory state immediately
 //! and queues everything else, so a response queued after a sync is sent after that sync completes.
-//! The thread handles no messages or timers until the queue is empty. Any disk error is fatal.
+//! The thread handles no messages or timers until the queue is empty. A disk error is fatal,
+//! unless it occurs between [`IoQueue::begin_try`] and [`IoQueue::end_try`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,6 +27,7 @@ enum QueuedIo {
     Replace(AtomicFileWrite),
     Event(RaftEvent),
     Output(RaftOutput),
+    CatchErrors(bool),
 }
 
 #[derive(Default)]
@@ -33,6 +35,8 @@ pub struct IoQueue {
     queue: VecDeque<QueuedIo>,
     waits_for: Option<Ticket>,
     has_ended: bool,
+    catches_errors: bool,
+    has_caught_error: bool,
     /// Outputs that have left the queue and are ready for the server.
     pub outputs: VecDeque<RaftOutput>,
 }
@@ -55,6 +59,20 @@ impl IoQueue {
         self.queue.push_back(QueuedIo::Output(output));
     }
 
+    /// Starts a section in which a disk error only discards the queue.
+    pub fn begin_try(&mut self) {
+        self.queue.push_back(QueuedIo::CatchErrors(true));
+    }
+
+    pub fn end_try(&mut self) {
+        self.queue.push_back(QueuedIo::CatchErrors(false));
+    }
+
+    /// Returns `true` once after a disk error has discarded the queue.
+    pub fn take_caught_error(&mut self) -> bool {
+        std::mem::take(&mut self.has_caught_error)
+    }
+
     /// Terminates the thread. Anything queued afterwards is never executed.
     pub fn fail(&mut self, reason: String) {
         self.output(RaftOutput::FatalFault(reason));
@@ -65,6 +83,9 @@ impl IoQueue {
     pub fn handle_error(&mut self, error: DiskError) {
         if let DiskError::WouldBlock(ticket) = error {
             self.waits_for = Some(ticket);
+        } else if std::mem::take(&mut self.catches_errors) {
+            self.queue.clear();
+            self.has_caught_error = true;
         } else {
             self.queue.clear();
             self.fail(format!("the metadata log directory has failed ({error:?})"));
@@ -99,6 +120,7 @@ impl IoQueue {
             match self.queue.pop_front() {
                 None => return true,
                 Some(QueuedIo::Event(event)) => cx.emit(event),
+                Some(QueuedIo::CatchErrors(is_on)) => self.catches_errors = is_on,
                 Some(QueuedIo::Output(output)) => {
                     self.has_ended =
                         matches!(output, RaftOutput::FatalFault(_) | RaftOutput::ShutdownComplete);

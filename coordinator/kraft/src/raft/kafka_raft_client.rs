@@ -30,13 +30,18 @@ use super::request_manager::{InboundResponse, RequestManager};
 use super::snapshot::RaftSnapshot;
 use super::storage::{self, StoredMetadata};
 use super::voter_set::{ReplicaKey, VoterNode, VoterSet};
-use crate::mechanism::CommitPropagation;
+use crate::mechanism::{CommitPropagation, RecoveryIoError};
 
 /// How long a voter that is shutting down waits for a new leader (`KafkaRaftClientDriver`).
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often retention is applied (`RaftMetadataLogCleanerManager`).
 const CLEAN_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Part of the exit reason of a replica that fetches successfully while it is not a follower, in
+/// both the model and Kafka (`QuorumState.followerStateOrThrow`).
+pub const UNATTACHED_FETCH_ERROR: &str =
+    "Expected to be Follower, but the current state is Unattached";
 
 /// A fetch that waits for records or, since 4.1, for a higher high watermark.
 struct ParkedFetch {
@@ -250,6 +255,10 @@ impl KafkaRaftClient {
         }
         self.wake_at = Instant::NEVER;
         while self.io.advance(cx) {
+            if self.io.take_caught_error() {
+                self.delete_log_after_failed_recovery();
+                continue;
+            }
             if !self.is_initialized {
                 self.initialize(cx).unwrap_or_else(|reason| self.io.fail(reason));
                 continue;
@@ -325,14 +334,30 @@ impl KafkaRaftClient {
             io.emit(RaftEvent::ForcedStandalone);
             log.append_as_leader(batch, LeaderEpoch(election.epoch.max(log.end().epoch).0 + 1), io);
         }
+        if log.has_segments() && config.mechanisms.recovery_io_error == RecoveryIoError::DeletesLog
+        {
+            io.begin_try();
+        }
+        log.write_producer_snapshot(io);
+        // This also stands for the sync of the producer snapshot.
         if config.is_controller {
             log.flush(io);
         }
+        io.end_try();
         self.quorum.initialize(directory_id, election, log, io, cx);
         io.output(RaftOutput::Initialized);
         self.is_initialized = true;
         self.clean_at = cx.now() + CLEAN_INTERVAL;
         Ok(())
+    }
+
+    /// Deletes the log, and initialises the replica again from the remaining files.
+    #[cold]
+    fn delete_log_after_failed_recovery(&mut self) {
+        let log = std::mem::replace(&mut self.log, MetadataLog::new(self.config.clone()));
+        log.delete_segments(&mut self.io);
+        self.quorum = QuorumState::new(self.config.clone());
+        self.is_initialized = false;
     }
 
     fn poll_listener(&mut self, now: Instant) {
@@ -365,6 +390,7 @@ impl KafkaRaftClient {
                 || self.quorum.leader_id().is_some_and(|leader| leader != local.id)
                 || self.shutdown_at + SHUTDOWN_TIMEOUT <= now)
         {
+            self.log.write_producer_snapshot(&mut self.io);
             return self.io.output(RaftOutput::ShutdownComplete);
         }
         if self.config.is_controller {
@@ -1041,6 +1067,15 @@ impl KafkaRaftClient {
         cx: &mut RaftContext<'_>,
     ) -> ResponseResult {
         let result = response.partition.0.ok_or(response.error_code)?;
+        // A replica restarts in this state if its voter set lacks the stored leader. Only an error
+        // or a new epoch makes it a follower (`KafkaRaftClient.maybeHandleCommonResponse`).
+        if self.quorum.role() == RaftRole::Unattached
+            && result.error_code == error::NONE
+            && result.current_leader == self.current_leader()
+        {
+            self.io.fail(UNATTACHED_FETCH_ERROR.to_owned());
+            return Ok(());
+        }
         let endpoint = response.node_endpoints.first().map(|node| (&*node.host, node.port));
         self.handle_common_response(result.error_code, result.current_leader, endpoint, cx)?;
         let EpochState::Follower(follower) = &mut self.quorum.state else {

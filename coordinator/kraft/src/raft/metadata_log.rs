@@ -19,6 +19,9 @@ use super::snapshot::RaftSnapshot;
 use super::storage::{StoredMetadata, partition_dir};
 use super::voter_set::{VoterNode, VoterSet};
 
+/// A producer snapshot without producers: the version, the checksum and the number of entries.
+const EMPTY_PRODUCER_SNAPSHOT: &[u8] = &[0, 1, 0x48, 0x67, 0x4b, 0xc7, 0, 0, 0, 0];
+
 /// A segment file, which contains at least one batch.
 struct MetadataSegment {
     path: Arc<str>,
@@ -49,6 +52,11 @@ pub struct MetadataLog {
     static_voters: VoterSet,
     /// Voter sets, ordered by record offset. A snapshot's voter set has the snapshot's last offset.
     voter_history: Vec<(Offset, VoterSet)>,
+    /// The offset up to which voter sets have been read. As in Kafka, a truncation does not rewind
+    /// it (`KRaftControlRecordStateMachine.nextOffset`).
+    voters_read_to: Offset,
+    /// The offset of the last producer snapshot that this process wrote.
+    producer_snapshot_offset: Offset,
 }
 
 impl MetadataLog {
@@ -63,12 +71,17 @@ impl MetadataLog {
             start: OffsetAndEpoch::default(),
             static_voters: VoterSet::new(voters.collect()),
             voter_history: Vec::new(),
+            voters_read_to: Offset::ZERO,
+            producer_snapshot_offset: Offset::ZERO,
             config,
         }
     }
 
     /// Recovers the log, keeping the batches up to the first invalid or missing one.
     pub fn recover(&mut self, stored: StoredMetadata, io: &mut IoQueue) -> Result<(), String> {
+        for path in &stored.producer_snapshots {
+            io.file(path, FileOperation::Remove);
+        }
         for (id, bytes) in stored.snapshots {
             let snapshot = RaftSnapshot::read(id, bytes);
             self.snapshots.push(snapshot.ok_or(format!("the snapshot at {id} is corrupt"))?);
@@ -107,7 +120,31 @@ impl MetadataLog {
         Ok(())
     }
 
+    pub fn has_segments(&self) -> bool {
+        !self.segments.is_empty()
+    }
+
+    /// Kafka writes this file when it recovers or closes the log. Only its size matters: recovery
+    /// fails on a full disk, unless it has just deleted an older file.
+    pub fn write_producer_snapshot(&mut self, io: &mut IoQueue) {
+        let end = self.end().offset;
+        if self.has_segments() && end > self.producer_snapshot_offset {
+            self.producer_snapshot_offset = end;
+            let path = format!("{}/{:020}.snapshot", self.dir, end.0).into();
+            io.file(&path, FileOperation::Append(Bytes::from_static(EMPTY_PRODUCER_SNAPSHOT)));
+        }
+    }
+
+    /// Deletes all segments, but no snapshot.
+    pub fn delete_segments(self, io: &mut IoQueue) {
+        for segment in self.segments.iter().rev() {
+            io.file(&segment.path, FileOperation::Remove);
+        }
+        io.emit(RaftEvent::RecoveryDeletedLog);
+    }
+
     fn read_voter_history(&mut self) {
+        self.voters_read_to = self.end().offset;
         let latest = self.snapshots.last();
         let from = latest.map_or(Offset::ZERO, |latest| latest.id.offset);
         let first = latest.and_then(|latest| Some((Offset(from.0 - 1), latest.voters.clone()?)));
@@ -226,10 +263,15 @@ impl MetadataLog {
         let is_leader = matches!(event, RaftEvent::AppendedAsLeader { .. });
         io.emit(event);
         if let Some((offset, voters)) = read_voters(&batch) {
-            let is_own_change = is_leader && voters != *self.voters();
-            self.voter_history.push((offset, voters));
-            self.report_voters(is_own_change.then_some(offset), io);
+            if batch.end().offset > self.voters_read_to {
+                let is_own_change = is_leader && voters != *self.voters();
+                self.voter_history.push((offset, voters));
+                self.report_voters(is_own_change.then_some(offset), io);
+            } else if voters != *self.voters() {
+                io.emit(RaftEvent::VotersSkipped(offset));
+            }
         }
+        self.voters_read_to = self.voters_read_to.max(batch.end().offset);
         self.batches.push(batch);
     }
 
@@ -308,11 +350,16 @@ impl MetadataLog {
 
     /// Replaces the log with a snapshot from the leader.
     pub fn install_snapshot(&mut self, snapshot: RaftSnapshot, io: &mut IoQueue) {
+        let changes_voters = snapshot.voters.as_ref().is_some_and(|new| new != self.voters());
         self.add_snapshot(snapshot, io);
         self.truncate_to_latest_snapshot(io);
         io.emit(RaftEvent::SnapshotFetched(self.start));
-        self.read_voter_history();
-        self.report_voters(None, io);
+        if self.start.offset > self.voters_read_to {
+            self.read_voter_history();
+            self.report_voters(None, io);
+        } else if changes_voters {
+            io.emit(RaftEvent::VotersSkipped(Offset(self.start.offset.0 - 1)));
+        }
     }
 
     fn add_snapshot(&mut self, snapshot: RaftSnapshot, io: &mut IoQueue) {

@@ -28,7 +28,7 @@ pub use batch::{Batch, EncodedBatch, OffsetAndEpoch};
 pub use config::{InitialControllers, QuorumConfig, RaftConfig, StorageFormat};
 pub use control_record::read_voters;
 pub use event::{LeaderAndEpoch, RaftContext, RaftEvent, RaftOutput, RaftRole, RecoveredReplica};
-pub use kafka_raft_client::KafkaRaftClient;
+pub use kafka_raft_client::{KafkaRaftClient, UNATTACHED_FETCH_ERROR};
 pub use messages::{api_versions, is_raft_request};
 pub use quorum_state_store::{ElectionState, QUORUM_STATE_FILE};
 pub use snapshot::RaftSnapshot;

@@ -23,6 +23,8 @@ pub struct StoredMetadata {
     pub quorum_state: Option<Bytes>,
     pub snapshots: Vec<(OffsetAndEpoch, Bytes)>,
     pub segments: Vec<(Offset, Bytes)>,
+    /// The paths of the producer snapshots.
+    pub producer_snapshots: Vec<Arc<str>>,
 }
 
 pub fn partition_dir(config: &RaftConfig) -> Arc<str> {
@@ -57,6 +59,8 @@ impl StoredMetadata {
                 stored.snapshots.push((id, content()?));
             } else if let Some(Ok(base_offset)) = name.strip_suffix(".log").map(str::parse) {
                 stored.segments.push((Offset(base_offset), content()?));
+            } else if name.ends_with(".snapshot") {
+                stored.producer_snapshots.push(format!("{dir}/{name}").into());
             }
         }
         Ok(Some(stored))

@@ -490,6 +490,7 @@ impl History {
     /// [`Self::process_exited`].
     pub fn process_fails(&mut self, node: NodeId, name: &str, reason: &str) {
         self.kafka.client_crashes(node, self.now);
+        self.raft.process_fails(node, reason);
         let has_started = match (self.servers.get(&node), self.kafka.broker_on(node)) {
             (Some(server), _) => {
                 !matches!(server.state, ObservedServerState::Recovering | ObservedServerState::Down)

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
 use kraft::raft::{
     Batch, ElectionState, OffsetAndEpoch, RaftConfig, RaftEvent, RaftRole, ReplicaKey,
+    UNATTACHED_FETCH_ERROR,
 };
 use locales::{Phrase, phrase};
 use machine::{Instant, SortedMap};
@@ -37,12 +38,15 @@ pub struct RaftReplica {
     pub state_since: Instant,
     /// When the replica first appended records in its current state.
     pub appends_since: Option<Instant>,
-    /// Whether the replica's disk was corrupted, or was replaced and has not recovered the
-    /// committed records yet.
+    /// Whether the replica's disk was corrupted, or the replica has lost its log and has not
+    /// recovered the committed records yet.
     pub is_damaged: bool,
     is_corrupted: bool,
     /// Whether the replica's timer is stalled because its clock was set back.
     pub is_timer_stalled: bool,
+    /// Whether the last process exited with [`UNATTACHED_FETCH_ERROR`], and the replica has not
+    /// followed a leader since.
+    pub has_crashed_unattached: bool,
 }
 
 impl RaftReplica {
@@ -145,6 +149,7 @@ impl RaftState {
             is_damaged: false,
             is_corrupted: false,
             is_timer_stalled: false,
+            has_crashed_unattached: false,
         };
         self.replicas.insert(node, replica);
     }
@@ -184,6 +189,7 @@ impl RaftState {
                     replica.appends_since = None;
                 }
                 replica.state = Some(*role);
+                replica.has_crashed_unattached &= *role == RaftRole::Unattached;
                 replica.epoch = election.epoch;
                 replica.leader = election.leader;
                 replica.voted = election.voted.map(|candidate| candidate.id);
@@ -208,6 +214,7 @@ impl RaftState {
                 let has_caught_up = end >= self.committed && end.offset > Offset::ZERO;
                 replica.is_damaged &= replica.is_corrupted || !has_caught_up;
             }
+            RaftEvent::RecoveryDeletedLog => replica.is_damaged = true,
             RaftEvent::Truncated { end } => replica.set_end(*end),
             RaftEvent::SnapshotFetched(id) => {
                 replica.flushed = *id;
@@ -305,6 +312,12 @@ impl RaftState {
         self.committed = batch.end();
         for replica in self.replicas.values_mut().filter(|replica| replica.epoch == batch.epoch) {
             replica.high_watermark = Some(self.committed.offset);
+        }
+    }
+
+    pub(crate) fn process_fails(&mut self, node: NodeId, reason: &str) {
+        if let Some(replica) = self.replicas.get_mut(&node) {
+            replica.has_crashed_unattached = reason.contains(UNATTACHED_FETCH_ERROR);
         }
     }
 

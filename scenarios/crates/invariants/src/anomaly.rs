@@ -47,6 +47,8 @@ pub enum Anomaly {
     ReplicationStalled(NodeId, TopicPartition),
     NotInIsr(NodeId, TopicPartition),
     JoinsInOldEpoch(NodeId, TopicPartition),
+    /// The replica's leader epoch cache wrongly starts an epoch at this offset.
+    WrongEpochStart(NodeId, TopicPartition, Offset),
     /// The replica is in the ISR or the ELR but lacks committed records.
     ElectableWithoutRecords(NodeId, TopicPartition),
     LeaderLacksRecords(BrokerId, TopicPartition),
@@ -80,6 +82,14 @@ pub enum Anomaly {
     // -- Server anomalies
     /// The only voter recovers without records that it had committed, but not flushed.
     UnflushedCommitLost,
+    /// Log recovery deleted a metadata log that was not corrupt.
+    MetadataLogDeleted {
+        is_controller: bool,
+    },
+    /// A replica ignores a voter set in its metadata log.
+    VotersSkipped,
+    /// The broker is fenced or shutting down, but is in an ISR.
+    FencedInIsr(BrokerId),
     NotServing(NodeId),
     NotRegistered(NodeId),
     /// A ZooKeeper server continues with this transaction missing from its history.
@@ -108,6 +118,7 @@ impl Anomaly {
             | Self::ReplicationStalled(_, name)
             | Self::NotInIsr(_, name)
             | Self::JoinsInOldEpoch(_, name)
+            | Self::WrongEpochStart(_, name, _)
             | Self::ElectableWithoutRecords(_, name)
             | Self::LeaderLacksRecords(_, name)
             | Self::LeaderSilent(_, name) => Some(name),
@@ -123,6 +134,8 @@ impl Anomaly {
             Self::MarkerIgnored(..)
                 | Self::AckedWithoutAppend(..)
                 | Self::UnflushedCommitLost
+                | Self::MetadataLogDeleted { is_controller: true }
+                | Self::VotersSkipped
                 | Self::CopyDiffers
                 | Self::RollbackDiffers
                 | Self::HistoryGap(..)

@@ -152,15 +152,19 @@ pub trait RaftInvariant {
         event: RaftReplicaEvent<'_>,
         cx: &mut InvariantContext<'_>,
     ) -> Option<Message>;
+
+    /// Describes a violation by this event, if a known issue can cause it.
+    fn anomaly(_event: RaftReplicaEvent<'_>) -> Option<Anomaly> {
+        None
+    }
 }
 
 impl<T: RaftInvariant> Invariant for T {
     fn on_raft_event(&mut self, event: RaftReplicaEvent<'_>, cx: &mut InvariantContext<'_>) {
-        let violation = self.violation(event, cx);
-        cx.fail(
-            violation
-                .map(|what| message!("node-violation", "node {id} {@what}", id = event.replica.id)),
-        );
+        if let Some(what) = self.violation(event, cx) {
+            let message = message!("node-violation", "node {id} {@what}", id = event.replica.id);
+            cx.report(Detection::new(message).with(Self::anomaly(event)));
+        }
     }
 }
 

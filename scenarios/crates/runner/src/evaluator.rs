@@ -224,6 +224,10 @@ impl Evaluator {
     pub fn process_started(&mut self, node: NodeId, plan: &Plan, deployment: &Deployment) {
         if let Some(files) = deployment.files_of(node) {
             self.known.note_release(files.release);
+            let replica = deployment.history.raft.replica(node);
+            if replica.is_some_and(|replica| replica.config.quorum.voters.is_empty()) {
+                self.known.note_triggers(&[IssueTrigger::DynamicQuorum]);
+            }
             if deployment.controllers.contains(&node) && !files.has_migration_flag() {
                 self.known.note_triggers(&[IssueTrigger::ControllerWithoutFlag]);
             }

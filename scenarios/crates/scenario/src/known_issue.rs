@@ -74,6 +74,8 @@ pub enum IssueTrigger {
     FeatureUpgrade,
     /// A controller starts without `zookeeper.metadata.migration.enable`.
     ControllerWithoutFlag,
+    /// A node starts without `controller.quorum.voters`.
+    DynamicQuorum,
 }
 
 impl IssueTrigger {
@@ -115,6 +117,7 @@ impl fmt::Display for IssueTrigger {
             TopicDeletion => "a topic deletion",
             FeatureUpgrade => "a feature upgrade",
             ControllerWithoutFlag => "a controller that starts without the migration flag",
+            DynamicQuorum => "a dynamic quorum",
         })
     }
 }
@@ -351,6 +354,57 @@ known_issues! {
         triggers: &[PowerLoss, EmptyDisk, DiskFault],
         source: "BrokerServer.startup, TopicDelta.localChanges",
         workaround: "After a power loss, start a broker only once the controller has fenced it.",
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2", "4.1.2", "4.4.0"]),
+    }
+    RegistrationKeepsLeadership {
+        name: "registration-keeps-leadership",
+        what_happens: "A restarted broker that registers before its previous process is fenced \
+            stays in its ISRs and keeps its leader epochs. This is usual when the whole cluster \
+            restarts after a crash. If the broker has lost records, it reuses their offsets, and \
+            the replicas diverge.",
+        affects: "Kafka up to 3.9 in KRaft mode",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[Fault],
+        source: "KAFKA-18106",
+        workaround: "Upgrade to Kafka 4.0. On 3.9, first start a broker that did not lose power.",
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
+    }
+    RecoveryDeletesLog {
+        name: "recovery-deletes-log",
+        what_happens: "A node that starts on a full or failing disk mistakes the I/O error for \
+            corruption, and deletes its metadata log. If a majority of the controllers do so, the \
+            metadata since their last snapshot is lost.",
+        affects: "Kafka 4.0 and later",
+        releases: Releases::Kafka(&["4.0", "4.1", "4.2", "4.3", "4.4"]),
+        triggers: &[Fault],
+        source: "LogLoader.recoverLog",
+        workaround: "Do not restart a node until its disk has free space and no errors.",
+        evidence: Evidence::SeenOnKafkaJars(&["4.0.2", "4.3.0", "4.4.0"]),
+    }
+    TruncationHidesVoterChange {
+        name: "truncation-hides-voter-change",
+        what_happens: "After a replica truncates its metadata log, it ignores voter sets at the \
+            truncated offsets. A controller can then be elected by a minority, and a broker may \
+            not find the active controller. A contested first election is enough for the latter.",
+        affects: "Kafka 3.9 and later with a dynamic quorum",
+        releases: SINCE_3_9,
+        triggers: &[DynamicQuorum],
+        source: "KRaftControlRecordStateMachine.truncateNewEntries",
+        workaround: "Change the voters only while all nodes follow the same quorum leader. Restart \
+            an affected node before it writes its next metadata snapshot.",
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2", "4.1.2", "4.4.0"]),
+    }
+    UnattachedBrokerCrashes {
+        name: "unattached-broker-crashes",
+        what_happens: "A node restarts with a stored quorum leader that is not in its voter set, \
+            for example because its metadata log is still empty. It crashes if the first \
+            controller that it reaches is that leader.",
+        affects: "Kafka 3.9 and later with a dynamic quorum",
+        releases: SINCE_3_9,
+        triggers: &[Fault],
+        source: "KafkaRaftClient.maybeHandleCommonResponse",
+        workaround: "Start the node again while it can reach a follower, or restart the quorum \
+            leader first.",
         evidence: Evidence::SeenOnKafkaJars(&["3.9.2", "4.1.2", "4.4.0"]),
     }
     OnlyVoterCommitsBeforeFlush {

@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 use broker::config::{ConfigWarning, KafkaConfig, LISTENERS_MAX, is_record_key};
 use broker::kafka_process::KafkaProcess;
 use clap::Args;
+use kafka_wire::release::kraft_mechanisms::Reregistration;
 use live::{LiveCluster, NodeSpec};
 use machine::SortedSet;
 use zookeeper::config::QuorumPeerConfig;
@@ -305,6 +306,8 @@ impl NodeBuilder<'_> {
         config.applies_record_configs = true;
         // Any registration from a previous process is stale, because its brokers exited with it.
         config.replaces_registration = true;
+        // Nothing fences the previous process, so the new registration has to end its leaderships.
+        config.kraft_mechanisms.reregistration = Reregistration::LeavesIsrs;
         CLUSTER_ID.clone_into(&mut config.format.cluster_id);
         Ok(config)
     }

@@ -9,14 +9,17 @@ use scenario::known_issue::KnownIssue;
 const RATES: &[(KnownIssue, u64)] = &[
     (KnownIssue::NoConnectionTimeout, 412),
     (KnownIssue::AcksZeroMissesNewLeader, 80),
-    // Measured only on 4.4.
-    (KnownIssue::UnregisteredBrokerLeads, 40),
     (KnownIssue::EpochEnteredBeforeHistory, 24),
     (KnownIssue::JoinWaitsForDeadCoordinator, 24),
     (KnownIssue::RepeatedIsrWrite, 16),
     (KnownIssue::FollowerMissesTombstone, 12),
     (KnownIssue::HangingTransaction, 12),
     (KnownIssue::MinIsrChangeErasesElr, 12),
+    // Measured with 1,000 seeds each on 3.9 and 4.4 in KRaft mode.
+    (KnownIssue::TruncationHidesVoterChange, 80),
+    (KnownIssue::UnregisteredBrokerLeads, 80),
+    (KnownIssue::RecoveryDeletesLog, 20),
+    (KnownIssue::RegistrationKeepsLeadership, 20),
 ];
 
 /// The rate assumed for any issue that is not in [`RATES`].

@@ -72,10 +72,13 @@ impl Invariant for ActiveIsrMembers {
             let name = format_args!("{topic}-{partition_id}");
             for id in isr.iter().filter(|id| !kafka.metadata.is_active(**id)) {
                 if !cx.skips(&name, &[(self.fenced_in_copy.contains(id), SkipReason::CopiedIsr)]) {
-                    cx.fail(message!(
-                        "fenced-in-isr",
-                        "broker {id} is fenced or shutting down, but in the ISR of {name}"
-                    ));
+                    cx.fail_with(
+                        Anomaly::FencedInIsr(*id),
+                        message!(
+                            "fenced-in-isr",
+                            "broker {id} is fenced or shutting down, but in the ISR of {name}"
+                        ),
+                    );
                     break;
                 }
             }

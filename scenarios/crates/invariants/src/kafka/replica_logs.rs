@@ -172,8 +172,9 @@ impl Invariant for LeaderEpochOrder {
                 ));
             }
             StateChange::ReplicaOpened(at, opened) => {
-                let message = epoch_cache_mismatch(*at, opened, cx);
-                cx.fail(message);
+                if let Some(detection) = epoch_cache_mismatch(*at, opened, cx) {
+                    cx.report(detection);
+                }
             }
             _ => {}
         }
@@ -209,7 +210,7 @@ fn epoch_cache_mismatch(
     at: ReplicaKey,
     opened: &OpenedReplica,
     cx: &mut InvariantContext<'_>,
-) -> Option<Message> {
+) -> Option<Detection> {
     let kafka = &cx.state.kafka;
     let cache = &opened.recovered.epochs;
     let ascends = cache.is_sorted_by(|entry, next| entry.0 < next.0 && entry.1 < next.1);
@@ -246,7 +247,11 @@ fn epoch_cache_mismatch(
     let corrupt = opened.disk_damage > DiskDamage::PowerLoss
         || batches.any(|batch| kafka.may_have_corrupt_epoch(at.partition, batch));
     let name = &kafka.partition(at.partition).name;
-    (!cx.skips(name, &[(corrupt, SkipReason::CorruptEpoch)])).then_some(message)
+    let cached = wrong.and_then(|(_, (epoch, _))| cache.iter().find(|entry| entry.0 == *epoch));
+    let node = kafka.broker(at.broker).node;
+    let anomaly = cached.map(|(_, start)| Anomaly::WrongEpochStart(node, name.clone(), *start));
+    (!cx.skips(name, &[(corrupt, SkipReason::CorruptEpoch)]))
+        .then(|| Detection::new(message).with(anomaly))
 }
 
 declare_invariant! {

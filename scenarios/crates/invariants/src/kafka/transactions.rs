@@ -509,15 +509,15 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct CoordinatorAborts {
-    /// The last stored state of each transactional id on each coordinator, and a time at which its
-    /// current transaction had not yet started.
-    known: SortedMap<(BrokerKey, Arc<str>), (StoredTransaction, Instant)>,
+    /// The last stored state of each transactional id in each incarnation of a coordinator, and a
+    /// time at which its current transaction had not yet started.
+    known: SortedMap<(BrokerKey, u64, Arc<str>), (StoredTransaction, Instant)>,
 }
 
 impl Invariant for CoordinatorAborts {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::TransactionStored(stored) = change {
-            let key = (stored.by, stored.id.clone());
+            let key = (stored.by, cx.state.kafka.broker(stored.by).incarnation, stored.id.clone());
             let idle_at = match (stored.state, self.known.get(&key)) {
                 (TransactionState::Empty | TransactionState::Complete(_), _) => cx.state.now,
                 (_, Some((_, idle_at))) if !stored.is_loaded => *idle_at,
@@ -526,7 +526,8 @@ impl Invariant for CoordinatorAborts {
             self.known.insert(key, ((**stored).clone(), idle_at));
         }
         let StateChange::ProducerFenced { by, id, epoch, has_timed_out } = change else { return };
-        let Some((stored, idle_at)) = self.known.get(&(*by, id.clone())) else { return };
+        let key = (*by, cx.state.kafka.broker(*by).incarnation, id.clone());
+        let Some((stored, idle_at)) = self.known.get(&key) else { return };
         let who = &cx.state.kafka.broker(*by).name;
         cx.mark_evaluated();
         let timeout = stored.timeout;

@@ -19,6 +19,7 @@ mod eligible_replicas;
 mod migration;
 mod producers;
 mod quorum;
+mod registrations;
 mod replicas;
 mod transactions;
 mod zookeeper;
@@ -47,6 +48,7 @@ use coordinators::CoordinatorCauses;
 use directories::DirectoryCauses;
 use eligible_replicas::EligibleReplicaCauses;
 use producers::ProducerCauses;
+use registrations::RegistrationCauses;
 use replicas::ReplicaCauses;
 use transactions::TransactionCauses;
 use zookeeper::ZooKeeperCauses;
@@ -64,6 +66,7 @@ pub struct KnownCauses {
     directories: DirectoryCauses,
     eligible_replicas: EligibleReplicaCauses,
     producers: ProducerCauses,
+    registrations: RegistrationCauses,
     replicas: ReplicaCauses,
     transactions: TransactionCauses,
     zookeeper: ZooKeeperCauses,
@@ -187,6 +190,7 @@ impl KnownCauses {
             NodeEvent::Broker(event) if kafka.broker_on(node).is_some() => {
                 self.controller.on_event(event, kafka);
                 self.producers.on_event(node, event, kafka);
+                self.registrations.on_event(node, event, kafka);
                 self.replicas.on_event(node, event, kafka);
                 self.transactions.on_event(node, event, kafka);
                 if let BrokerEvent::IsrUpdated { partition, .. }
@@ -203,6 +207,7 @@ impl KnownCauses {
             self.directories.on_change(change);
             self.eligible_replicas.on_change(change, kafka);
             self.producers.on_change(change, kafka);
+            self.registrations.on_change(change, kafka);
             self.transactions.on_change(change, kafka);
             match change {
                 StateChange::TopicRemoved(topic) => {
@@ -362,7 +367,8 @@ impl CauseSearch<'_> {
                 .or_else(|| causes.replicas.explain(anomaly, kafka))
                 .or_else(|| causes.producers.explain(anomaly))
                 .or_else(|| causes.zookeeper.explain(anomaly, history))
-                .or_else(|| quorum::explain(anomaly, history, world)),
+                .or_else(|| quorum::explain(anomaly, history, world))
+                .or_else(|| causes.registrations.explain(anomaly, kafka)),
         }
     }
 

@@ -14,6 +14,16 @@ pub(super) fn explain(
 ) -> Option<KnownIssue> {
     let is_cause = match anomaly {
         Anomaly::UnflushedCommitLost => return Some(KnownIssue::OnlyVoterCommitsBeforeFlush),
+        Anomaly::MetadataLogDeleted { .. } => return Some(KnownIssue::RecoveryDeletesLog),
+        Anomaly::VotersSkipped => return Some(KnownIssue::TruncationHidesVoterChange),
+        Anomaly::NotRegistered(node) | Anomaly::NotServing(node) | Anomaly::NotInIsr(node, _)
+            if history
+                .raft
+                .replica(*node)
+                .is_some_and(|replica| replica.has_crashed_unattached) =>
+        {
+            return Some(KnownIssue::UnattachedBrokerCrashes);
+        }
         Anomaly::NotRegistered(node)
         | Anomaly::NotServing(node)
         | Anomaly::NotInIsr(node, _)

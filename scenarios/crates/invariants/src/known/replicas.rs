@@ -27,6 +27,9 @@ pub(super) struct ReplicaCauses {
     /// Epochs whose leader lost records and then continued in the same epoch, each with the first
     /// lost offset and the issue that let it continue.
     reused_epochs: SortedMap<(TopicPartition, LeaderEpoch), (Offset, KnownIssue)>,
+    /// The log end offsets at which such leaders continued. If one later replicates an older epoch
+    /// from there, that epoch's cached start moves (`LeaderEpochFileCache.assign`).
+    resumed_at: SortedMap<(Replica, Offset), KnownIssue>,
     min_isrs: SortedMap<Replica, usize>,
     /// Each leader's epoch and high watermark when lowering `min.insync.replicas` made its ISR
     /// large enough.
@@ -162,23 +165,34 @@ impl ReplicaCauses {
         let (name, node) = at.clone();
         let incarnation = incarnation(node, kafka);
         let Some(leader) = find(&at, kafka) else { return };
-        let led = self.led.insert(at, (epoch, incarnation));
+        let led = self.led.insert(at.clone(), (epoch, incarnation));
         for gap in &leader.gaps_before_epochs {
             self.hidden_epoch_starts.push((name.clone(), gap.clone()));
         }
         let previous_controller = self.previous_controllers.get(&node);
         let issue = if kafka.broker_on(node).is_some_and(|broker| !broker.has_joined()) {
-            // Only its own coordinators can write to it.
-            is_internal(&name.topic).then_some(KnownIssue::UnregisteredBrokerLeads)
+            Some(KnownIssue::UnregisteredBrokerLeads)
         } else {
+            // During a migration, the cluster's controller epoch is the quorum's epoch, whereas
+            // control requests carry the epoch from ZooKeeper.
+            let current = if kafka.metadata_owner() == MetadataOwner::KRaft {
+                self.controllers.get(&node).copied().unwrap_or_default()
+            } else {
+                kafka.controller_epoch()
+            };
             previous_controller
-                .is_some_and(|previous| *previous < kafka.controller_epoch())
+                .is_some_and(|previous| *previous < current)
                 .then_some(KnownIssue::EpochReusedAfterPowerLoss)
         };
         if led.is_some_and(|(led, led_by)| led == epoch && led_by < incarnation)
             && leader.lost_range.is_some()
             && let Some(issue) = issue
         {
+            self.resumed_at.insert((at, leader.log.end()), issue);
+            // Only its own coordinators can write to an unregistered broker.
+            if issue == KnownIssue::UnregisteredBrokerLeads && !is_internal(&name.topic) {
+                return;
+            }
             let (from, _) =
                 self.reused_epochs.entry((name, epoch)).or_insert((leader.log.end(), issue));
             *from = leader.log.end().min(*from);
@@ -226,6 +240,9 @@ impl ReplicaCauses {
             }
             Anomaly::RecordsDiffer(name, offset) => {
                 self.explain_reused_offset(name, *offset, kafka)
+            }
+            Anomaly::WrongEpochStart(node, name, offset) => {
+                self.resumed_at.get(&((name.clone(), *node), *offset)).copied()
             }
             Anomaly::TombstoneMissing(name, offset) => self
                 .was_compacted_unseen(name, *offset)
@@ -374,7 +391,7 @@ impl ReplicaCauses {
     }
 }
 
-fn find<'a>(replica: &Replica, kafka: &'a KafkaState) -> Option<&'a ObservedReplica> {
+pub(super) fn find<'a>(replica: &Replica, kafka: &'a KafkaState) -> Option<&'a ObservedReplica> {
     let (name, node) = replica;
     kafka.replica_on(*node, &name.topic, name.partition)
 }

@@ -6,6 +6,7 @@ use kraft::raft::{OffsetAndEpoch, RaftEvent, RaftRole, ReplicaKey};
 use locales::{Message, message};
 use machine::{SortedMap, SortedSet};
 
+use crate::anomaly::Anomaly;
 use crate::invariant::{InvariantContext, RaftInvariant, RaftReplicaEvent, declare_invariant};
 use crate::skip::SkipReason;
 
@@ -178,6 +179,7 @@ impl RaftInvariant for SingleVoterChanges {
                     )
                 })
             }
+            RaftEvent::VotersSkipped(_) => Some(event.kind.message()),
             RaftEvent::VoterChangeAcknowledged => {
                 let offset = *self.last_changes.get(&replica.epoch)?;
                 (replica.high_watermark <= Some(offset)).then(|| {
@@ -189,6 +191,10 @@ impl RaftInvariant for SingleVoterChanges {
             }
             _ => None,
         }
+    }
+
+    fn anomaly(event: RaftReplicaEvent<'_>) -> Option<Anomaly> {
+        matches!(event.kind, RaftEvent::VotersSkipped(_)).then_some(Anomaly::VotersSkipped)
     }
 }
 

@@ -242,6 +242,12 @@ impl RaftInvariant for CommittedMetadataStays {
     ) -> Option<Message> {
         let before = event.before;
         let end = event.replica.log_end;
+        let node = format_args!("node {}", before.id);
+        if *event.kind == RaftEvent::RecoveryDeletedLog {
+            let had_commits = end.min(cx.state.raft.high_watermark()) > Offset::ZERO;
+            return (had_commits && !cx.skips(&node, &[(before.is_damaged, SkipReason::LostData)]))
+                .then(|| event.kind.message());
+        }
         let kept = match event.kind {
             RaftEvent::Truncated { .. } | RaftEvent::SnapshotFetched(_) => before.high_watermark?,
             RaftEvent::Recovered(_) => before.high_watermark?.min(before.flushed.offset),
@@ -249,13 +255,18 @@ impl RaftInvariant for CommittedMetadataStays {
         };
         let has_lost_data = before.is_damaged && matches!(event.kind, RaftEvent::Recovered(_));
         cx.mark_evaluated_if(!has_lost_data);
-        let node = format_args!("node {}", before.id);
         (end < kept && !cx.skips(&node, &[(has_lost_data, SkipReason::LostData)])).then(|| {
             message!(
                 "raft-committed-truncated",
                 "has lost committed metadata records from offset {end} to {kept}"
             )
         })
+    }
+
+    fn anomaly(event: RaftReplicaEvent<'_>) -> Option<Anomaly> {
+        let is_controller = event.replica.config.is_controller;
+        matches!(event.kind, RaftEvent::RecoveryDeletedLog)
+            .then_some(Anomaly::MetadataLogDeleted { is_controller })
     }
 }
 

@@ -46,6 +46,8 @@ pub struct ReplicaObserver {
     /// The highest reading of the wall clock since the last transition.
     latest_wall_time: WallTime,
     is_timer_stalled: bool,
+    /// The offsets of new voter sets that the process has stored, but has not yet logged as read.
+    unread_voters: Vec<Offset>,
     events: Vec<RaftEvent>,
 }
 
@@ -60,6 +62,7 @@ impl ReplicaObserver {
             election: ElectionState::default(),
             latest_wall_time: WallTime::from_micros(0),
             is_timer_stalled: false,
+            unread_voters: Vec::new(),
             events: Vec::new(),
         }
     }
@@ -121,7 +124,9 @@ impl ReplicaObserver {
         let change = read_voters(&batch).map(|(offset, _)| (offset, self.log.voters()));
         self.log.append(segment, batch);
         if let Some((offset, before)) = change {
-            let is_own_change = is_leader && before.is_some() && before != self.log.voters();
+            let is_new = before != self.log.voters();
+            self.unread_voters.extend(is_new.then_some(offset));
+            let is_own_change = is_leader && before.is_some() && is_new;
             self.report_voters(is_own_change.then_some(offset));
         }
     }
@@ -143,8 +148,12 @@ impl ReplicaObserver {
             self.election = election.ok_or_else(|| Unreadable::File(path.to_owned()))?;
         } else if let Some(id) = RaftSnapshot::id_of(name) {
             let is_fetched = id > self.log.end();
+            let voters = self.log.voters();
             self.log.add_snapshot(id, path, disk)?;
             if is_fetched {
+                if self.log.voters().is_some_and(|new| Some(new) != voters) {
+                    self.unread_voters.push(Offset(id.offset.0 - 1));
+                }
                 self.events.push(RaftEvent::SnapshotFetched(id));
                 self.report_voters(None);
             } else {
@@ -183,7 +192,13 @@ impl ReplicaObserver {
         let offset_after = |marker| number_after(text, marker).map(Offset);
         let event = if text.contains("Incremented log start") && text.contains(METADATA_TOPIC) {
             RaftEvent::LogStartMoved(offset_after("offset to ")?)
+        } else if text.contains("invalid offset during recovery") && text.contains(METADATA_TOPIC) {
+            self.events.push(RaftEvent::RecoveryDeletedLog);
+            return Ok(());
         } else if !line.logger.starts_with("org.apache.kafka.raft.") {
+            return Ok(());
+        } else if text.contains("Latest set of voters is") {
+            self.unread_voters.retain(|offset| !text.ends_with(&format!("at offset {offset}")));
             return Ok(());
         } else if let Some((_, state)) = text.split_once("Completed transition to ") {
             self.transition(state, observed)?
@@ -196,6 +211,10 @@ impl ReplicaObserver {
         } else {
             return Ok(());
         };
+        // The Raft thread reads appended records before it does either of these.
+        if let RaftEvent::HighWatermarkMoved(_) | RaftEvent::Transitioned { .. } = event {
+            self.events.extend(self.unread_voters.drain(..).map(RaftEvent::VotersSkipped));
+        }
         if self.role.is_some() && event != RaftEvent::HighWatermarkMoved(Offset::ZERO) {
             self.events.push(event);
         }
