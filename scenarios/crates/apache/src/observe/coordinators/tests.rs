@@ -1,7 +1,9 @@
 //! Replays hand-written records of the offsets topic.
 
 use broker::coordinator_records::GroupRecord;
+use broker::event::BrokerEvent;
 use bytes::Bytes;
+use history::NodeEvent;
 use kafka_wire::id::TransactionResult::{Abort, Commit};
 use kafka_wire::id::{LeaderEpoch, ProducerIdAndEpoch, TopicPartition};
 use kafka_wire::record_batch::{EndTransactionMarker, Record, build_batch, in_transaction};
@@ -60,4 +62,19 @@ fn a_batch_that_the_cleaner_rewrote_is_not_a_new_commit() {
         broker.observe(&Activity::Wrote { path, offset: 0, bytes: commit(Some(committed)) });
         assert_eq!(broker.gaps.len(), gaps);
     }
+}
+
+#[test]
+fn a_producer_is_fenced_even_if_the_new_epoch_is_not_stored() {
+    let settings = "zookeeper.connect=zk:2181 broker.id=1";
+    let mut broker =
+        TestNode::<CoordinatorObserver>::kafka(KafkaRelease::LAST_WITH_ZOOKEEPER, settings);
+    broker.observe(&Activity::Started);
+    let line = "[main] WARN kafka.TransactionCoordinator - epoch fence transition for producer \
+                shop to the transaction log. The epoch was increased to 7 but not returned";
+    let events = broker.observe(&Activity::Logged(line.to_owned()));
+    assert!(matches!(
+        events[..],
+        [NodeEvent::Broker(BrokerEvent::ProducerFenced { epoch: 7, .. })]
+    ));
 }

@@ -114,6 +114,14 @@ impl TransactionCoordinator {
                 observed.events.push(state_changed(&id, &state, epoch()?, true));
                 self.latest.insert(id, state);
             }
+        } else if let Some(id) = line.between("epoch fence transition for producer ", " to the ") {
+            // The append failed, but the new epoch takes effect. The line does not name the cause.
+            let epoch = line.value_after("was increased to ")?;
+            observed.emit(BrokerEvent::ProducerFenced {
+                transactional_id: id.into(),
+                epoch,
+                has_timed_out: false,
+            });
         }
         Some(())
     }
