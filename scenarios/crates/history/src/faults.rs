@@ -82,6 +82,19 @@ impl Faults {
         self.cluster_nodes = nodes;
     }
 
+    /// The latest time from which a node has been unpaused for `duration` up to `end`.
+    pub fn running_time_before(&self, node: NodeId, end: Instant, duration: Duration) -> Instant {
+        let mut start = end - duration;
+        for fault in self.ended.iter().rev() {
+            if (fault.node, fault.kind) == (node, FaultKind::Paused)
+                && (start..=end).contains(&fault.to)
+            {
+                start = start - fault.to.duration_since(fault.from);
+            }
+        }
+        start
+    }
+
     pub fn cluster_nodes(&self) -> &[NodeId] {
         &self.cluster_nodes
     }
@@ -389,6 +402,17 @@ pub struct Work {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_recent_pause_of_the_same_node_extends_its_running_time() {
+        let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
+        let mut faults = Faults::default();
+        faults.apply(at(10), &Fault::Pause { node: NodeId(0) });
+        faults.apply(at(20), &Fault::Resume { node: NodeId(0) });
+        let start =
+            |node, end| faults.running_time_before(NodeId(node), at(end), Duration::from_secs(2));
+        assert_eq!([start(0, 21), start(0, 23), start(1, 21)], [at(9), at(21), at(19)]);
+    }
 
     #[test]
     fn age_error_follows_the_direction_of_a_clock_jump_between_readings() {

@@ -96,7 +96,7 @@ impl Exemption {
             }),
             Self::DiskErrors => subjects.find_map(|subject| match *subject {
                 Subject::Disk { node, at } => {
-                    let since = at - SYNC_TIME_MAX;
+                    let since = history.faults.running_time_before(node, at, SYNC_TIME_MAX);
                     history.faults.has_disk_errors_since(node, since).then_some(Scope::Node(node))
                 }
                 _ => None,
