@@ -36,3 +36,14 @@ fn jars_that_would_patch_nothing_are_rejected() -> Result<(), ScenarioError> {
     }
     Ok(())
 }
+
+#[test]
+fn a_formatted_disk_survives_an_early_power_loss() -> Result<(), ScenarioError> {
+    let source = DISK_FAILS.replace(
+        r#""7s", do = "fail-disk", nodes = "kafka-1", operations = "writes""#,
+        r#""1s", do = "power-loss", nodes = "controller-1", for = "1s""#,
+    );
+    let runs = Scenario::parse(&source)?.on_apache(ApacheOptions::default())?.run()?;
+    assert_eq!(runs[0].verdict, Verdict::Pass, "{:?}", runs[0].remarks);
+    Ok(())
+}

@@ -125,6 +125,10 @@ impl Launch {
         if !config.zookeeper_connect.is_empty() {
             self.set("zookeeper.connect", &config.zookeeper_connect);
         }
+        // The simulated network has only IPv4.
+        if let Some(listeners) = self.settings.get_mut("listeners") {
+            *listeners = listeners.replace("[::]", "");
+        }
         // Every listener keeps its name, but uses neither TLS nor SASL.
         const PROTOCOLS: &str = "listener.security.protocol.map";
         let lists = [PROTOCOLS, "listeners", "advertised.listeners", "controller.listener.names"];

@@ -167,6 +167,11 @@ mod tests {
             ("[expect]\nnever = ['kafka-1 is down or kafka-1 is frozen']", "is frozen"),
             ("topics = [{ name = 'a', size = '1GiB' }]", "`size`"),
             ("kafka-config = { 'log.message.timestamp.type' = 'LogAppendTime' }", "LogAppendTime"),
+            (
+                "[timeline]\nsteps = [{ at = '6s', do = 'alter-config', cluster-wide = true, \
+                 config = { 'log.message.timestamp.type' = 'LogAppendTime' } }]",
+                "LogAppendTime",
+            ),
             ("broker-stop-time = '40s'", "`broker-stop-time`"),
         ] {
             assert!(rejection(rest).is_some_and(|message| message.contains(named)), "{rest}");

@@ -159,6 +159,17 @@ fn find_settings(
             }
         }
     }
+    for (step, admin) in lint.scenario.admin_steps() {
+        let AdminToolCommand::AlterBrokerConfig { config, .. } = &admin.command else { continue };
+        for (key, value) in config {
+            if broker_keys.contains(&key.as_str())
+                && matters(value)
+                && !THROTTLED_RATES.contains(&key.as_str())
+            {
+                found.push((key.clone(), step.span.clone()));
+            }
+        }
+    }
     let mut add_topic = |topic: &str, config: &SortedMap<String, String>, span: &Span| {
         for key in topic_keys {
             let setting = format!("{key} of {topic}");
