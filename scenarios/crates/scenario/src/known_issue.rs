@@ -366,7 +366,8 @@ known_issues! {
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[Fault],
         source: "KAFKA-18106",
-        workaround: "Upgrade to Kafka 4.0. On 3.9, first start a broker that did not lose power.",
+        workaround: "Upgrade to Kafka 4.0. On 3.9, start a broker that lost power only once the \
+            controller has fenced it and other brokers lead its partitions.",
         evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
     RecoveryDeletesLog {
@@ -385,7 +386,8 @@ known_issues! {
         name: "truncation-hides-voter-change",
         what_happens: "After a replica truncates its metadata log, it ignores voter sets at the \
             truncated offsets. A controller can then be elected by a minority, and a broker may \
-            not find the active controller. A contested first election is enough for the latter.",
+            not find the active controller. A contested first election is enough for the \
+            latter.",
         affects: "Kafka 3.9 and later with a dynamic quorum",
         releases: SINCE_3_9,
         triggers: &[DynamicQuorum],
