@@ -97,13 +97,13 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
 
 const CANCELLATION: &str = "partition-gets-leader--cancellation-removes-the-last-replica";
 
-fn source_of(scenario: &str) -> String {
+pub(crate) fn source_of(scenario: &str) -> String {
     let path = root().join(format!("scenarios/failing/{scenario}.toml"));
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{scenario}: {error}"))
 }
 
 /// Runs a scenario with `known` added to its `known-issues` list.
-fn run_accepting(source: &str, known: &str) -> Run {
+pub(crate) fn run_accepting(source: &str, known: &str) -> Run {
     let expect = format!("\n[expect]\nknown-issues = [\"{known}\"]\n");
     let (before, after) = source.split_once("\n[expect]\n").unwrap_or((source, ""));
     run_source(&format!("{before}{expect}{after}"), "accepting", 1)
@@ -393,46 +393,6 @@ fn recovery_deletes_the_log_only_if_kafka_4_cannot_write_a_producer_snapshot() {
             "{source}"
         );
     }
-}
-
-/// What a coordinator does before it has registered is ignored, but nothing after that.
-#[test]
-fn a_coordinator_that_led_before_it_registered_must_still_fence_producers() {
-    let source = source_of("transaction-timeout--aborted-without-fencing")
-        .replace("zookeeper ", "kafka-version = '3.9'\ncontrollers ")
-        .replace("\"25s\"", "'45s'")
-        .replace("\"5s\"", "'15s'")
-        .replace("\"20s\"", "'40s'");
-    let restart =
-        "[timeline]\nsteps = [{ at = '12s', do = 'kill', nodes = 'brokers', for = '0.1s' }]";
-    let run = run_accepting(&format!("{source}{restart}"), "*");
-    assert!(run.violations.iter().any(|violation| violation.invariant == "transaction-timeout"));
-}
-
-/// A group need not read a topic that awaits deletion, but must still read all others.
-#[test]
-fn a_pending_deletion_does_not_excuse_an_unassigned_partition_of_another_topic() {
-    let source = source_of("group-reads-all-partitions--new-partition-is-ignored")
-        .replace("[{ name = ", "[{ name = 'old', replicas = [[3]] }, { name = ")
-        .replace(
-            "steps = [",
-            "steps = [{ at = '11s', do = 'stop', nodes = 'kafka-3' },\n\
-         { at = '13s', do = 'delete-topic', topic = 'old' },",
-        );
-    let run = run_accepting(&source, "*");
-    assert!(
-        run.violations.iter().any(|violation| violation.invariant == "group-reads-all-partitions")
-    );
-}
-
-#[test]
-fn a_run_that_ends_on_recovery_also_ends_once_recovery_has_failed() {
-    let source = "name = 'never'\nduration = '500s'\ncluster = { controllers = 1, brokers = 1 }\n\
-        timeline = { steps = [{ id = 'last', at = '5s', do = 'kill', nodes = 'kafka-1' }] }\n\
-        expect = { recovers = { within = '20s after last', ends-run = true } }";
-    let run = run_source(source, "never", 1);
-    assert_eq!(run.verdict, Verdict::Fail);
-    assert!(run.statistics.simulated_seconds < 30.0, "{:?}", run.statistics);
 }
 
 #[test]

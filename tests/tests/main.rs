@@ -12,6 +12,7 @@ mod findings;
 mod generator_coverage;
 mod harmless_changes;
 mod impact;
+mod invariant_boundaries;
 mod invariant_list;
 mod invariant_results;
 mod kafka_variants;

@@ -724,6 +724,7 @@ voters-partitioned = no voter can reach a majority
 watch-missed = { $name } is not notified that { $path } changed at { $zxid }
 watch-not-set = notified about { $path } without a watch, or twice for the same watch ({ $event })
 watch-without-change = notified about a change to { $path } that did not happen ({ $event })
+watermark-above-divergence = { $who } has high watermark { $to }, but { $name } ({ $status }) has different records below it
 watermark-above-replica = { $who } has high watermark { $to }, but the log of { $name } ({ $status }) ends at { $end }
 watermark-decreased = the high watermark of { $who } decreases from { $was } to { $to } in epoch { $epoch }
 watermark-outside-log = the high watermark { $to } of { $who } is outside the log ({ $start } to { $end })

@@ -724,6 +724,7 @@ voters-partitioned = 과반수와 통신할 수 있는 투표자가 없음
 watch-missed = { $name }: { $zxid }의 { $path } 변경 알림을 받지 못함
 watch-not-set = { $path }: 워치 없이, 또는 한 워치로 두 번 알림을 받음(`{ $event }`)
 watch-without-change = { $path }: 그런 변경이 없는데 알림을 받음(`{ $event }`)
+watermark-above-divergence = { $who }: 하이 워터마크가 { $to }인데 { $name }({ $status })에는 그 아래에 다른 레코드가 있음
 watermark-above-replica = { $who }: 하이 워터마크가 { $to }인데 { $name }({ $status })의 로그는 { $end }에서 끝남
 watermark-decreased = { $who }: 에포크 { $epoch }에서 하이 워터마크가 뒤로 감({ $was } → { $to })
 watermark-outside-log = { $who }: 하이 워터마크({ $to })가 로그의 범위({ $start }..{ $end })를 벗어남

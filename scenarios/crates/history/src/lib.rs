@@ -501,7 +501,9 @@ impl History {
                 .replica(node)
                 .is_some_and(|replica| replica.state.and(replica.high_watermark).is_some()),
         };
-        if has_started && !self.connecting_drivers.contains(&node) {
+        let is_reloading =
+            self.raft.replica(node).is_some_and(|replica| replica.is_reloading_own_files());
+        if is_reloading || has_started && !self.connecting_drivers.contains(&node) {
             self.crashes.push(ServerCrash {
                 node,
                 name: name.to_owned(),

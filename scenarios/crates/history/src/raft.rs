@@ -42,6 +42,8 @@ pub struct RaftReplica {
     /// recovered the committed records yet.
     pub is_damaged: bool,
     is_corrupted: bool,
+    /// Whether a process has loaded the replica's files with the current config and release.
+    has_recovered: bool,
     /// Whether the replica's timer is stalled because its clock was set back.
     pub is_timer_stalled: bool,
     /// Whether the last process exited with [`UNATTACHED_FETCH_ERROR`], and the replica has not
@@ -58,6 +60,14 @@ impl RaftReplica {
         self.last_epoch = end.epoch;
         self.log_end = end.offset;
         self.flushed = self.flushed.min(end);
+    }
+
+    /// Whether a starting process has so far read only files that an identical process wrote.
+    pub(crate) fn is_reloading_own_files(&self) -> bool {
+        self.state.is_none()
+            && self.has_recovered
+            && !self.is_damaged
+            && self.config.zk_broker_directory.is_none()
     }
 
     pub fn leads(&self) -> bool {
@@ -121,7 +131,10 @@ impl RaftState {
 
     pub(super) fn node_reconfigured(&mut self, node: NodeId, config: Option<RaftConfig>) {
         match (self.replicas.get_mut(&node), config) {
-            (Some(replica), Some(config)) => replica.config = config.into(),
+            (Some(replica), Some(config)) => {
+                replica.config = config.into();
+                replica.has_recovered = false;
+            }
             (None, Some(config)) => self.add_node(node, &config),
             (_, None) => _ = self.replicas.remove(&node),
         }
@@ -148,6 +161,7 @@ impl RaftState {
             appends_since: None,
             is_damaged: false,
             is_corrupted: false,
+            has_recovered: false,
             is_timer_stalled: false,
             has_crashed_unattached: false,
         };
@@ -180,6 +194,7 @@ impl RaftState {
                     && (replica.flushed..self.committed).contains(&recovered.log_end)
                     && end == self.committed;
                 replica.set_end(recovered.log_end);
+                replica.has_recovered = true;
                 replica.directory_id = recovered.directory_id;
                 replica.high_watermark = None;
             }

@@ -8,7 +8,8 @@ use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 
 declare_invariant! {
     /// Once started, a ZooKeeper server, controller or broker exits only when it is stopped or its
-    /// disk fails. A process that fails to start is covered by `recovery`.
+    /// disk fails. A KRaft node that restarts unchanged must also be able to load its Raft files.
+    /// Other startup failures are violations only if the scenario has `recovers`.
     ///
     /// A service manager hides a crash by restarting the process, but every crash causes a
     /// failover. Example bug: a follower halts when its log is longer than the leader's

@@ -33,8 +33,10 @@ pub struct ClusterLimits {
     /// Whether all brokers set `log.flush.interval.messages=1`, so that acknowledged records
     /// survive a power loss.
     pub flushes_every_batch: bool,
-    /// `log.retention.ms`, or `None` if size-based retention also applies.
+    /// The lowest `log.retention.ms` that any broker has had, or `None` if it is unlimited.
     pub retention: Option<Duration>,
+    /// The lowest `log.retention.bytes` that any broker has had, or `None` if it is unlimited.
+    pub retention_bytes: Option<u64>,
     /// Whether all brokers have `offsets.commit.required.acks=-1`.
     pub replicates_commits: bool,
     /// The shortest time for which a log retains the state of an idle producer.
@@ -68,7 +70,8 @@ impl Default for ClusterLimits {
             does_controller_write_isr: false,
             unclean_leader_election: false,
             flushes_every_batch: false,
-            retention: None,
+            retention: Some(Duration::ZERO),
+            retention_bytes: None,
 
             replicates_commits: true,
             producer_expiration: Duration::from_secs(7 * 24 * 3600),
@@ -129,9 +132,11 @@ impl ClusterLimits {
                     self.flushes_every_batch &= count == Ok(1)
                 }
                 ("log.retention.ms", Ok(ms)) => {
-                    self.retention = self.retention.map(|old| old.min(Duration::from_millis(ms)));
+                    self.retention = lower_limit(self.retention, Some(Duration::from_millis(ms)));
                 }
-                ("log.retention.bytes", Ok(_)) => self.retention = None,
+                ("log.retention.bytes", Ok(bytes)) => {
+                    self.retention_bytes = lower_limit(self.retention_bytes, Some(bytes));
+                }
                 _ => {}
             }
         }
@@ -171,12 +176,8 @@ impl ClusterLimits {
                 config.topic_defaults.min_insync_replicas,
             ),
             flushes_every_batch: config.topic_defaults.flush_messages == Some(1),
-            retention: if config.topic_defaults.retention_bytes.is_none() {
-                config.topic_defaults.retention
-            } else {
-                None
-            },
-
+            retention: config.topic_defaults.retention,
+            retention_bytes: config.topic_defaults.retention_bytes,
             replicates_commits: self.replicates_commits && config.group.offsets_commit_acks == -1,
             producer_expiration: self.producer_expiration.min(config.producer_expiration),
             offsets_retention: self.offsets_retention.min(config.group.offsets_retention),
@@ -199,7 +200,8 @@ impl ClusterLimits {
                 old.min_insync_replicas.1.max(new.min_insync_replicas.1),
             ),
             flushes_every_batch: old.flushes_every_batch && new.flushes_every_batch,
-            retention: old.retention.zip(new.retention).map(|(a, b)| a.min(b)),
+            retention: lower_limit(old.retention, new.retention),
+            retention_bytes: lower_limit(old.retention_bytes, new.retention_bytes),
 
             ..new
         };
@@ -216,4 +218,9 @@ impl ClusterLimits {
     pub fn brief_fault_time(&self) -> Duration {
         self.session_timeout.divided_by(4)
     }
+}
+
+/// The lower of two limits, where `None` is unlimited.
+fn lower_limit<T: Ord>(a: Option<T>, b: Option<T>) -> Option<T> {
+    a.into_iter().chain(b).min()
 }

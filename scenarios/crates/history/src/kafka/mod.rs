@@ -472,6 +472,7 @@ impl KafkaState {
             | BrokerEvent::ProduceAcknowledged { .. }
             | BrokerEvent::Truncated { .. }
             | BrokerEvent::LogStartOffsetUpdated { .. }
+            | BrokerEvent::RecordsDeleted { .. }
             | BrokerEvent::LogCleaned { .. }
             | BrokerEvent::SegmentRolled { .. } => self.on_log_event(by, event),
             BrokerEvent::BecameLeader { .. }

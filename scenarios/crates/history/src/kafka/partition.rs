@@ -70,6 +70,10 @@ pub struct ObservedPartition {
     lost_batches: BTreeSet<(Offset, u32)>,
     /// All records below this offset were deleted by retention.
     pub deleted_before: Offset,
+    /// The offset in the last DeleteRecords request that a leader accepted.
+    pub requested_log_start: Option<Offset>,
+    /// The most bytes per record in any batch of a simulated producer, including the batch header.
+    pub record_bytes_max: Option<u64>,
     /// The offset up to which some replica has compacted its log. The logs tracked here stay as
     /// they were written.
     pub cleaned_before: Offset,
@@ -193,6 +197,8 @@ impl ObservedPartition {
             acked_uncommitted: BTreeMap::new(),
             lost_batches: BTreeSet::new(),
             deleted_before: Offset::ZERO,
+            requested_log_start: None,
+            record_bytes_max: None,
             cleaned_before: Offset::ZERO,
             original_crcs: BTreeMap::new(),
             consumed: Batches::default(),

@@ -20,8 +20,11 @@ impl KafkaState {
                 self.clients[index].offered(partition, *batch, *records, now);
             }
             KafkaClientEvent::SendBlocked => self.clients[index].send_blocked(now.at),
-            KafkaClientEvent::Produced { partition, batch, crc, .. } => {
+            KafkaClientEvent::Produced { partition, batch, crc, records, bytes } => {
                 let partition = self.key_or_insert(partition);
+                let record_bytes = (bytes.len() as u64).div_ceil((*records).max(1).into());
+                let largest = &mut self.partitions[partition.index()].record_bytes_max;
+                *largest = (*largest).max(Some(record_bytes));
                 self.clients[index].batch_closed(partition, *batch, *crc, now.at);
             }
             KafkaClientEvent::Sent { partition, batch, to } => {

@@ -222,14 +222,16 @@ impl KafkaState {
         self.limits.flushes_every_batch && own.is_none_or(|value| value == "1")
     }
 
-    /// The topic's retention time, or `None` if it is unlimited or size-based retention also
-    /// applies.
+    /// The topic's `retention.ms`, or `None` if it is unlimited.
     pub fn retention(&self, topic: &str) -> Option<Duration> {
         let own = self.topic_config(topic, "retention.ms");
-        let own = own.and_then(|value| value.parse().ok()).map(Duration::from_millis);
-        let by_size =
-            self.topic_config(topic, "retention.bytes").is_some_and(|value| value != "-1");
-        if by_size { None } else { own.or(self.limits.retention) }
+        own.map_or(self.limits.retention, |ms| ms.parse().ok().map(Duration::from_millis))
+    }
+
+    /// The topic's `retention.bytes`, or `None` if it is unlimited.
+    pub fn retention_bytes(&self, topic: &str) -> Option<u64> {
+        let own = self.topic_config(topic, "retention.bytes");
+        own.map_or(self.limits.retention_bytes, |bytes| bytes.parse().ok())
     }
 
     /// Whether a broker must have learnt a topic's current config by now, either through ZooKeeper

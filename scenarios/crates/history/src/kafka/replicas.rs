@@ -62,6 +62,10 @@ impl KafkaState {
                 let last_epoch_start = *last_epoch_start;
                 self.changes.push(StateChange::Truncated { at, was, to, last_epoch_start });
             }
+            BrokerEvent::RecordsDeleted { partition, before } => {
+                let key = self.key_or_insert(partition);
+                self.partitions[key.index()].requested_log_start = Some(*before);
+            }
             BrokerEvent::LogStartOffsetUpdated { partition, offset } => {
                 let at = self.replica_key(by, partition);
                 let to = *offset;

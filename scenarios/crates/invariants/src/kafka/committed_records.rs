@@ -396,10 +396,17 @@ fn report_missing_records(
     } else {
         phrase!("in-isr", "in the ISR")
     };
-    let message = message!(
-        "watermark-above-replica",
-        "{who} has high watermark {to}, but the log of {name} ({@status}) ends at {end}"
-    );
+    let message = if end < to {
+        message!(
+            "watermark-above-replica",
+            "{who} has high watermark {to}, but the log of {name} ({@status}) ends at {end}"
+        )
+    } else {
+        message!(
+            "watermark-above-divergence",
+            "{who} has high watermark {to}, but {name} ({@status}) has different records below it"
+        )
+    };
     let anomaly =
         Anomaly::ElectableWithoutRecords(kafka.broker(member).node, partition.name.clone());
     let missing = Subject::MissingRecords { leader: at, on: member, end: to };
@@ -651,13 +658,14 @@ impl Invariant for CommittedRetention {
 }
 
 declare_invariant! {
-    /// Retention deletes records only once they are at least `retention.ms` old.
+    /// Retention deletes records only once they are at least `retention.ms` old, or if the log
+    /// still has `retention.bytes` without them. This applies to the leader and in-sync followers.
     ///
     /// A consumer that was offline for less than the retention time must not miss any records.
     /// Example bug: the broker confuses milliseconds with seconds.
     ///
-    /// Not evaluated if size-based retention also applies, if the config has just changed, or if
-    /// the broker's clock is wrong.
+    /// The log's size is estimated generously from the simulated producers' records. Not evaluated
+    /// if the config has just changed, or if the broker's clock is wrong.
     RetentionTime {
         name: "retention-time",
         rule: "Retention never deletes records early.",
@@ -713,10 +721,15 @@ impl Invariant for RetentionTime {
                 while let Some((.., created)) = appended.pop_front_if(|(end, ..)| *end <= to) {
                     newest = newest.max(Some(created));
                 }
-                let topic = &kafka.partition(at.partition).name.topic;
-                let leads =
-                    kafka.replica(at).is_some_and(|replica| replica.role == ReplicaRole::Leading);
-                cx.mark_evaluated_if(leads && newest.is_some() && kafka.retention(topic).is_some());
+                let Some(age) = newest.map(|since| now.duration_since(since)) else { return };
+                if kafka.partition(at.partition).requested_log_start == Some(to)
+                    || !is_own_deletion(at, to, kafka)
+                    || may_exceed_retention_bytes(at, to, kafka)
+                {
+                    return;
+                }
+                cx.mark_evaluated();
+                let retention = kafka.retention(&kafka.partition(at.partition).name.topic);
                 // A record's age is the broker's clock minus the producer's timestamp.
                 let clocks = || {
                     kafka
@@ -725,18 +738,17 @@ impl Invariant for RetentionTime {
                         .map(|client| client.node)
                         .chain([kafka.broker(at.broker).node])
                 };
-                if leads
-                    && let Some(age) = newest.map(|since| now.duration_since(since))
-                    && let Some(retention) = kafka.retention(topic)
-                    && age + APPEND_GROUPING + CLOCK_ERROR_MAX < retention
+                if retention.is_none_or(|limit| age + APPEND_GROUPING + CLOCK_ERROR_MAX < limit)
                     && !skips_new_config(at, cx)
                 {
                     let who = kafka.describe_replica(at);
                     let message = message!(
                         "early-retention",
                         "{who} deletes the records before offset {to} when they are only {age} \
-                         old, but retention.ms is {retention}"
+                         old, but retention.ms is {retention}",
+                        retention = retention.map_or("-1".to_owned(), |limit| limit.to_string())
                     );
+                    let Some(retention) = retention else { return cx.fail(message) };
                     let early = retention.saturating_sub(age + APPEND_GROUPING);
                     let clocks: Vec<_> = clocks().collect();
                     let detection = Detection::new(message).off_by(early, clocks, now - age);
@@ -746,6 +758,26 @@ impl Invariant for RetentionTime {
             _ => {}
         }
     }
+}
+
+/// Returns `true` for the leader, and for an in-sync follower that does not merely adopt another
+/// replica's log start offset. Other followers may have older records at the same offsets.
+fn is_own_deletion(at: ReplicaKey, to: Offset, kafka: &KafkaState) -> bool {
+    let partition = kafka.partition(at.partition);
+    let is_first = partition.replicas.iter().filter(|replica| replica.log_start >= to).count() == 1;
+    kafka.replica(at).is_some_and(|replica| replica.role == ReplicaRole::Leading)
+        || is_first && partition.isr.contains(&at.broker)
+}
+
+/// Returns `true` if the records from this offset onwards may amount to `retention.bytes`.
+fn may_exceed_retention_bytes(at: ReplicaKey, from: Offset, kafka: &KafkaState) -> bool {
+    /// Covers a transaction marker, and the overhead of compression by the broker.
+    const EXTRA_BYTES: u64 = 80;
+    let partition = kafka.partition(at.partition);
+    let Some(limit) = kafka.retention_bytes(&partition.name.topic) else { return false };
+    let end = kafka.replica(at).map_or(from, |replica| replica.log.end());
+    let records = u64::try_from(end.0 - from.0).unwrap_or(0);
+    partition.record_bytes_max.is_none_or(|bytes| records * (bytes + EXTRA_BYTES) >= limit)
 }
 
 /// Returns `true` if a broker may still be using the topic's previous config, and records that the

@@ -84,3 +84,25 @@ fn the_log_start_offset_may_decrease() {
         kafka.expect(failures);
     }
 }
+
+#[test]
+fn an_in_sync_follower_must_not_delete_records_that_never_expire() {
+    let mut kafka = InvariantHarness::kafka_with_records(2);
+    kafka.state.kafka.limits.retention = None;
+    let event = BrokerEvent::LogStartOffsetUpdated { partition: orders(), offset: Offset(2) };
+    kafka.broker_event(3, event);
+    kafka.expect(&["retention-time"]);
+}
+
+#[test]
+fn a_delete_records_request_excuses_only_the_requested_deletion() {
+    for (requested, failures) in [(2, &[][..]), (1, &["retention-time"])] {
+        let mut kafka = InvariantHarness::kafka_with_records(2);
+        kafka.state.kafka.limits.retention = None;
+        let before = Offset(requested);
+        kafka.broker_event(1, BrokerEvent::RecordsDeleted { partition: orders(), before });
+        let event = BrokerEvent::LogStartOffsetUpdated { partition: orders(), offset: Offset(2) };
+        kafka.broker_event(1, event);
+        kafka.expect(failures);
+    }
+}

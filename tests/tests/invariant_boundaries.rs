@@ -1,0 +1,95 @@
+//! Failures close to a situation in which an invariant does not apply must still be caught.
+
+use broker::config::KafkaConfig;
+use broker::event::BrokerEvent;
+use broker::mechanism::Mechanisms;
+use history::{DiskDamage, History, NodeEvent};
+use kafka_wire::release::KafkaRelease;
+use kraft::raft::{RaftEvent, RecoveredReplica};
+use rehearsal::Verdict;
+use tests::run_source;
+use world::NodeId;
+
+use crate::known_issues::{run_accepting, source_of};
+
+/// What a coordinator does before it has registered is ignored, but nothing after that.
+#[test]
+fn a_coordinator_that_led_before_it_registered_must_still_fence_producers() {
+    let source = source_of("transaction-timeout--aborted-without-fencing")
+        .replace("zookeeper ", "kafka-version = '3.9'\ncontrollers ")
+        .replace("\"25s\"", "'45s'")
+        .replace("\"5s\"", "'15s'")
+        .replace("\"20s\"", "'40s'");
+    let restart =
+        "[timeline]\nsteps = [{ at = '12s', do = 'kill', nodes = 'brokers', for = '0.1s' }]";
+    let run = run_accepting(&format!("{source}{restart}"), "*");
+    assert!(run.violations.iter().any(|violation| violation.invariant == "transaction-timeout"));
+}
+
+/// A group need not read a topic that awaits deletion, but must still read all others.
+#[test]
+fn a_pending_deletion_does_not_excuse_an_unassigned_partition_of_another_topic() {
+    let source = source_of("group-reads-all-partitions--new-partition-is-ignored")
+        .replace("[{ name = ", "[{ name = 'old', replicas = [[3]] }, { name = ")
+        .replace(
+            "steps = [",
+            "steps = [{ at = '11s', do = 'stop', nodes = 'kafka-3' },\n\
+         { at = '13s', do = 'delete-topic', topic = 'old' },",
+        );
+    let run = run_accepting(&source, "*");
+    assert!(
+        run.violations.iter().any(|violation| violation.invariant == "group-reads-all-partitions")
+    );
+}
+
+#[test]
+fn retention_bytes_excuses_an_early_deletion_only_from_a_large_log() {
+    let with_limit = |bytes: u64| {
+        source_of("retention-time--deleted-too-early")
+            .replace("config = { \"ret", &format!("config = {{ 'retention.bytes' = {bytes}, \"ret"))
+    };
+    let run = run_source(&with_limit(1 << 30), "bug", 1);
+    assert!(run.violations.iter().any(|violation| violation.invariant == "retention-time"));
+    let correct = with_limit(20_000).replace("\"retention-counts-seconds\"", "");
+    assert_eq!(run_source(&correct, "correct", 1).verdict, Verdict::Pass);
+}
+
+#[test]
+fn a_run_that_ends_on_recovery_also_ends_once_recovery_has_failed() {
+    let source = "name = 'never'\nduration = '500s'\ncluster = { controllers = 1, brokers = 1 }\n\
+        timeline = { steps = [{ id = 'last', at = '5s', do = 'kill', nodes = 'kafka-1' }] }\n\
+        expect = { recovers = { within = '20s after last', ends-run = true } }";
+    let run = run_source(source, "never", 1);
+    assert_eq!(run.verdict, Verdict::Fail);
+    assert!(run.statistics.simulated_seconds < 30.0, "{:?}", run.statistics);
+}
+
+#[test]
+fn a_controller_that_cannot_reload_its_own_undamaged_files_has_crashed() {
+    let settings = "process.roles=controller node.id=1 listeners=CONTROLLER://a:9093 \
+                    controller.listener.names=CONTROLLER controller.quorum.voters=1@a:9093";
+    let pairs = settings.split(' ').filter_map(|setting| setting.split_once('='));
+    let properties: Vec<_> = pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    let release = KafkaRelease::LATEST;
+    let (config, _) = KafkaConfig::from_properties(&properties, release, Mechanisms::of(release))
+        .expect("the settings are valid");
+    let node = NodeId(0);
+    let crashes_after = |change: &dyn Fn(&mut History)| {
+        let mut history = History::default();
+        history.node_reconfigured(node, &config);
+        let recovered = RaftEvent::Recovered(Box::new(RecoveredReplica {
+            directory_id: Default::default(),
+            election: Default::default(),
+            log_end: Default::default(),
+            snapshots: Vec::new(),
+        }));
+        history.apply_event(history.now, node, &NodeEvent::Broker(BrokerEvent::Raft(recovered)));
+        history.process_exited(node);
+        change(&mut history);
+        history.process_fails(node, "controller-1", "quorum-state is corrupt");
+        history.crashes.len()
+    };
+    assert_eq!(crashes_after(&|history| history.disk_damaged(node, DiskDamage::PowerLoss, "")), 1);
+    assert_eq!(crashes_after(&|history| history.disk_damaged(node, DiskDamage::Corrupted, "")), 0);
+    assert_eq!(crashes_after(&|history| history.node_reconfigured(node, &config)), 0);
+}
