@@ -140,6 +140,13 @@ impl RaftState {
         }
     }
 
+    /// Called when a node is about to start with a config that it will reject.
+    pub fn node_misconfigured(&mut self, node: NodeId) {
+        if let Some(replica) = self.replicas.get_mut(&node) {
+            replica.has_recovered = false;
+        }
+    }
+
     pub fn add_node(&mut self, node: NodeId, config: &RaftConfig) {
         let voters = config.quorum.voters.iter();
         let replica = RaftReplica {

@@ -110,6 +110,9 @@ impl Deployment {
     fn reconfigure(&mut self, node: NodeId, plan: &Plan) {
         let broker = self.changes.nodes[&node].current.clone();
         let mut config = self.start_config(&broker, plan, self.world.host_of(node));
+        if config.is_err() {
+            self.history.raft.node_misconfigured(node);
+        }
         let known = &self.changes.nodes[&node];
         if let Ok((config, _)) = &mut config {
             if config.roles.is_some() {
