@@ -35,6 +35,7 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
         BrokerAheadOfQuorum => "broker-rejoins--broker-ahead-of-quorum-epoch",
         UnregisteredBrokerLeads => "transaction-is-atomic--unregistered-broker-repeats-marker",
         RegistrationKeepsLeadership => "fenced-broker-in-isr--registration-keeps-leadership",
+        MarkerSkipped => "markers-before-completion--leaderless-partition-skipped",
         RecoveryDeletesLog => "committed-metadata-truncated--restart-on-a-full-disk",
         TruncationHidesVoterChange => "one-voter-change-at-a-time--voters-skipped-after-truncation",
         UnattachedBrokerCrashes => "recovery--unattached-broker-crashes",

@@ -374,6 +374,11 @@ pub enum BrokerEvent {
     TransactionalIdExpired {
         transactional_id: Arc<str>,
     },
+    /// The coordinator found no leader for the partition, and will not send it the marker.
+    MarkerSkipped {
+        transactional_id: Arc<str>,
+        partition: TopicPartition,
+    },
     /// The coordinator started aborting a transaction without a request from its producer.
     ProducerFenced {
         transactional_id: Arc<str>,
@@ -695,6 +700,7 @@ impl machine::Event for BrokerEvent {
             | Self::TooFewBrokersForTransactionTopic { .. }
             | Self::TransactionStateChanged { .. }
             | Self::TransactionalIdExpired { .. }
+            | Self::MarkerSkipped { .. }
             | Self::ProducerFenced { .. } => Component::TransactionCoordinator,
         }
     }
@@ -1117,6 +1123,12 @@ impl BrokerEvent {
             ),
             Self::TransactionStateChanged { transactional_id, producer, state, .. } => {
                 verbatim!("records transaction state {state:?} for {transactional_id} ({producer})")
+            }
+            Self::MarkerSkipped { transactional_id, partition } => {
+                message!(
+                    "marker-skipped",
+                    "skips the marker of {transactional_id} for the leaderless {partition}"
+                )
             }
             Self::TransactionalIdExpired { transactional_id } => {
                 message!(

@@ -342,6 +342,7 @@ loss-retention = retention or deletion
 loss-unclean-election = an unclean election
 marker-missing = { $who } completes the transaction of { $id }, which is still open in { $name }
 marker-removed-early = is still in the log, but its transaction marker was removed
+marker-skipped = skips the marker of { $transactional_id } for the leaderless { $partition }
 member-evicted-early = a member of group { $group } gets { $code }, although its session does not expire for another { $left }
 member-expired-early = { $who } removes { $member } from { $group } after { $silence } without a heartbeat, but the session timeout is { $timeout }
 metadata-loss-not-allowed = { $failure }; to allow this, add `{ $allowance }` to `allowed-losses`

@@ -342,6 +342,7 @@ loss-retention = 보존 기한 경과 또는 삭제
 loss-unclean-election = 언클린 선출
 marker-missing = { $who }: { $name }에서 아직 진행 중인 { $id }의 트랜잭션을 끝냄
 marker-removed-early = 레코드는 남았는데 트랜잭션의 마커가 없음
+marker-skipped = 리더가 없는 { $partition }에 { $transactional_id }의 마커를 보내지 않음
 member-evicted-early = 그룹 { $group }의 멤버가 세션 만료 { $left } 전에 { $code } 오류를 받음
 member-expired-early = { $who }: { $timeout } 아닌 { $silence } 만에 그룹 { $group }에서 { $member } 제거
 metadata-loss-not-allowed = { $failure }; `allowed-losses`의 `{ $allowance }` 설정으로 허용할 수 있음

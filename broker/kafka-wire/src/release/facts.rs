@@ -55,6 +55,9 @@ pub struct CoordinatorBehaviour {
     /// A member may commit with an old member epoch for partitions that it has owned since that
     /// epoch.
     pub fences_commits_by_partition: bool,
+    /// The transaction coordinator treats a partition without a leader as deleted, and sends it no
+    /// marker (`KRaftMetadataCache.getPartitionLeaderEndpoint`).
+    pub skips_leaderless_markers: bool,
     /// With transaction version 2, the first batch written to a partition must have sequence number
     /// 0.
     pub checks_first_sequence: bool,

@@ -112,6 +112,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
         initial_group_epoch: 0,
         accepts_rejoin: false,
         fences_commits_by_partition: false,
+        skips_leaderless_markers: false,
         checks_first_sequence: false,
     },
     client_defaults: ClientDefaults {
@@ -695,6 +696,7 @@ pub const V4_3: &KafkaRelease = &KafkaRelease {
     coordinators: CoordinatorBehaviour {
         initial_group_epoch: 1,
         fences_commits_by_partition: true, // KIP-1251
+        skips_leaderless_markers: true,    // KAFKA-20734
         ..V4_2.coordinators
     },
     config_changes: V4_2.config_changes.with(&[

@@ -36,6 +36,8 @@ pub enum Anomaly {
     TombstoneMissing(TopicPartition, Offset),
     /// Consumers receive a transaction's records as if its marker at this offset did not exist.
     MarkerIgnored(TopicPartition, Offset),
+    /// The transaction with this producer id is complete, but has no marker in the partition.
+    MarkerMissing(TopicPartition, i64),
     /// This client received an acknowledgement for a batch that was not appended at the
     /// acknowledged offset.
     AckedWithoutAppend(NodeId, TopicPartition),
@@ -112,6 +114,7 @@ impl Anomaly {
             | Self::RecordsDiffer(name, _)
             | Self::TombstoneMissing(name, _)
             | Self::MarkerIgnored(name, _)
+            | Self::MarkerMissing(name, _)
             | Self::AckedWithoutAppend(_, name)
             | Self::OutdatedMetadata(_, name)
             | Self::NoCurrentRole(_, name)
@@ -132,6 +135,7 @@ impl Anomaly {
         matches!(
             self,
             Self::MarkerIgnored(..)
+                | Self::MarkerMissing(..)
                 | Self::AckedWithoutAppend(..)
                 | Self::UnflushedCommitLost
                 | Self::MetadataLogDeleted { is_controller: true }

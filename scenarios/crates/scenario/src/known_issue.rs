@@ -370,6 +370,20 @@ known_issues! {
             controller has fenced it and other brokers lead its partitions.",
         evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
+    MarkerSkipped {
+        name: "marker-skipped",
+        what_happens: "If a transaction ends while one of its partitions has no leader, the \
+            coordinator treats that partition as deleted and sends it no marker. The records \
+            block read_committed consumers, and then take on the outcome of the producer's next \
+            transaction in that partition.",
+        affects: "Kafka 4.3 and later",
+        releases: Releases::Kafka(&["4.3", "4.4"]),
+        triggers: &[Fault],
+        source: "KAFKA-20734",
+        workaround: "Kafka 4.2 is not affected. On later releases, search the brokers' logs for \
+            `Couldn't find leader endpoint` after a partition has been offline.",
+        evidence: Evidence::SeenOnKafkaJars(&["4.3.2", "4.4.0"]),
+    }
     RecoveryDeletesLog {
         name: "recovery-deletes-log",
         what_happens: "A node that starts on a full or failing disk mistakes the I/O error for \

@@ -13,7 +13,7 @@ use machine::{Duration, Input, Instant, SortedMap};
 use super::transaction_metadata::TransactionMetadata;
 use crate::channel_manager::ChannelManager;
 use crate::config::KafkaConfig;
-use crate::event::BrokerContext;
+use crate::event::{BrokerContext, BrokerEvent};
 use crate::metadata_cache::MetadataCache;
 use crate::topic_names::TRANSACTION_STATE;
 
@@ -23,6 +23,7 @@ const BACKOFF: Duration = Duration::from_millis(50);
 pub struct TransactionMarkerChannelManager {
     pub channels: ChannelManager,
     listener: String,
+    skips_leaderless: bool,
     /// Pending markers, keyed by transactional id.
     pending: SortedMap<Arc<str>, PendingMarkers>,
     /// The next wake-up time, which is no later than the next attempt for any partition.
@@ -50,6 +51,7 @@ impl TransactionMarkerChannelManager {
         Self {
             channels: ChannelManager::for_transactions(config, "txn-marker-sender"),
             listener: config.inter_broker_listener.clone(),
+            skips_leaderless: config.release.coordinators.skips_leaderless_markers,
             pending: SortedMap::new(),
             next_attempt: None,
         }
@@ -109,7 +111,7 @@ impl TransactionMarkerChannelManager {
     pub fn poll(&mut self, metadata: &MetadataCache, cx: &mut BrokerContext<'_>) -> Vec<Arc<str>> {
         let now = cx.now();
         let mut requests: SortedMap<BrokerId, m::WriteTxnMarkersRequest> = SortedMap::new();
-        for pending in self.pending.values_mut() {
+        for (id, pending) in self.pending.iter_mut() {
             let mut topics: SortedMap<BrokerId, Vec<WritableTxnMarkerTopic>> = SortedMap::new();
             pending.partitions.retain(|name, delivery| {
                 let Some(partition) = metadata.partition_metadata(&name.topic, name.partition)
@@ -119,7 +121,15 @@ impl TransactionMarkerChannelManager {
                 };
                 let leader = partition.leader;
                 let queued = self.channels.queued(partition.leader);
-                if matches!(*delivery, MarkerDelivery::Due(at) if at <= now)
+                let is_due = matches!(*delivery, MarkerDelivery::Due(at) if at <= now);
+                if is_due && self.skips_leaderless && leader == BrokerId::NONE {
+                    cx.emit(BrokerEvent::MarkerSkipped {
+                        transactional_id: id.clone(),
+                        partition: name.clone(),
+                    });
+                    return false;
+                }
+                if is_due
                     && queued.unwrap_or(0) == 0
                     && let Some(address) = metadata.broker_address(leader, &self.listener)
                 {

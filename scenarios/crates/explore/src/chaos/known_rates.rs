@@ -15,7 +15,8 @@ const RATES: &[(KnownIssue, u64)] = &[
     (KnownIssue::FollowerMissesTombstone, 12),
     (KnownIssue::HangingTransaction, 12),
     (KnownIssue::MinIsrChangeErasesElr, 12),
-    // Measured with 1,000 seeds each on 3.9 and 4.4 in KRaft mode.
+    // Measured in KRaft mode, with 1,000 seeds on 3.9 and 1,500 on 4.4.
+    (KnownIssue::MarkerSkipped, 187),
     (KnownIssue::TruncationHidesVoterChange, 80),
     (KnownIssue::UnregisteredBrokerLeads, 80),
     (KnownIssue::RecoveryDeletesLog, 20),

@@ -482,7 +482,8 @@ impl Invariant for MarkersBeforeCompletion {
                                      open in {name}"
                         );
                         let detection = Detection::new(message)
-                            .about([Subject::Log { partition: key, since: added.at }]);
+                            .about([Subject::Log { partition: key, since: added.at }])
+                            .with(Anomaly::MarkerMissing(name.clone(), producer));
                         cx.report(detection.about(Subject::transactional_id(id, kafka)));
                     }
                 }

@@ -339,6 +339,10 @@ impl CauseSearch<'_> {
                 .or_else(|| self.blocked_pipeline(*client))
                 .or_else(|| self.unknown_topic(*client))
                 .or_else(|| self.records_to_former_leader(*client)),
+            Anomaly::MarkerMissing(name, producer) => {
+                let partition = kafka.find_partition_key(&name.topic, name.partition)?;
+                causes.transactions.explain_missing_marker((*producer, partition))
+            }
             Anomaly::TransactionOpen(producer) => self.blocked_transaction(*producer),
             Anomaly::TransactionSplit(transaction) => {
                 let client = kafka.client(kafka.transactions.transactions[*transaction].client);

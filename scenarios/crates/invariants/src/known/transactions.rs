@@ -31,6 +31,8 @@ pub(super) struct TransactionCauses {
     /// The entries of `forgotten` whose transaction a coordinator completed without writing a
     /// marker to the partition.
     left_open: SortedSet<Participant>,
+    /// The participants whose marker a coordinator skipped, although the topic existed.
+    skipped: SortedSet<Participant>,
     /// The EndTxn requests that producers have abandoned and that may still be in flight.
     abandoned_ends: Vec<(ProducerIdAndEpoch, TransactionResult)>,
     /// The producers that have sent EndTxn since they last added a partition to a transaction.
@@ -77,6 +79,13 @@ impl TransactionCauses {
     }
 
     pub fn on_event(&mut self, node: NodeId, event: &BrokerEvent, kafka: &KafkaState) {
+        if let BrokerEvent::MarkerSkipped { transactional_id, partition } = event
+            && kafka.topic_exists(&partition.topic)
+            && let Some(producer) = self.producer_of(transactional_id)
+            && let Some(key) = kafka.find_partition_key(&partition.topic, partition.partition)
+        {
+            self.skipped.insert((producer.id, key));
+        }
         if let BrokerEvent::TransactionStateChanged {
             transactional_id,
             state: TransactionState::Prepare(_),
@@ -150,10 +159,24 @@ impl TransactionCauses {
         name: &TopicPartition,
         kafka: &KafkaState,
     ) -> Option<KnownIssue> {
-        let is_cause = reached_transactions(client, name, kafka).any(|(participant, first)| {
-            self.forgotten.contains(&participant) || has_lost_marker(participant, first, kafka)
-        });
-        is_cause.then_some(KnownIssue::HangingTransaction)
+        reached_transactions(client, name, kafka)
+            .find_map(|(participant, first)| self.explain_hanging(participant, first, kafka))
+    }
+
+    fn explain_hanging(
+        &self,
+        participant: Participant,
+        first: Offset,
+        kafka: &KafkaState,
+    ) -> Option<KnownIssue> {
+        if self.forgotten.contains(&participant) || has_lost_marker(participant, first, kafka) {
+            return Some(KnownIssue::HangingTransaction);
+        }
+        self.explain_missing_marker(participant)
+    }
+
+    pub fn explain_missing_marker(&self, participant: Participant) -> Option<KnownIssue> {
+        self.skipped.contains(&participant).then_some(KnownIssue::MarkerSkipped)
     }
 
     /// Returns the known issue if a transaction that commits offsets is hanging in a group's
@@ -163,11 +186,7 @@ impl TransactionCauses {
         let key = kafka.find_partition_key(&partition.name.topic, partition.name.partition)?;
         let mut open =
             kafka.transactions.open_in(key, &partition.leader_replica()?.log).into_iter();
-        let is_cause = open.any(|(producer, first)| {
-            self.forgotten.contains(&(producer, key))
-                || has_lost_marker((producer, key), first, kafka)
-        });
-        is_cause.then_some(KnownIssue::HangingTransaction)
+        open.find_map(|(producer, first)| self.explain_hanging((producer, key), first, kafka))
     }
 
     /// Returns the known issue if a transaction was ended partway through, or if records that were
@@ -186,9 +205,12 @@ impl TransactionCauses {
         }
         let split = &kafka.transactions.transactions[transaction];
         let mut batches = split.committed.into_iter().chain(split.aborted);
-        let is_cause =
-            batches.any(|(partition, ..)| self.left_open.contains(&(producer, partition)));
-        is_cause.then_some(KnownIssue::HangingTransaction)
+        batches.find_map(|(partition, ..)| {
+            if self.left_open.contains(&(producer, partition)) {
+                return Some(KnownIssue::HangingTransaction);
+            }
+            self.explain_missing_marker((producer, partition))
+        })
     }
 
     /// Returns the known issue if the coordinator has lost the epoch with which it fenced a

@@ -93,9 +93,7 @@ impl Observer for CoordinatorObserver {
 
     fn on_log_line(&mut self, line: &LogLine<'_>, observed: &mut Observed<'_>) {
         let Some((groups, transactions)) = self.processes.get_mut(observed.node) else { return };
-        let decoded = if line.logger.ends_with(".TransactionStateManager")
-            || line.logger.ends_with(".TransactionCoordinator")
-        {
+        let decoded = if line.logger.contains(".coordinator.transaction.") {
             transactions.on_log_line(line, observed)
         } else if line.logger.contains(".coordinator.") {
             groups.on_log_line(line, observed)

@@ -70,9 +70,12 @@ fn a_producer_is_fenced_even_if_the_new_epoch_is_not_stored() {
     let mut broker =
         TestNode::<CoordinatorObserver>::kafka(KafkaRelease::LAST_WITH_ZOOKEEPER, settings);
     broker.observe(&Activity::Started);
-    let line = "[main] WARN kafka.TransactionCoordinator - epoch fence transition for producer \
-                shop to the transaction log. The epoch was increased to 7 but not returned";
-    let events = broker.observe(&Activity::Logged(line.to_owned()));
+    let line = "[main] WARN kafka.coordinator.transaction.TransactionCoordinator - epoch fence \
+                transition for producer shop to the transaction log";
+    assert!(
+        broker.observe(&Activity::Logged(line.to_owned())).is_empty() && broker.gaps.is_empty()
+    );
+    let events = broker.observe(&Activity::Logged(format!("{line}. It was increased to 7 but")));
     assert!(matches!(
         events[..],
         [NodeEvent::Broker(BrokerEvent::ProducerFenced { epoch: 7, .. })]

@@ -114,9 +114,17 @@ impl TransactionCoordinator {
                 observed.events.push(state_changed(&id, &state, epoch()?, true));
                 self.latest.insert(id, state);
             }
-        } else if let Some(id) = line.between("epoch fence transition for producer ", " to the ") {
-            // The append failed, but the new epoch takes effect. The line does not name the cause.
-            let epoch = line.value_after("was increased to ")?;
+        } else if let Some(names) = line.between("find leader endpoint for partitions ", ")") {
+            let id = line.between("transaction markers for ", ", these")?;
+            for name in names.split_once('(')?.1.split(", ") {
+                let partition = name.parse().ok()?;
+                observed
+                    .emit(BrokerEvent::MarkerSkipped { transactional_id: id.into(), partition });
+            }
+        } else if let Some(id) = line.between("epoch fence transition for producer ", " to the ")
+            && let Some(epoch) = line.value_after("was increased to ")
+        {
+            // The append failed, but older releases keep the new epoch. The line names no cause.
             observed.emit(BrokerEvent::ProducerFenced {
                 transactional_id: id.into(),
                 epoch,
