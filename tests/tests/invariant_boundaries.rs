@@ -51,7 +51,22 @@ fn retention_bytes_excuses_an_early_deletion_only_from_a_large_log() {
     let run = run_source(&with_limit(1 << 30), "bug", 1);
     assert!(run.violations.iter().any(|violation| violation.invariant == "retention-time"));
     let correct = with_limit(20_000).replace("\"retention-counts-seconds\"", "");
-    assert_eq!(run_source(&correct, "correct", 1).verdict, Verdict::Pass);
+    let run = run_source(&correct, "correct", 1);
+    assert_eq!(run.verdict, Verdict::Pass);
+    assert!(format!("{:?}", run.exempt_periods).contains("retention-bytes"));
+}
+
+#[test]
+fn a_completed_isr_expansion_does_not_excuse_a_write_below_min_isr() {
+    let source = source_of("min-insync-replicas--accepts-writes-below-min-isr")
+        .replace("\"10s\"", "'20s'")
+        .replace(
+            "steps = [",
+            "steps = [{ at = '8s', do = 'stop', nodes = 'kafka-2', for = '3s' },",
+        );
+    let run = run_source(&source, "bug", 1);
+    assert!(run.violations.iter().any(|violation| violation.invariant == "min-insync-replicas"));
+    assert!(!format!("{:?}", run.exempt_periods).contains("pending-isr-change"));
 }
 
 #[test]

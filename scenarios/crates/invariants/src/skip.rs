@@ -28,10 +28,13 @@ pub enum SkipReason {
     CorruptEpoch,
     CopiedIsr,
     SyncInProgress,
+    RetentionBytes,
+    OutOfSyncFollower,
+    UnknownTransaction,
 }
 
 impl SkipReason {
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 22] = [
         Self::DeletedTopic,
         Self::BeingRemoved,
         Self::LostData,
@@ -51,6 +54,9 @@ impl SkipReason {
         Self::CorruptEpoch,
         Self::CopiedIsr,
         Self::SyncInProgress,
+        Self::RetentionBytes,
+        Self::OutOfSyncFollower,
+        Self::UnknownTransaction,
     ];
 
     /// Returns the name of the skip reason and a user-facing clause that explains it.
@@ -116,6 +122,17 @@ impl SkipReason {
                 "sync-in-progress",
                 "a replica does not have to wait for fsync after a leader change, restart or \
                  config change",
+            ),
+            Self::RetentionBytes => {
+                ("retention-bytes", "the log may have exceeded retention.bytes")
+            }
+            Self::OutOfSyncFollower => (
+                "out-of-sync-follower",
+                "a follower outside the ISR may have had older records at the same offsets",
+            ),
+            Self::UnknownTransaction => (
+                "unknown-transaction",
+                "the coordinator's state of the transaction had not been observed",
             ),
         }
     }

@@ -574,12 +574,15 @@ declare_invariant! {
     /// The setting guarantees that the batch survives the loss of all but one of those replicas.
     /// Example bug: the leader counts the in-sync replicas only when the request arrives.
     ///
-    /// A leader is skipped if it may not have received a change to the setting yet.
+    /// A leader is skipped if it may not have received a change to the setting yet. It is also
+    /// skipped if it is adding the missing replica to the ISR and that replica has the batch,
+    /// because Kafka counts such a replica (`Partition.checkEnoughReplicasReachOffset`).
     MinInSyncReplicas {
         name: "min-insync-replicas",
         rule: "acks=all requires at least `min.insync.replicas` in-sync replicas.",
         subscription: Kafka(
             RoleChanged(..) | LeaderIsrChanged(_) | LogConfigured(..) | AckSent { .. }
+                | IsrExpansionRequested { .. }
         ),
     }
 }
@@ -589,6 +592,8 @@ pub struct MinInSyncReplicas {
     /// Each leader's high watermark when its current ISR and config took effect. Records committed
     /// before then may be acknowledged later, together with records for other partitions.
     committed_before: SortedMap<(PartitionKey, BrokerKey), Offset>,
+    /// The follower that each leader has asked to add to its current ISR.
+    joining: SortedMap<(PartitionKey, BrokerKey), BrokerKey>,
 }
 
 impl Invariant for MinInSyncReplicas {
@@ -598,12 +603,17 @@ impl Invariant for MinInSyncReplicas {
             StateChange::RoleChanged(at, role) if role.is_leader => (at, None),
             StateChange::LeaderIsrChanged(at) | StateChange::LogConfigured(at, _) => (at, None),
             StateChange::AckSent { at, last, is_all: true, .. } => (at, Some(last)),
+            StateChange::IsrExpansionRequested { at, joining } => {
+                self.joining.insert((at.partition, at.broker), joining);
+                return;
+            }
             _ => return,
         };
         let Some(leader) = kafka.replica(at) else { return };
         let key = (at.partition, at.broker);
         let Some(last) = last else {
             self.committed_before.insert(key, leader.high_watermark);
+            self.joining.remove(&key);
             return;
         };
         let in_sync = leader.isr_keys.len();
@@ -614,6 +624,13 @@ impl Invariant for MinInSyncReplicas {
             && self.committed_before.get(&key).is_some_and(|before| last >= *before)
             && !skips_new_config(at, cx)
         {
+            let partition = kafka.partition(at.partition);
+            let joining = self.joining.get(&key).and_then(|broker| partition.replica(*broker));
+            let suffices =
+                in_sync + 1 == needed && joining.is_some_and(|follower| follower.log.end() > last);
+            if cx.skips(&partition.name, &[(suffices, SkipReason::PendingIsrChange)]) {
+                return;
+            }
             let who = kafka.describe_replica(at);
             cx.fail(message!(
                 "ack-under-min-isr",
@@ -722,14 +739,19 @@ impl Invariant for RetentionTime {
                     newest = newest.max(Some(created));
                 }
                 let Some(age) = newest.map(|since| now.duration_since(since)) else { return };
-                if kafka.partition(at.partition).requested_log_start == Some(to)
-                    || !is_own_deletion(at, to, kafka)
-                    || may_exceed_retention_bytes(at, to, kafka)
-                {
+                let partition = kafka.partition(at.partition);
+                let leads = kafka.replica(at).is_some_and(|own| own.role == ReplicaRole::Leading);
+                let moved = partition.replicas.iter().filter(|replica| replica.log_start >= to);
+                let follows_another_replica = !leads && moved.count() > 1;
+                if partition.requested_log_start == Some(to) || follows_another_replica {
                     return;
                 }
-                cx.mark_evaluated();
-                let retention = kafka.retention(&kafka.partition(at.partition).name.topic);
+                let reasons = [
+                    (may_exceed_retention_bytes(at, to, kafka), SkipReason::RetentionBytes),
+                    (!leads && !partition.isr.contains(&at.broker), SkipReason::OutOfSyncFollower),
+                ];
+                cx.mark_evaluated_if(reasons.iter().all(|(applies, _)| !applies));
+                let retention = kafka.retention(&partition.name.topic);
                 // A record's age is the broker's clock minus the producer's timestamp.
                 let clocks = || {
                     kafka
@@ -739,6 +761,7 @@ impl Invariant for RetentionTime {
                         .chain([kafka.broker(at.broker).node])
                 };
                 if retention.is_none_or(|limit| age + APPEND_GROUPING + CLOCK_ERROR_MAX < limit)
+                    && !cx.skips(&partition.name, &reasons)
                     && !skips_new_config(at, cx)
                 {
                     let who = kafka.describe_replica(at);
@@ -758,15 +781,6 @@ impl Invariant for RetentionTime {
             _ => {}
         }
     }
-}
-
-/// Returns `true` for the leader, and for an in-sync follower that does not merely adopt another
-/// replica's log start offset. Other followers may have older records at the same offsets.
-fn is_own_deletion(at: ReplicaKey, to: Offset, kafka: &KafkaState) -> bool {
-    let partition = kafka.partition(at.partition);
-    let is_first = partition.replicas.iter().filter(|replica| replica.log_start >= to).count() == 1;
-    kafka.replica(at).is_some_and(|replica| replica.role == ReplicaRole::Leading)
-        || is_first && partition.isr.contains(&at.broker)
 }
 
 /// Returns `true` if the records from this offset onwards may amount to `retention.bytes`.

@@ -528,7 +528,10 @@ impl Invariant for CoordinatorAborts {
         }
         let StateChange::ProducerFenced { by, id, epoch, has_timed_out } = change else { return };
         let key = (*by, cx.state.kafka.broker(*by).incarnation, id.clone());
-        let Some((stored, idle_at)) = self.known.get(&key) else { return };
+        let Some((stored, idle_at)) = self.known.get(&key) else {
+            cx.skips(id, &[(true, SkipReason::UnknownTransaction)]);
+            return;
+        };
         let who = &cx.state.kafka.broker(*by).name;
         cx.mark_evaluated();
         let timeout = stored.timeout;
