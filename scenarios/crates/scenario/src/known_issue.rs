@@ -793,8 +793,8 @@ known_issues! {
     SilentBrokersBlockMetadata {
         name: "silent-brokers-block-metadata",
         what_happens: "A client requests metadata from a broker to which it has, or is opening, a \
-            connection. Two unresponsive brokers can keep the client from trying a third broker \
-            for minutes.",
+            connection. Unresponsive brokers, sometimes even one, can keep the client from trying \
+            the others for minutes.",
         affects: "the Java client",
         releases: Releases::All,
         triggers: &[Fault],
