@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::{Request, Response, decode_response, encode_request, error};
-use machine::{Conn, Duration, FrameDecoder, Input, Instant};
+use machine::{Conn, Duration, FrameDecoder, Input, Instant, SortedMap};
 
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
@@ -17,6 +17,8 @@ use crate::kafka_broker::KafkaBroker;
 const RECONNECT_BACKOFF: Duration = Duration::from_millis(50);
 /// `socket.connection.setup.timeout.ms`
 const CONNECTION_SETUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// `socket.connection.setup.timeout.max.ms`
+const CONNECTION_SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
 /// Looks up `host:port` of the controller.
 pub type ControllerNodeProvider<'a> = &'a dyn Fn(&KafkaBroker) -> Option<String>;
@@ -29,7 +31,12 @@ pub struct NodeToControllerChannelManager {
     /// Queued requests with their expiry times. The first one may be in flight.
     queue: VecDeque<(Request, Option<Instant>)>,
     connection: Option<(Conn, FrameDecoder)>,
-    /// The deadline for the connection attempt or the response, or the end of the backoff.
+    /// The address and deadline of the current connection attempt.
+    connecting: Option<(String, Instant)>,
+    /// Consecutive failed attempts by address. Each doubles the connection setup timeout
+    /// (`ClusterConnectionStates.disconnected`).
+    failed_attempts: SortedMap<String, u32>,
+    /// When the request times out, or the backoff ends.
     deadline: Option<Instant>,
     correlation_id: i32,
     response: Option<Response>,
@@ -44,6 +51,8 @@ impl NodeToControllerChannelManager {
             request_timeout: retry_timeout.map_or(timeout, |retry| retry.min(timeout)),
             queue: VecDeque::new(),
             connection: None,
+            connecting: None,
+            failed_attempts: SortedMap::new(),
             deadline: None,
             correlation_id: 0,
             response: None,
@@ -68,7 +77,12 @@ impl NodeToControllerChannelManager {
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         let Some((own, frames)) = &mut self.connection else { return };
         match input {
-            Input::Opened { conn, .. } if conn == own => self.deadline = None,
+            Input::Opened { conn, .. } if conn == own => {
+                self.deadline = None;
+                if let Some((address, _)) = self.connecting.take() {
+                    self.failed_attempts.remove(&address);
+                }
+            }
             Input::Closed { conn, .. } if conn == own => {
                 self.connection = None;
                 self.disconnect(cx);
@@ -116,7 +130,11 @@ impl NodeToControllerChannelManager {
         cx: &mut BrokerContext<'_>,
     ) -> Option<Option<Response>> {
         let now = cx.now();
-        if self.deadline.take_if(|at| *at <= now).is_some() && self.connection.is_some() {
+        // A connection attempt outlives the request that started it.
+        if self.deadline.take_if(|at| *at <= now).is_some()
+            && self.connection.is_some()
+            && self.connecting.is_none()
+        {
             self.disconnect(cx);
         }
         let is_in_flight = self.deadline.is_some() && self.connection.is_some();
@@ -124,14 +142,26 @@ impl NodeToControllerChannelManager {
             self.queue.pop_front();
             return Some(self.response.take());
         }
-        match &self.connection {
+        match (&self.connection, &self.connecting) {
             _ if self.deadline.is_some() => {}
-            None => {
+            (None, _) => {
+                let address = controller(broker)?;
+                let failures = self.failed_attempts.get(&address).copied().unwrap_or(0);
+                let timeout = CONNECTION_SETUP_TIMEOUT.saturating_mul(1 << failures.min(2));
+                let until = now + timeout.min(CONNECTION_SETUP_TIMEOUT_MAX);
                 let frames = FrameDecoder::new(broker.config.request_bytes_max);
-                self.connection = Some((cx.connect(&controller(broker)?), frames));
-                self.deadline = Some(now + self.request_timeout.min(CONNECTION_SETUP_TIMEOUT));
+                self.connection = Some((cx.connect(&address), frames));
+                self.connecting = Some((address, until));
+                self.deadline = Some(until.min(now + self.request_timeout));
             }
-            Some((conn, _)) => {
+            (Some(_), Some((address, until))) => {
+                if now < *until && controller(broker).is_none_or(|current| current == *address) {
+                    self.deadline = Some((now + self.request_timeout).min(*until));
+                } else {
+                    self.disconnect(cx);
+                }
+            }
+            (Some((conn, _)), None) => {
                 let request = &self.queue[0].0;
                 let client_id = broker.config.id.to_string();
                 let version = self.versions.latest(request.api());
@@ -144,6 +174,9 @@ impl NodeToControllerChannelManager {
     }
 
     fn disconnect(&mut self, cx: &mut BrokerContext<'_>) {
+        if let Some((address, _)) = self.connecting.take() {
+            *self.failed_attempts.entry(address).or_insert(0) += 1;
+        }
         if let Some((conn, _)) = self.connection.take() {
             cx.close(conn);
         }
