@@ -60,9 +60,10 @@ fn kafkas_raft_scenarios_converge_despite_clock_and_disk_faults() {
         let scenario =
             scenario.replace(", best-effort = true", "").replace("steps = [", HARDWARE_FAULTS);
         let scenario = scenario.replace(", do = ", ", best-effort = true, do = ");
+        // A restart during `fail-disk` makes Kafka 4 delete the node's metadata log.
         format!(
             "{scenario}[expect]\nknown-issues = \
-             ['only-voter-commits-before-flush']\nfinally{finally}"
+             ['only-voter-commits-before-flush', 'recovery-deletes-log']\nfinally{finally}"
         )
     });
 }
