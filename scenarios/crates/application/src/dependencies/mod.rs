@@ -1,0 +1,316 @@
+//! Connects the application to its databases and HTTP services, one call at a time.
+//!
+//! Simulated time stands still while a real server works on a call, so every call takes
+//! [`CALL_TIME`]. If the server does not respond, it may be waiting for a lock that the application
+//! holds. Time then continues, and the response arrives whenever it is ready.
+
+mod postgres;
+mod upstream;
+
+use std::rc::Rc;
+use std::time;
+
+use bytes::{Bytes, BytesMut};
+use machine::{Duration, Instant};
+use scenario::application_io::{CallAction, Dependency, Protocol, Server};
+
+use self::postgres::{PostgresCall, PostgresSession};
+use self::upstream::Upstream;
+use crate::http::{self, HttpRequest, HttpResponse};
+use crate::ids;
+use crate::journal::HANG_TIME;
+use crate::setup::RunSetup;
+
+const CALL_TIME: Duration = Duration::from_millis(1);
+/// The interval at which late responses and notifications are read.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The real time to wait for a response: normally, and if there may be none for now.
+const PATIENCE: time::Duration = time::Duration::from_secs(5);
+const SHORT_PATIENCE: time::Duration = time::Duration::from_millis(200);
+/// The real time to wait at each of the first polls for a late response.
+const POLL_PATIENCE: time::Duration = time::Duration::from_millis(4);
+const PATIENT_POLLS: u32 = 250;
+
+/// What the bridge must do for a connection.
+#[derive(Default)]
+pub struct Reaction {
+    pub bytes: Vec<u8>,
+    pub closes: bool,
+    pub kills_at: Option<Instant>,
+}
+
+struct Call {
+    /// `None` if the call is not an injection point.
+    name: Option<String>,
+    bytes: Bytes,
+    http: Option<HttpRequest>,
+    fault: Option<CallAction>,
+}
+
+enum State {
+    Idle,
+    Calling(Call),
+    /// The response is delivered at `next_at`.
+    Responding {
+        closes: bool,
+    },
+    /// The application is about to be killed.
+    Stuck,
+}
+
+pub struct DependencyConnection {
+    setup: Rc<RunSetup>,
+    process: usize,
+    dependency: Dependency,
+    upstream: Option<Upstream>,
+    postgres: PostgresSession,
+    /// The bytes from the application that are not yet part of a call.
+    pub sent: BytesMut,
+    response: Vec<u8>,
+    state: State,
+    next_at: Instant,
+    /// The number of further polls that wait for a late response.
+    patient_polls: u32,
+}
+
+/// The first word of a request in an unknown protocol, such as Redis's `SET` or MySQL's `INSERT`.
+fn first_word(bytes: &[u8]) -> String {
+    let is_tls = matches!(bytes, [0x14..=0x17, 3, ..]);
+    let mut words = bytes[..bytes.len().min(48)].split(|byte| !byte.is_ascii_alphabetic());
+    let word = words.find(|word| word.len() >= 3 && !is_tls).unwrap_or(b"request");
+    String::from_utf8_lossy(word).into_owned()
+}
+
+impl DependencyConnection {
+    pub fn new(setup: Rc<RunSetup>, process: usize, dependency: Dependency) -> Self {
+        Self {
+            setup,
+            process,
+            dependency,
+            upstream: None,
+            postgres: PostgresSession::default(),
+            sent: BytesMut::new(),
+            response: Vec::new(),
+            state: State::Idle,
+            next_at: Instant::ZERO,
+            patient_polls: 0,
+        }
+    }
+
+    pub fn wake_at(&self) -> Option<Instant> {
+        let is_busy = matches!(self.state, State::Calling(_) | State::Responding { .. });
+        (is_busy || self.patient_polls > 0).then_some(self.next_at)
+    }
+
+    pub fn poll(&mut self, now: Instant) -> Reaction {
+        let mut reaction = Reaction::default();
+        if self.next_at <= now {
+            self.next_at = now + POLL_INTERVAL;
+            let patience = POLL_PATIENCE * u32::from(self.patient_polls > 0);
+            self.patient_polls = self.patient_polls.saturating_sub(1);
+            match std::mem::replace(&mut self.state, State::Idle) {
+                State::Calling(call) => {
+                    reaction.kills_at = self.await_response(call, patience, now);
+                }
+                State::Stuck => self.state = State::Stuck,
+                state @ (State::Idle | State::Responding { .. }) => {
+                    self.receive(None, patience);
+                    reaction.bytes = std::mem::take(&mut self.response);
+                    reaction.closes = matches!(state, State::Responding { closes: true })
+                        || self.upstream.as_ref().is_some_and(|upstream| upstream.is_closed);
+                }
+            }
+        }
+        if matches!(self.state, State::Idle)
+            && !reaction.closes
+            && let Some(call) = self.next_call(now)
+        {
+            reaction.kills_at = self.start(call, now);
+        }
+        reaction
+    }
+
+    fn next_call(&mut self, now: Instant) -> Option<Call> {
+        let call = |name, bytes| Call { name, bytes, http: None, fault: None };
+        match self.dependency.protocol {
+            // In some protocols, the server speaks first.
+            Protocol::Tcp if self.sent.is_empty() => {
+                self.upstream.is_none().then(|| call(Some("connect".to_owned()), Bytes::new()))
+            }
+            _ if self.sent.is_empty() => None,
+            Protocol::Tcp => Some(call(Some(first_word(&self.sent)), self.sent.split().freeze())),
+            Protocol::Postgres => loop {
+                match self.postgres.next_call(&mut self.sent)? {
+                    PostgresCall::Request { name, bytes } => return Some(call(name, bytes)),
+                    PostgresCall::OneWay(bytes) => self.upstream.as_mut()?.send(&bytes),
+                    PostgresCall::Encryption => {
+                        self.response.push(b'N');
+                        self.respond(false, now);
+                        return None;
+                    }
+                }
+            },
+            Protocol::Http | Protocol::Registry => {
+                let Ok(request) = HttpRequest::parse(&self.sent) else {
+                    self.setup.give_up(format!(
+                        "does not use plain HTTP/1.1 with {}. Configure an http:// URL, or declare \
+                         the dependency with tcp://",
+                        self.dependency.address
+                    ));
+                    return None;
+                };
+                let request = request?;
+                let path = request.path.split('?').next().unwrap_or_default();
+                let name = format!("{} {}", request.method, ids::generalize(path));
+                let bytes = self.sent.split_to(request.bytes).freeze();
+                Some(Call { http: Some(request), ..call(Some(name), bytes) })
+            }
+        }
+    }
+
+    /// Returns the time at which a fault kills the application.
+    fn start(&mut self, mut call: Call, now: Instant) -> Option<Instant> {
+        let setup = self.setup.clone();
+        let target = setup.name_of(&self.dependency);
+        call.name = call.name.map(|name| format!("{target}: {name}"));
+        if let Some(name) = &call.name {
+            let mut journal = setup.journal.borrow_mut();
+            journal.has_other_storage |=
+                self.dependency.protocol != Protocol::Registry && call.http.is_none();
+            call.fault = journal.add_call(self.process, &target, name, &call.bytes, now);
+        }
+        self.state = State::Stuck;
+        match call.fault {
+            Some(CallAction::KillBefore) => return Some(now),
+            Some(CallAction::Hang) => return Some(now + HANG_TIME),
+            Some(CallAction::Fail | CallAction::Outage) => {
+                if let Some(request) = &call.http {
+                    let body = r#"{"error_code":503,"message":"Service Unavailable"}"#;
+                    self.response = http::respond(request, 503, body);
+                } else if self.dependency.protocol == Protocol::Postgres {
+                    self.response.extend(postgres::shutdown_error());
+                }
+                self.respond(call.http.is_none_or(|request| request.closes), now);
+                return None;
+            }
+            None | Some(CallAction::KillAfter | CallAction::LoseResponse) => {}
+        }
+        let address = match &self.dependency.server {
+            Server::Real(address) => address,
+            Server::Stub(body) => {
+                let request = call.http.as_ref().expect("only HTTP has stubs");
+                let (status, body) = if self.dependency.protocol == Protocol::Registry {
+                    setup.registry.borrow_mut().handle(
+                        &request.method,
+                        &request.path,
+                        &request.body,
+                    )
+                } else {
+                    (200, body.clone())
+                };
+                self.response = http::respond(request, status, &body);
+                return self.complete(call, now);
+            }
+        };
+        if self.upstream.is_none() {
+            let report =
+                |error| setup.give_up(format!("cannot reach its dependency at {address}: {error}"));
+            self.upstream = Upstream::connect(address).map_err(report).ok();
+        }
+        self.upstream.as_mut()?.send(&call.bytes);
+        self.patient_polls = PATIENT_POLLS;
+        let patience = self.patience_for(&call);
+        self.await_response(call, patience, now)
+    }
+
+    fn patience_for(&self, call: &Call) -> time::Duration {
+        let own_transactions = usize::from(self.postgres.is_in_transaction);
+        let may_block = self.setup.open_transactions.get() > own_transactions
+            || self.dependency.protocol == Protocol::Tcp;
+        match (may_block, self.setup.slow_calls.borrow().contains(&call.name)) {
+            (true, true) => POLL_PATIENCE,
+            (false, false) => PATIENCE,
+            _ => SHORT_PATIENCE,
+        }
+    }
+
+    /// Reads from the server, and returns whether the response is complete.
+    fn receive(&mut self, request: Option<&HttpRequest>, patience: time::Duration) -> bool {
+        let Some(upstream) = &mut self.upstream else { return true };
+        let mut is_complete = false;
+        while upstream.read(if is_complete { time::Duration::ZERO } else { patience }) {
+            if self.dependency.protocol == Protocol::Postgres {
+                let open = &self.setup.open_transactions;
+                let others = open.get() - usize::from(self.postgres.is_in_transaction);
+                is_complete |=
+                    self.postgres.take_messages(&mut upstream.received, &mut self.response);
+                open.set(others + usize::from(self.postgres.is_in_transaction));
+            } else {
+                self.response.extend_from_slice(&upstream.received.split());
+                is_complete = request.is_none_or(|request| {
+                    HttpResponse::parse(&self.response, &request.method, false).is_some()
+                });
+            }
+        }
+        is_complete |= upstream.is_closed;
+        if is_complete {
+            self.patient_polls = 0;
+        }
+        is_complete
+    }
+
+    fn await_response(
+        &mut self,
+        call: Call,
+        patience: time::Duration,
+        now: Instant,
+    ) -> Option<Instant> {
+        if !self.receive(call.http.as_ref(), patience) {
+            self.setup.slow_calls.borrow_mut().insert(call.name.clone());
+            // In an unknown protocol, a request may have no response.
+            if self.dependency.protocol != Protocol::Tcp {
+                self.state = State::Calling(call);
+                self.next_at = now + POLL_INTERVAL;
+                return None;
+            }
+        }
+        self.complete(call, now)
+    }
+
+    fn complete(&mut self, call: Call, now: Instant) -> Option<Instant> {
+        let mut closes = false;
+        if let (Some(request), Some(name)) = (&call.http, &call.name) {
+            // A new connection for each call is not affected by the server's idle timeout.
+            self.upstream = None;
+            let response = HttpResponse::parse(&self.response, &request.method, true);
+            closes = request.closes || response.as_ref().is_none_or(|response| response.closes);
+            if self.dependency.protocol == Protocol::Http
+                && response.is_some_and(|response| response.is_success())
+            {
+                let application = &self.setup.application;
+                self.setup.journal.borrow_mut().add_http_result(name, request, application, now);
+            }
+        }
+        if call.fault == Some(CallAction::LoseResponse) {
+            self.response.clear();
+            self.upstream.take().into_iter().for_each(Upstream::close);
+            closes = true;
+        }
+        self.respond(closes, now);
+        (call.fault == Some(CallAction::KillAfter)).then_some(now)
+    }
+
+    fn respond(&mut self, closes: bool, now: Instant) {
+        self.state = State::Responding { closes };
+        self.next_at = now + CALL_TIME;
+    }
+}
+
+impl Drop for DependencyConnection {
+    fn drop(&mut self) {
+        self.setup
+            .open_transactions
+            .update(|open| open - usize::from(self.postgres.is_in_transaction));
+        self.upstream.take().into_iter().for_each(Upstream::close);
+    }
+}

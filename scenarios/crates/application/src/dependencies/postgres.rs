@@ -1,0 +1,174 @@
+//! Finds the calls and the ends of their responses in PostgreSQL's frontend/backend protocol,
+//! version 3.
+
+use std::collections::BTreeMap;
+
+use bytes::{Bytes, BytesMut};
+
+/// The codes of SSLRequest and GSSENCRequest.
+const ENCRYPTION_REQUESTS: [[u8; 4]; 2] = [[4, 210, 22, 47], [4, 210, 22, 48]];
+/// What a server sends when it shuts down, before it closes the connection.
+const SHUTDOWN_FIELDS: &[u8] =
+    b"SFATAL\0VFATAL\0C57P01\0Mterminating connection due to administrator command\0\0";
+
+/// The message that completes a response.
+#[derive(Clone, Copy, Default)]
+enum ResponseEnd {
+    /// ReadyForQuery, or a request for credentials or COPY data.
+    #[default]
+    Ready,
+    /// After Flush: an error, or the last of this many results.
+    Results(usize),
+}
+
+#[derive(Default)]
+pub struct PostgresSession {
+    has_started: bool,
+    /// The summary of each prepared statement, by name.
+    statements: BTreeMap<String, String>,
+    end: ResponseEnd,
+    pub is_in_transaction: bool,
+}
+
+pub enum PostgresCall {
+    /// A request for encryption, which is declined so that the calls stay readable.
+    Encryption,
+    /// Messages that need no response, such as Terminate.
+    OneWay(Bytes),
+    /// The name is `None` for a call that executes nothing.
+    Request { name: Option<String>, bytes: Bytes },
+}
+
+/// The type, the body and the size of the first message, if it is complete.
+fn message(bytes: &[u8]) -> Option<(u8, &[u8], usize)> {
+    let size = 1 + u32::from_be_bytes(*bytes.get(1..)?.first_chunk()?) as usize;
+    Some((bytes[0], bytes.get(5..size)?, size))
+}
+
+/// Reduces a statement to its command and first table, such as `INSERT ledger`.
+fn summarize(sql: &str) -> String {
+    let sql = sql
+        .trim_start()
+        .strip_prefix("/*")
+        .and_then(|rest| rest.split_once("*/"))
+        .map_or(sql, |(_, rest)| rest);
+    let lines = sql.lines().filter(|line| !line.trim_start().starts_with("--"));
+    let mut words = lines
+        .flat_map(|line| line.split([' ', '\t', '(', ')', ';', ',']))
+        .filter(|word| !word.is_empty());
+    let command = words.next().unwrap_or("ping").to_uppercase();
+    if !matches!(command.as_str(), "UPDATE" | "COPY" | "CALL") {
+        words.find(|word| word.eq_ignore_ascii_case("into") || word.eq_ignore_ascii_case("from"));
+    }
+    words.next().map_or(command.clone(), |table| format!("{command} {}", table.replace('"', "")))
+}
+
+pub fn shutdown_error() -> Vec<u8> {
+    [b"E", &(4 + SHUTDOWN_FIELDS.len() as u32).to_be_bytes()[..], SHUTDOWN_FIELDS].concat()
+}
+
+impl PostgresSession {
+    /// Takes the client's messages up to the first one after which it can expect a response.
+    pub fn next_call(&mut self, sent: &mut BytesMut) -> Option<PostgresCall> {
+        if !self.has_started {
+            let size = u32::from_be_bytes(*sent.first_chunk()?) as usize;
+            let body = sent.get(4..size)?;
+            self.has_started = !ENCRYPTION_REQUESTS.iter().any(|code| code == body);
+            let bytes = sent.split_to(size).freeze();
+            let startup = PostgresCall::Request { name: Some("connect".to_owned()), bytes };
+            return Some(if self.has_started { startup } else { PostgresCall::Encryption });
+        }
+        let mut length = 0;
+        let mut results = 0;
+        let mut name = None;
+        self.end = loop {
+            let (kind, body, size) = message(&sent[length..])?;
+            length += size;
+            let text = |index| {
+                String::from_utf8_lossy(
+                    body.split(|byte| *byte == 0).nth(index).unwrap_or_default(),
+                )
+            };
+            match kind {
+                b'P' => _ = self.statements.insert(text(0).into_owned(), summarize(&text(1))),
+                b'B' => name = self.statements.get(&*text(1)).cloned(),
+                b'Q' => name = Some(summarize(&text(0))),
+                b'c' => name = Some("end of COPY".to_owned()),
+                _ => {}
+            }
+            match kind {
+                b'P' | b'B' | b'D' | b'E' | b'C' => results += 1,
+                b'Q' | b'S' | b'F' | b'p' => break ResponseEnd::Ready,
+                b'c' | b'f' => break ResponseEnd::Results(1),
+                _ if results > 0 => break ResponseEnd::Results(results),
+                _ => return Some(PostgresCall::OneWay(sent.split_to(length).freeze())),
+            }
+        };
+        Some(PostgresCall::Request { name, bytes: sent.split_to(length).freeze() })
+    }
+
+    /// Takes the server's complete messages, and returns whether they end the current response.
+    pub fn take_messages(&mut self, received: &mut BytesMut, output: &mut Vec<u8>) -> bool {
+        let mut is_complete = false;
+        while let Some((kind, body, size)) = message(received) {
+            is_complete |= match (kind, &mut self.end) {
+                (b'Z', _) => {
+                    self.is_in_transaction = body != b"I";
+                    true
+                }
+                // AuthenticationOk and AuthenticationSASLFinal are followed by more messages.
+                (b'R', _) => !matches!(body.get(3), Some(0 | 12)),
+                (b'G' | b'W', _) | (b'E', ResponseEnd::Results(_)) => true,
+                (
+                    b'1' | b'2' | b'3' | b'T' | b'n' | b'C' | b'I' | b's',
+                    ResponseEnd::Results(left),
+                ) => {
+                    *left = left.saturating_sub(1);
+                    *left == 0
+                }
+                _ => false,
+            };
+            let mut bytes = received.split_to(size);
+            // BackendKeyData is random, and only serves to cancel a query.
+            if kind == b'K' {
+                bytes[5..].fill(1);
+            }
+            output.extend_from_slice(&bytes);
+        }
+        is_complete
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn encode(messages: &[&str]) -> BytesMut {
+        let encoded = messages.iter().map(|text| {
+            let (kind, body) = text.as_bytes().split_at(1);
+            [kind, &(4 + body.len() as u32).to_be_bytes(), body].concat()
+        });
+        encoded.flatten().collect()
+    }
+
+    #[test]
+    fn a_call_and_its_response_end_at_their_last_messages() {
+        let mut session = PostgresSession { has_started: true, ..Default::default() };
+        let insert = "Ps1\0/* a */ insert into \"ledger\"(id) values ($1)\0";
+        for (request, expected, response) in [
+            (&["Qbegin;\0"][..], Some("BEGIN"), &["C", "ZT"][..]),
+            (&[insert, "DSs1\0", "H"], None, &["1", "t", "n"]),
+            (&["B\0s1\0", "E", "S"], Some("INSERT ledger"), &["2", "E", "ZE"]),
+        ] {
+            assert!(session.next_call(&mut encode(&request[..request.len() - 1])).is_none());
+            let Some(PostgresCall::Request { name, .. }) = session.next_call(&mut encode(request))
+            else {
+                panic!("{request:?} is a complete call");
+            };
+            assert_eq!(name.as_deref(), expected);
+            let mut take = |text| session.take_messages(&mut encode(&[text]), &mut Vec::new());
+            assert_eq!(response.iter().position(|text| take(text)), Some(response.len() - 1));
+            assert!(session.is_in_transaction);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! A real connection to a declared dependency.
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::{Shutdown, TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+use bytes::BytesMut;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(100);
+
+pub struct Upstream {
+    stream: TcpStream,
+    pub received: BytesMut,
+    pub is_closed: bool,
+}
+
+impl Upstream {
+    pub fn connect(address: &str) -> io::Result<Self> {
+        let mut result = Err(ErrorKind::NotFound.into());
+        for address in address.to_socket_addrs()? {
+            result = result.or_else(|_| TcpStream::connect_timeout(&address, TIMEOUT));
+        }
+        let stream = result?;
+        stream.set_nodelay(true)?;
+        stream.set_write_timeout(Some(TIMEOUT))?;
+        Ok(Self { stream, received: BytesMut::new(), is_closed: false })
+    }
+
+    pub fn send(&mut self, bytes: &[u8]) {
+        let result = self.stream.set_nonblocking(false).and_then(|()| self.stream.write_all(bytes));
+        self.is_closed |= result.is_err();
+    }
+
+    /// Waits up to `patience` of real time, and returns whether more bytes have arrived.
+    pub fn read(&mut self, patience: Duration) -> bool {
+        let mut buffer = [0; 16 * 1024];
+        let mut attempt = || {
+            self.stream.set_nonblocking(patience.is_zero())?;
+            if !patience.is_zero() {
+                self.stream.set_read_timeout(Some(patience))?;
+            }
+            self.stream.read(&mut buffer)
+        };
+        match attempt().map_err(|error| error.kind()) {
+            Ok(length @ 1..) => self.received.extend_from_slice(&buffer[..length]),
+            Err(ErrorKind::Interrupted) => return self.read(patience),
+            Err(ErrorKind::WouldBlock | ErrorKind::TimedOut) => return false,
+            Ok(0) | Err(_) => self.is_closed = true,
+        }
+        !self.is_closed
+    }
+
+    /// Waits until the server has closed its side too, and has therefore released its locks.
+    pub fn close(mut self) {
+        if self.stream.shutdown(Shutdown::Write).is_ok() {
+            self.read(CLOSE_TIMEOUT);
+        }
+    }
+}
