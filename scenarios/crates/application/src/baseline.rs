@@ -1,0 +1,494 @@
+//! Learns from fault-free runs which results the application owes, and compares other runs with
+//! that.
+//!
+//! Two runs receive the same inputs with different seeds, timing and interleaving. Whatever differs
+//! between them, such as a timestamp or a generated key, cannot be expected of a faulted run. If
+//! results cannot be traced to single inputs, as in an aggregation, a third run omits a few inputs
+//! to prove that a loss would be visible.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use report::style::{first_names, pluralize};
+use scenario::application::Application;
+
+use crate::results::{Fields, ResultItem, Sink, describe};
+
+type Multiset = BTreeMap<Fields, usize>;
+type FieldNames = BTreeSet<String>;
+
+/// The results of a sink that each contain the id of their input.
+struct Traced {
+    compared: FieldNames,
+    by_input: BTreeMap<String, Multiset>,
+    /// An id that occurs in the results of other inputs, because a sample contains it literally.
+    constant: Option<String>,
+}
+
+/// Results that are only compared as a whole.
+struct Aggregate {
+    compared: FieldNames,
+    /// Whether only the last result of each key counts.
+    is_final_value: bool,
+    expected: Multiset,
+    /// The results of the run that omitted some inputs.
+    after_loss: Multiset,
+}
+
+#[derive(Default)]
+pub struct Baseline {
+    traced: BTreeMap<Sink, Traced>,
+    /// For a sink that is also in `traced`, this covers only the results without an id.
+    aggregates: BTreeMap<Sink, Aggregate>,
+    pub verified: Vec<String>,
+    pub not_verified: Vec<String>,
+    /// The reasons why no run can pass.
+    pub problems: Vec<String>,
+}
+
+/// A result that is not as in the baseline.
+pub struct Change {
+    pub sink: Sink,
+    /// `None` for an aggregate.
+    pub id: Option<String>,
+    pub description: String,
+    /// Whether processing some inputs twice could explain the change.
+    pub may_be_duplicate: bool,
+}
+
+#[derive(Default)]
+pub struct Differences {
+    pub missing: BTreeMap<Sink, Vec<String>>,
+    pub duplicated: BTreeMap<Sink, Vec<String>>,
+    pub changed: Vec<Change>,
+    /// The inputs that have a result in a sink where the baseline has none.
+    pub unexpected: BTreeMap<Sink, BTreeSet<String>>,
+    /// For each traced sink, the inputs with at least one of their expected results.
+    pub matched: BTreeMap<Sink, BTreeSet<String>>,
+}
+
+fn of_sink<'a>(items: &'a [ResultItem], sink: &Sink) -> Vec<&'a ResultItem> {
+    items.iter().filter(|item| item.sink == *sink).collect()
+}
+
+fn by_input<'a>(items: &[&'a ResultItem]) -> BTreeMap<&'a String, Vec<&'a ResultItem>> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for item in items {
+        item.ids.iter().for_each(|id| groups.entry(id).or_default().push(*item));
+    }
+    groups
+}
+
+fn project(items: &[&ResultItem], names: &FieldNames) -> Multiset {
+    let mut counts = Multiset::new();
+    for item in items {
+        let fields =
+            names.iter().filter_map(|name| Some((name.clone(), item.fields.get(name)?.clone())));
+        *counts.entry(fields.collect()).or_default() += 1;
+    }
+    counts
+}
+
+fn total(counts: &Multiset) -> usize {
+    counts.values().sum()
+}
+
+/// The first element that `own` has more often than `other`.
+fn first_surplus<'a>(own: &'a Multiset, other: &Multiset) -> Option<&'a Fields> {
+    own.iter().find(|(fields, count)| other.get(*fields) < Some(count)).map(|(fields, _)| fields)
+}
+
+fn sum(counts: &Multiset, name: &str) -> f64 {
+    let numbers = counts
+        .iter()
+        .filter_map(|(fields, count)| Some(fields.get(name)?.parse::<f64>().ok()? * *count as f64));
+    numbers.sum()
+}
+
+/// Whether a value is a time of day or a Unix timestamp. A coarse one can be equal in both baseline
+/// runs by chance.
+fn is_time(value: &str) -> bool {
+    let is_clock = |part: &[u8]| {
+        part.iter()
+            .zip(b"00:00")
+            .all(|(byte, model)| byte == model || byte.is_ascii_digit() && *model == b'0')
+    };
+    let is_epoch = matches!(value.len(), 10 | 13)
+        && value.parse::<u64>().is_ok()
+        && ("17".."20").contains(&value);
+    is_epoch || value.len() <= 40 && value.as_bytes().windows(5).any(is_clock)
+}
+
+fn field_names(items: &[&ResultItem]) -> FieldNames {
+    let names: BTreeSet<_> = items.iter().flat_map(|item| item.fields.keys()).collect();
+    names.into_iter().cloned().collect()
+}
+
+/// The fields that are neither ignored nor times.
+fn comparable_fields(items: &[&ResultItem], application: &Application) -> FieldNames {
+    let mut names = field_names(items);
+    names.retain(|name| {
+        let qualified = format!("{}:{name}", items[0].sink);
+        let mut values = items.iter().filter_map(|item| item.fields.get(name));
+        !application.ignore.iter().any(|ignored| ignored == name || *ignored == qualified)
+            && !values.all(|value| is_time(value))
+    });
+    names
+}
+
+fn values<'a>(items: &[&'a ResultItem], name: &str) -> BTreeSet<Option<&'a String>> {
+    items.iter().map(|item| item.fields.get(name)).collect()
+}
+
+impl Traced {
+    /// Returns `None` if the ids in the results do not show which inputs were processed. `middle`
+    /// are the inputs around which faults are injected.
+    fn learn(
+        runs: [&[&ResultItem]; 2],
+        middle: &[String],
+        application: &Application,
+    ) -> Option<Self> {
+        let [first, second] = runs.map(by_input);
+        let batches =
+            |items: &[&ResultItem]| items.iter().filter(|item| item.ids.len() > 1).count();
+        let mut repeated = first.iter().filter(|(_, items)| batches(items) > 2);
+        let constant = repeated.next().map(|(id, _)| (*id).clone());
+        // For example, each result lists all earlier inputs with the same key.
+        let is_cumulative = repeated.next().is_some();
+        if is_cumulative
+            || first.keys().ne(second.keys())
+            || !middle.iter().any(|id| first.contains_key(id))
+        {
+            return None;
+        }
+        let mut compared = FieldNames::new();
+        if batches(runs[0]) + batches(runs[1]) == 0 {
+            compared = comparable_fields(runs[0], application);
+        }
+        let pairs = || first.iter().zip(second.values());
+        compared.retain(|name| pairs().all(|((_, a), b)| values(a, name) == values(b, name)));
+        let by_input = pairs().map(|((id, a), b)| {
+            ((*id).clone(), project(if a.len() <= b.len() { a } else { b }, &compared))
+        });
+        Some(Self { by_input: by_input.collect(), compared, constant })
+    }
+
+    fn compare(&self, sink: &Sink, items: &[&ResultItem], differences: &mut Differences) {
+        let found = by_input(items);
+        for (id, expected) in &self.by_input {
+            if self.constant.as_ref() == Some(id) {
+                continue;
+            }
+            let items = found.get(id).map_or(&[][..], Vec::as_slice);
+            let found = project(items, &self.compared);
+            // The fields of a batch cannot be assigned to its inputs.
+            let is_batched = items.iter().any(|item| item.ids.len() > 1);
+            if expected.keys().any(|fields| found.contains_key(fields)) {
+                differences.matched.entry(sink.clone()).or_default().insert(id.clone());
+            }
+            let lacking = first_surplus(expected, &found).filter(|_| !is_batched);
+            let other = found.keys().find(|fields| !expected.contains_key(*fields));
+            if let (Some(lacking), Some(other)) = (lacking, other) {
+                differences.changed.push(change_of(sink, id, lacking, other));
+            } else if lacking.is_some() || items.len() < total(expected) {
+                differences.missing.entry(sink.clone()).or_default().push(id.clone());
+            } else if items.len() > total(expected) {
+                differences.duplicated.entry(sink.clone()).or_default().push(id.clone());
+            }
+        }
+    }
+}
+
+fn change_of(sink: &Sink, id: &str, expected: &Fields, found: &Fields) -> Change {
+    let without_equal = |own: &Fields, other: &Fields| {
+        let mut rest = own.clone();
+        rest.retain(|name, value| other.get(name) != Some(value));
+        rest
+    };
+    let old = without_equal(expected, found);
+    let new = without_equal(found, expected);
+    let number = |fields: &Fields, name| fields.get(name)?.parse::<f64>().ok();
+    let has_grown = |name| number(&old, name).is_some_and(|old| number(&new, name) > Some(old));
+    Change {
+        sink: sink.clone(),
+        id: Some(id.to_owned()),
+        description: format!(
+            "the result of record {id} in {sink} has {}, but {} without faults",
+            describe(&new),
+            describe(&old)
+        ),
+        may_be_duplicate: old.keys().all(has_grown),
+    }
+}
+
+fn final_values<'a>(items: &[&'a ResultItem]) -> Vec<&'a ResultItem> {
+    let keyed = items.iter().map(|item| {
+        let key = item.fields.iter().filter(|(name, _)| name.starts_with("key") || *name == "path");
+        (Vec::from_iter(key), *item)
+    });
+    BTreeMap::from_iter(keyed).into_values().collect()
+}
+
+impl Aggregate {
+    /// Returns `None` if the first two runs disagree. The third run has omitted some inputs.
+    fn learn(
+        runs: [&[&ResultItem]; 3],
+        is_final_value: bool,
+        application: &Application,
+    ) -> Option<Self> {
+        let [first, second, third] =
+            runs.map(|items| if is_final_value { final_values(items) } else { items.to_vec() });
+        let mut compared = comparable_fields(&first, application);
+        compared.retain(|name| values(&first, name) == values(&second, name));
+        let expected = project(&first, &compared);
+        let after_loss = project(&third, &compared);
+        let is_stable = expected == project(&second, &compared);
+        is_stable.then_some(Self { compared, is_final_value, expected, after_loss })
+    }
+
+    fn compare(&self, sink: &Sink, items: &[&ResultItem], differences: &mut Differences) {
+        let Self { compared, expected, after_loss, .. } = self;
+        let items = if self.is_final_value { &final_values(items) } else { items };
+        let found = project(items, compared);
+        let lacking = first_surplus(expected, &found);
+        let other = found.keys().find(|fields| !expected.contains_key(*fields));
+        let description = match (lacking, other) {
+            (Some(old), Some(new)) => {
+                format!(
+                    "{sink} ends with {}, but with {} without faults",
+                    describe(new),
+                    describe(old)
+                )
+            }
+            (None, None) if found == *expected => return,
+            (None, None) if expected.len() == total(expected) => {
+                let repeated = found.iter().filter(|(_, count)| **count > 1);
+                let list = differences.duplicated.entry(sink.clone()).or_default();
+                return list.extend(repeated.map(|(fields, _)| describe(fields)));
+            }
+            _ => format!(
+                "{sink} has {} results, but {} without faults{}",
+                total(&found),
+                total(expected),
+                lacking.map_or(String::new(), |old| format!(", and lacks {}", describe(old)))
+            ),
+        };
+        let resembles_loss = compared.iter().any(|name| {
+            let normal = sum(expected, name);
+            (sum(&found, name) - normal) * (sum(after_loss, name) - normal) > 0.0
+        });
+        let is_loss = resembles_loss
+            || total(&found) < total(expected)
+            || lacking.is_some() && other.is_none();
+        let sink = sink.clone();
+        differences.changed.push(Change {
+            sink,
+            id: None,
+            description,
+            may_be_duplicate: !is_loss,
+        });
+    }
+}
+
+impl Baseline {
+    /// `runs` are the results of two fault-free runs with `inputs`. `run_with_loss` is called at
+    /// most once, for the results of a run that omits some of them.
+    pub fn learn<E>(
+        application: &Application,
+        inputs: &[String],
+        runs: [&[ResultItem]; 2],
+        run_with_loss: impl FnOnce() -> Result<Vec<ResultItem>, E>,
+    ) -> Result<Self, E> {
+        let mut baseline = Self::default();
+        let middle = &inputs[inputs.len() / 5..(inputs.len() * 3).div_ceil(5)];
+        let sinks: BTreeSet<_> = runs.iter().copied().flatten().map(|item| &item.sink).collect();
+        for &sink in &sinks {
+            let [first, second] = runs.map(|items| {
+                let mut own = of_sink(items, sink);
+                own.retain(|item| !item.ids.is_empty());
+                own
+            });
+            if let Some(traced) = Traced::learn([&first, &second], middle, application) {
+                let count = pluralize(traced.by_input.len() as u64, "input", "inputs");
+                baseline.describe(sink, &format!("for {count}"), &first, &traced.compared);
+                baseline.traced.insert(sink.clone(), traced);
+            }
+        }
+        let mut others = Vec::from_iter(sinks.iter().copied());
+        others.retain(|sink| runs.iter().any(|items| !baseline.untraced(items, sink).is_empty()));
+        if !others.is_empty() {
+            let third = run_with_loss()?;
+            for sink in others {
+                let [a, b, c] = [runs[0], runs[1], &third].map(|run| baseline.untraced(run, sink));
+                baseline.add_aggregate(sink, [&a, &b, &c], application);
+            }
+        }
+        let rows = (0..application.results.len()).map(Sink::Rows);
+        for sink in application.output.iter().cloned().map(Sink::Topic).chain(rows) {
+            if !sinks.contains(&sink) && sink.is_verified(application) {
+                baseline.problems.push(format!(
+                    "nothing new appears in {sink}, even without faults. Check that the \
+                     application accepts `samples` such as `{:.200}`, and that `reset` removes \
+                     all state",
+                    application.samples[0].value
+                ));
+            }
+        }
+        if baseline.verified.is_empty() && baseline.problems.is_empty() {
+            let problem = "no result depends on the input, even without faults. Check the \
+                 `samples`, provide a `results` command that prints the stored results, or have \
+                 the application print `rehearsal: done ID`";
+            baseline.problems.push(problem.to_owned());
+        }
+        Ok(baseline)
+    }
+
+    fn untraced<'a>(&self, items: &'a [ResultItem], sink: &Sink) -> Vec<&'a ResultItem> {
+        let mut own = of_sink(items, sink);
+        own.retain(|item| item.ids.is_empty() || !self.traced.contains_key(sink));
+        own
+    }
+
+    fn describe(&mut self, sink: &Sink, how: &str, items: &[&ResultItem], compared: &FieldNames) {
+        self.verified.push(format!("{sink} ({how})"));
+        let others = Vec::from_iter(field_names(items).difference(compared).cloned());
+        if !others.is_empty() {
+            let names = first_names(&others, 8);
+            self.not_verified.push(format!("{names} in {sink} (varying, batched or ignored)"));
+        }
+    }
+
+    fn add_aggregate(&mut self, sink: &Sink, runs: [&[&ResultItem]; 3], application: &Application) {
+        let has_updates = matches!(sink, Sink::Topic(_) | Sink::Http(_))
+            && final_values(runs[0]).len() < runs[0].len();
+        let as_whole = Aggregate::learn(runs, false, application);
+        let is_stable = as_whole.is_some();
+        let by_key = has_updates.then(|| Aggregate::learn(runs, true, application)).flatten();
+        // If a loss removes whole keys, the results of a key are separate events, not updates.
+        let by_key = by_key.filter(|own| !is_stable || own.after_loss.len() == own.expected.len());
+        let mut candidates = by_key.into_iter().chain(as_whole);
+        if let Some(aggregate) = candidates.find(|found| found.expected != found.after_loss) {
+            let count = total(&aggregate.expected);
+            let how = if aggregate.is_final_value {
+                pluralize(count as u64, "final value", "final values")
+            } else {
+                format!("{count} in all, without ids")
+            };
+            self.describe(sink, &how, runs[0], &aggregate.compared);
+            self.aggregates.insert(sink.clone(), aggregate);
+        } else if !is_stable {
+            self.problems.push(format!(
+                "{sink} differs between two fault-free runs, so it cannot be verified. Put {{id}} \
+                 in a part of the samples that reaches it, remove generated keys from it, or \
+                 exclude it with --ignore '{sink}'"
+            ));
+        } else if self.traced.contains_key(sink)
+            || runs[0].len() <= 2 && !sink.is_declared(application)
+        {
+            self.not_verified.push(format!("the constant part of {sink}"));
+        } else {
+            self.problems.push(format!(
+                "{sink} is the same if some inputs are omitted, so a loss would not be noticed. \
+                 Put {{id}} in the part of the samples that identifies a result, or exclude it \
+                 with --ignore '{sink}'"
+            ));
+        }
+    }
+
+    pub fn has_aggregates(&self) -> bool {
+        !self.aggregates.is_empty()
+    }
+
+    pub fn is_traced(&self, sink: &Sink) -> bool {
+        self.traced.contains_key(sink)
+    }
+
+    pub fn expects_result_of(&self, id: &str) -> bool {
+        self.traced.values().any(|traced| traced.by_input.contains_key(id))
+    }
+
+    pub fn compare(&self, items: &[ResultItem]) -> Differences {
+        let mut differences = Differences::default();
+        for (sink, traced) in &self.traced {
+            traced.compare(sink, &of_sink(items, sink), &mut differences);
+        }
+        for (sink, aggregate) in &self.aggregates {
+            aggregate.compare(sink, &self.untraced(items, sink), &mut differences);
+        }
+        for ResultItem { sink, ids, .. } in items {
+            let is_expected = |id: &String| match self.traced.get(sink) {
+                Some(traced) => traced.by_input.contains_key(id),
+                None => self.aggregates.contains_key(sink),
+            };
+            for id in ids.iter().filter(|id| !is_expected(id)) {
+                differences.unexpected.entry(sink.clone()).or_default().insert(id.clone());
+            }
+        }
+        differences
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::ids;
+
+    const INPUTS: u64 = 60;
+    const SHAPES: usize = 7;
+
+    /// The rows that a program stores for these inputs. `noise` differs in each run.
+    fn rows(shape: usize, inputs: &[u64], noise: u64) -> Vec<ResultItem> {
+        let id = |n: &u64| ids::FIRST + n;
+        let each = |row: &dyn Fn(&u64) -> String| Vec::from_iter(inputs.iter().map(row));
+        let per_key = |row: &dyn Fn(Vec<u64>) -> String| {
+            let of_key = |key| inputs.iter().copied().filter(|n| n % 3 == key).collect();
+            Vec::from_iter((0..3).map(|key| format!("{key}|{}", row(of_key(key)))))
+        };
+        let lines = match shape {
+            0 => each(&|n| format!("{}|{n}|{}", id(n), n + noise)),
+            1 => (0..).zip(inputs).map(|(serial, n)| format!("{serial}|{}", id(n))).collect(),
+            2 => each(&|n| format!("hash-{:x}|{noise}", n * 977)),
+            3 => each(&|_| "constant".to_owned()),
+            4 => per_key(&|own| format!("{}|{noise}", 1_000 - own.len())),
+            5 => per_key(&|own| format!("{:?}|{}", own.last().map(id), own.len())),
+            _ => {
+                let batches = inputs.chunks(1 + noise as usize % 5);
+                batches.map(|batch| format!("{:?}", Vec::from_iter(batch.iter().map(id)))).collect()
+            }
+        };
+        lines.iter().map(|line| ResultItem::of_line(Sink::Rows(0), line, id(&INPUTS))).collect()
+    }
+
+    proptest! {
+        #[test]
+        fn losses_and_duplicates_are_told_apart_from_noise(
+            shape in 0..SHAPES,
+            victim in 0..INPUTS as usize,
+            noise in 4..1_000_u64,
+        ) {
+            let inputs = Vec::from_iter(0..INPUTS);
+            let names = Vec::from_iter(inputs.iter().map(|n| (ids::FIRST + n).to_string()));
+            let mut interleaved = inputs.clone();
+            interleaved.sort_by_key(|n| n % 3);
+            let runs = [&rows(shape, &inputs, 1)[..], &rows(shape, &interleaved, 2)];
+            let fewer = [&inputs[..20], &inputs[27..]].concat();
+            let with_loss = || Ok::<_, ()>(rows(shape, &fewer, 3));
+            let baseline = Baseline::learn(&Application::new(""), &names, runs, with_loss);
+            let baseline = baseline.expect("no run fails");
+            prop_assert!(baseline.problems.is_empty());
+            // Returns whether the comparison finds a loss, and whether it finds a duplicate.
+            let compare = |end: usize, start: usize| {
+                let processed = [&inputs[..end], &inputs[start..]].concat();
+                let found = baseline.compare(&rows(shape, &processed, noise));
+                let has = |kind| found.changed.iter().any(|change| change.may_be_duplicate == kind);
+                (!found.missing.is_empty() || has(false), !found.duplicated.is_empty() || has(true))
+            };
+            prop_assert_eq!(compare(victim, victim), (false, false));
+            prop_assert_eq!(compare(victim, victim + 1), (true, false));
+            if shape != SHAPES - 1 {
+                prop_assert_eq!(compare(victim + 1, victim), (false, true));
+            }
+        }
+    }
+}

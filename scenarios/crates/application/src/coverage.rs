@@ -1,0 +1,136 @@
+//! States what a run has verified and what it has not, and lists the calls at which faults can be
+//! injected.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use report::application::{ApplicationReport, CallSite};
+use report::style::first_names;
+
+use crate::journal::{FILES, Journal};
+use crate::observation::Expected;
+use crate::setup::RunSetup;
+
+/// The limit on injection points at calls whose name occurs only once, as with random file names.
+const UNIQUE_CALLS_MAX: usize = 16;
+const NAMES_MAX: usize = 8;
+/// The limit on consecutive calls with the same name that are injection points.
+const REPETITIONS_MAX: usize = 12;
+
+fn list(names: impl IntoIterator<Item = impl ToString>) -> Option<String> {
+    let names = Vec::from_iter(names.into_iter().map(|name| name.to_string()));
+    (!names.is_empty()).then(|| first_names(&names, NAMES_MAX))
+}
+
+/// Describes what the application needed from its environment and did not get.
+pub fn obstacle(journal: &Journal) -> Option<String> {
+    let refused =
+        journal.refused.iter().filter(|(address, _)| !journal.redirected.contains(*address));
+    let refused = list(refused.map(|(address, detail)| format!("{address}{detail}"))).map(|names| {
+        format!(
+            "connections to {names} were refused. To allow one, use --dependency with postgres://, \
+             http:// or tcp:// and its address"
+        )
+    });
+    let rejected = list(&journal.rejected_apis).map(|names| {
+        format!("the broker rejected {names}. Change the client's version, or use --kafka-version")
+    });
+    refused.into_iter().chain(rejected).reduce(|first, second| format!("{first}; {second}"))
+}
+
+/// Selects calls from about a third into the run. Calls with the same name are distinct sites if
+/// they follow different calls, or if they occur several times for each input.
+fn call_sites(journal: &Journal, inputs: usize, gaps: &mut Vec<String>) -> Vec<CallSite> {
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for (index, call) in journal.calls.iter().enumerate() {
+        by_name.entry(&call.name).or_default().push(index);
+    }
+    let unique =
+        journal.calls.iter().map(|call| &call.name).filter(|name| by_name[name].len() == 1);
+    let omitted: BTreeSet<_> = unique.skip(UNIQUE_CALLS_MAX).collect();
+    by_name.retain(|name, _| !omitted.contains(name));
+    gaps.extend(list(omitted).map(|names| format!("faults in {names}")));
+    let mut sites = BTreeMap::new();
+    for (name, indexes) in &by_name {
+        // SQLite's checkpoints and shared memory only repeat what is committed in its log.
+        if by_name.contains_key(&format!("{}-wal", name.trim_end_matches("-shm"))) {
+            continue;
+        }
+        // An application that polls makes most of its calls after the input has ended.
+        let busy = indexes
+            .iter()
+            .filter(|index| journal.calls[**index].at <= journal.last_progress_at)
+            .count();
+        let busy = busy.max(1);
+        let repetitions = ((busy + inputs / 2) / inputs.max(1)).clamp(1, REPETITIONS_MAX);
+        let mut predecessors = BTreeSet::new();
+        for (position, index) in indexes.iter().enumerate().take(busy).skip(busy / 3) {
+            let predecessor = index.checked_sub(1).map(|index| &journal.calls[index].name);
+            let is_new = predecessors.insert(predecessor) && predecessors.len() <= REPETITIONS_MAX;
+            if is_new || position < busy / 3 + repetitions {
+                let is_file = name.starts_with(&format!("{FILES}: "));
+                // The calls for each input come before those of the initialisation.
+                sites.insert(
+                    (busy < 3, *index),
+                    CallSite::new((*name).clone(), position as u64 + 1, is_file),
+                );
+            }
+        }
+    }
+    sites.into_values().collect()
+}
+
+/// The calls that may store something that no `results` command reads.
+fn unread_writes<'j>(journal: &'j Journal, commands: &[String]) -> BTreeSet<&'j str> {
+    let commands = commands.concat().to_lowercase();
+    let is_unread = |name: &&str| {
+        let Some((_, call)) = name.split_once(": ") else { return false };
+        match call.split_once(' ') {
+            Some(("INSERT" | "UPDATE" | "MERGE" | "COPY" | "CALL", table)) => {
+                !commands.contains(&table.rsplit('.').next().unwrap_or(table).to_lowercase())
+            }
+            Some(("write" | "create", _)) => commands.is_empty(),
+            Some(_) => false,
+            None => commands.is_empty() && !["BEGIN", "COMMIT", "connect"].contains(&call),
+        }
+    };
+    BTreeSet::from_iter(journal.calls.iter().map(|call| call.name.as_str()))
+        .into_iter()
+        .filter(is_unread)
+        .collect()
+}
+
+pub fn describe(setup: &RunSetup, expected: Option<&Expected>, report: &mut ApplicationReport) {
+    let application = &setup.application;
+    let journal = setup.journal.borrow();
+    let gaps = &mut report.not_verified;
+    match expected {
+        Some(Expected { baseline, .. }) => {
+            report.verified.clone_from(&baseline.verified);
+            gaps.clone_from(&baseline.not_verified);
+        }
+        None => {
+            report
+                .verified
+                .extend(application.output.iter().map(|topic| format!("the ids in {topic}")));
+            gaps.push("record values".to_owned());
+        }
+    }
+    report.calls = call_sites(&journal, report.records as usize, gaps);
+    gaps.extend(list(&journal.unverified_sinks));
+    let unread = list(unread_writes(&journal, &application.results));
+    gaps.extend(unread.map(|names| format!("the effects of {names}, unless --results reads them")));
+    let idle = journal.other_inputs.iter().filter(|topic| !setup.is_result_topic(topic));
+    gaps.extend(list(idle).map(|names| format!("input from {names}")));
+    gaps.extend(
+        list(&journal.dropped_udp_ports).map(|ports| format!("UDP to port {ports} (dropped)")),
+    );
+    let has_topic = application.input.is_some();
+    for (is_gap, text) in [
+        (application.is_in_order && !application.results.is_empty(), "the order of rows"),
+        (!application.is_exactly_once, "duplicates (--guarantee)"),
+        (has_topic && !application.has_tombstones, "tombstones (--tombstones)"),
+        (application.has_input() && !application.has_malformed_record, "bad input (--malformed)"),
+    ] {
+        gaps.extend(is_gap.then(|| text.to_owned()));
+    }
+}

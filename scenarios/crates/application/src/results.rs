@@ -1,0 +1,173 @@
+//! Converts records, HTTP calls, rows and reports to one form, in which they can be compared.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use bytes::Bytes;
+use kafka_wire::record_batch::{self, Record, RecordBatchHeader};
+use scenario::application::{Application, IdLocation};
+use serde_json::Value;
+
+use crate::http::HttpRequest;
+use crate::ids;
+
+/// A place where the application's results appear.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Sink {
+    Topic(String),
+    /// The HTTP calls with this name.
+    Http(String),
+    /// The lines that the `results` command with this index prints.
+    Rows(usize),
+    /// The `rehearsal: done` reports.
+    Reports,
+}
+
+impl fmt::Display for Sink {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Topic(name) | Self::Http(name) => f.write_str(name),
+            Self::Rows(0) => f.write_str("results"),
+            Self::Rows(index) => write!(f, "results-{}", index + 1),
+            Self::Reports => f.write_str("reports"),
+        }
+    }
+}
+
+impl Sink {
+    /// Whether the user has named the sink as a place for regular results.
+    pub fn is_declared(&self, application: &Application) -> bool {
+        match self {
+            Self::Topic(name) => application.output.as_ref() == Some(name),
+            Self::Http(_) => false,
+            Self::Rows(_) | Self::Reports => true,
+        }
+    }
+
+    pub fn is_dead_letters(&self, application: &Application) -> bool {
+        matches!(self, Self::Topic(name) if application.dead_letters.as_ref() == Some(name))
+    }
+
+    /// Whether the sink's contents are results. The internal topics of Kafka Streams and similar
+    /// frameworks hold intermediate state.
+    pub fn is_verified(&self, application: &Application) -> bool {
+        let name = self.to_string();
+        let is_internal =
+            |kind| name.ends_with(&format!("-{kind}")) || name.starts_with(&format!("{kind}__"));
+        match self {
+            _ if application.ignore.contains(&name) => false,
+            Self::Topic(_) if application.has_results_in(&name) => true,
+            Self::Topic(_) => {
+                application.has_input()
+                    && !application.is_input(&name)
+                    && !["changelog", "repartition"].into_iter().any(is_internal)
+            }
+            Self::Http(_) | Self::Rows(_) | Self::Reports => true,
+        }
+    }
+}
+
+/// Field values by name, such as `key`, `value.total` or `column2`.
+pub type Fields = BTreeMap<String, String>;
+
+/// One result.
+#[derive(Clone, Debug)]
+pub struct ResultItem {
+    pub sink: Sink,
+    /// Results are ordered within each partition of a sink.
+    pub partition: i32,
+    /// The ids that the result contains. Without an input, this is the application's own id.
+    pub ids: Vec<String>,
+    pub fields: Fields,
+}
+
+fn add_json(fields: &mut Fields, name: String, value: Value) {
+    match value {
+        Value::Object(entries) => entries
+            .into_iter()
+            .for_each(|(key, item)| add_json(fields, format!("{name}.{key}"), item)),
+        Value::Array(items) => {
+            (0..).zip(items).for_each(|(n, item)| add_json(fields, format!("{name}.{n}"), item))
+        }
+        Value::String(text) => add_field(fields, name, text.as_bytes()),
+        other => _ = fields.insert(name, other.to_string()),
+    }
+}
+
+fn add_field(fields: &mut Fields, name: String, bytes: &[u8]) {
+    let is_structured = matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'['));
+    match is_structured.then(|| serde_json::from_slice(bytes)) {
+        Some(Ok(value)) => add_json(fields, name, value),
+        _ => _ = fields.insert(name, ids::display(bytes)),
+    }
+}
+
+fn find_ids(parts: impl IntoIterator<Item = impl AsRef<[u8]>>, last_id: u64) -> Vec<String> {
+    let ids = parts.into_iter().flat_map(|part| ids::find(part.as_ref(), last_id));
+    BTreeSet::from_iter(ids).iter().map(u64::to_string).collect()
+}
+
+/// In each function, `last_id` is the highest id that an input has had so far.
+impl ResultItem {
+    pub fn of_batch(
+        batch: &Bytes,
+        topic: &str,
+        partition: i32,
+        application: &Application,
+        last_id: u64,
+    ) -> Vec<Self> {
+        let mut items = Vec::new();
+        let mut add = |_, record: &Record, raw: &[u8]| {
+            let mut fields = Fields::new();
+            for (name, bytes) in [("key", &record.key), ("value", &record.value)] {
+                bytes.iter().for_each(|bytes| add_field(&mut fields, name.to_owned(), bytes));
+            }
+            let location = application.id_location.as_ref();
+            let ids = if !application.has_input() {
+                let id = ids::locate(record, raw, location.unwrap_or(&IdLocation::Key));
+                id.iter().map(|id| ids::display(id)).collect()
+            } else if let Some(location) = location.filter(|_| application.has_results_in(topic)) {
+                find_ids(ids::locate(record, raw, location), last_id)
+            } else {
+                let headers = record_batch::headers(raw).unwrap_or_default();
+                let headers = headers.iter().map(|(_, value)| value);
+                find_ids(headers.chain(&record.key).chain(&record.value), last_id)
+            };
+            items.push(Self { sink: Sink::Topic(topic.to_owned()), partition, ids, fields });
+        };
+        // The broker rejects a batch that cannot be read.
+        let _ = RecordBatchHeader::read(batch)
+            .and_then(|header| record_batch::visit_records(&header, batch, &mut add));
+        items
+    }
+
+    pub fn of_request(name: &str, request: &HttpRequest, last_id: u64) -> Self {
+        let body = request.decoded_body();
+        let mut fields = Fields::from([("path".to_owned(), request.path.clone())]);
+        add_field(&mut fields, "body".to_owned(), &body);
+        let ids = find_ids([request.path.as_bytes(), &body], last_id);
+        Self { sink: Sink::Http(name.to_owned()), partition: 0, ids, fields }
+    }
+
+    /// A line is JSON, or has columns that are separated by tabs, `|`, commas or spaces.
+    pub fn of_line(sink: Sink, line: &str, last_id: u64) -> Self {
+        let mut fields = Fields::new();
+        if let Ok(object @ Value::Object(_)) = line.parse() {
+            add_json(&mut fields, "row".to_owned(), object);
+        } else {
+            let separator = ['\t', '|', ','].into_iter().find(|letter| line.contains(*letter));
+            for (number, column) in
+                (1..).zip(line.trim_matches(' ').split(separator.unwrap_or(' ')))
+            {
+                add_field(&mut fields, format!("column{number}"), column.as_bytes());
+            }
+        }
+        Self { sink, partition: 0, ids: find_ids([line], last_id), fields }
+    }
+}
+
+/// Formats the first fields for a message.
+pub fn describe(fields: &Fields) -> String {
+    let parts = fields.iter().take(6).map(|(name, value)| format!("{name}={value:.60}"));
+    format!("`{}`", Vec::from_iter(parts).join(", "))
+}
