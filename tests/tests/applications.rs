@@ -4,6 +4,9 @@
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
+use std::io::{BufRead, BufReader, ErrorKind, Write};
+use std::net::TcpListener;
+
 use explore::shrink;
 use rehearsal::build::*;
 use rehearsal::results::{PointOutcome, Search};
@@ -14,7 +17,23 @@ use web::Backend;
 const TOY: &str = env!("CARGO_BIN_EXE_toy_application");
 
 fn toy(mode: &str) -> Application {
-    application("toy").command([TOY, mode]).input("orders").output("invoices").records(20)
+    program(mode).input("orders").output("invoices")
+}
+
+fn program(mode: &str) -> Application {
+    application("toy").command([TOY, mode]).records(20).recovers_within(secs(70))
+}
+
+fn payments(mode: &str) -> Application {
+    program(mode).input("orders").dependencies(["http://payments=stub"])
+}
+
+fn ledger(mode: &str) -> Application {
+    program(mode).input("orders").results(["cat toy-ledger"])
+}
+
+fn endpoint(mode: &str) -> Application {
+    program(mode).http_input("POST :8080/orders/{id}")
 }
 
 /// An application with an external side effect instead of an output topic. `rest` is appended to
@@ -27,8 +46,10 @@ fn scenario(application: Application) -> Builder {
     let mut cluster = cluster()
         .controllers(1)
         .brokers(1)
+        .kafka_config("log.retention.ms", -1)
         .kafka_config("transaction.state.log.min.isr", 1)
         .topic(topic("orders"))
+        .topic(topic("shipments"))
         .topic(topic("invoices"));
     for topic in ["offsets.topic", "transaction.state.log"] {
         cluster = cluster
@@ -62,6 +83,62 @@ fn a_correct_application_passes_at_every_injection_point() {
 }
 
 #[test]
+#[ignore = "full suite"]
+fn correct_applications_of_each_shape_pass() {
+    for (application, verified) in [
+        (toy("filters"), "invoices (for 17 inputs)"),
+        (toy("counts"), "invoices (1 final value)"),
+        (payments("charges"), "payments: POST /charges/# (for 21 inputs)"),
+        (ledger("appends"), "results (for 21 inputs)"),
+        (endpoint("serves"), "invoices (for 21 inputs)"),
+    ] {
+        let found = search(application);
+        found.assert_holds();
+        assert!(found.points.iter().all(|point| point.outcome != PointOutcome::NotReached));
+        assert_eq!(found.run.application.expect("the run has an application").verified, [verified]);
+    }
+    assert!(!std::path::Path::new("toy-ledger").exists());
+}
+
+#[test]
+fn a_hard_coded_cluster_on_loopback_receives_no_connection() {
+    let cluster = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    cluster.set_nonblocking(true).expect("the socket is open");
+    let address = cluster.local_addr().expect("the socket is bound");
+    let hard_coded = |address: &str| toy("").env([format!("KAFKA_BOOTSTRAP_SERVERS={address}")]);
+    for address in [&address.to_string(), "kafka.example.com:9092"] {
+        assert_eq!(problems(&run(&scenario(hard_coded(address)))), "");
+    }
+    assert_eq!(cluster.accept().err().map(|error| error.kind()), Some(ErrorKind::WouldBlock));
+    // Without containment, the same program does reach that address.
+    run(&scenario(hard_coded(&address.to_string()).clock(Clock::Real).recovers_within(secs(2))));
+    cluster.accept().expect("the program has connected");
+}
+
+#[test]
+fn a_real_server_receives_a_call_whose_response_is_lost() {
+    let server = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let dependency =
+        format!("http://payments={}", server.local_addr().expect("the socket is bound"));
+    let (sender, requests) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        for mut stream in server.incoming().flatten() {
+            let _ = sender.send(BufReader::new(&stream).lines().next().and_then(Result::ok));
+            let _ = stream.write_all(b"HTTP/1.0 200 OK\r\n\r\n");
+        }
+    });
+    // Each of the two baseline runs makes the call once more.
+    for (action, calls) in [(CallAction::Fail, 3), (CallAction::LoseResponse, 4)] {
+        let fault = CallFault { call: "payments: POST /charges/#".to_owned(), nth: 5, action };
+        let run = run(&scenario(payments("charges").dependencies([&dependency]).call_fault(fault)));
+        assert_eq!(problems(&run), "");
+        assert!(!run.is_reproducible());
+        let received = requests.try_iter().flatten().filter(|line| line.contains("7100005"));
+        assert_eq!(received.count(), calls);
+    }
+}
+
+#[test]
 fn each_bug_is_diagnosed_and_reproduced_by_the_saved_scenario() {
     for (application, invariant, reason) in [
         (toy("commits-first"), "result-lost", "committed offset"),
@@ -69,6 +146,16 @@ fn each_bug_is_diagnosed_and_reproduced_by_the_saved_scenario() {
         (toy("skips-seen"), "result-lost", "an earlier process read"),
         (sink("prints-in-thread"), "result-at-risk", "committed offset"),
         (sink("posts-in-thread"), "result-at-risk", "committed offset"),
+        (toy("ships-carelessly"), "result-lost", "to shipments-0"),
+        (toy("counts-from-zero"), "result-changed", "missing inputs"),
+        (toy("filters").one_result_per_input(true), "result-lost", "never tried"),
+        (toy("reuses-sequence"), "result-lost", "sequence number 14"),
+        (toy("parses").malformed(true), "application-recovers", "exited with code 1"),
+        (toy("parses").tombstones(true), "application-recovers", "exited with code 1"),
+        (payments("charges-carelessly"), "result-lost", "`payments: POST /charges/#` failed"),
+        (payments("charges").guarantee(Guarantee::ExactlyOnce), "result-duplicated", "repeated"),
+        (ledger("appends-unseen"), "result-lost", "interrupted at `file: "),
+        (endpoint("serves-early"), "result-lost", "NOT_LEADER_OR_FOLLOWER"),
         (toy("gives-up"), "application-recovers", "exited with code 0"),
         (toy("").restart(Restart::Never), "application-recovers", "exited with code 1"),
         (toy("reverses").in_order(true), "result-reordered", "after a later one"),
@@ -82,7 +169,7 @@ fn each_bug_is_diagnosed_and_reproduced_by_the_saved_scenario() {
         );
         let found = run.application.and_then(|application| application.reason).unwrap_or_default();
         assert!(found.contains(reason), "{found}");
-        assert_eq!(run_source(&scenario, "saved", 1).fingerprint, run.fingerprint);
+        assert_eq!(run_source(&scenario, "saved", 1).fingerprint, run.fingerprint, "{scenario}");
     }
 }
 
@@ -111,6 +198,8 @@ fn a_lost_response_duplicates_a_result_on_both_clocks() {
     for clock in [Clock::Simulated, Clock::Real] {
         let application = toy("")
             .clock(clock)
+            .records(3)
+            .recovers_within(secs(3))
             .guarantee(Guarantee::ExactlyOnce)
             .matching(IdLocation::JsonField("/id".to_owned()));
         let run = run(&scenario(application).step(drop_response(request(Api::Produce))));
@@ -118,7 +207,7 @@ fn a_lost_response_duplicates_a_result_on_both_clocks() {
         assert_eq!(
             run.application.expect("the run has an application").failed_records["result-duplicated"]
                 [0],
-            "1"
+            "7100001"
         );
     }
 }
@@ -152,12 +241,13 @@ fn a_run_that_cannot_be_evaluated_is_inconclusive() {
         (shell("trap '' TERM; sleep 600 & yes"), "never connected"),
         (scenario(toy("").command(["no-such-program"])), "cannot be started"),
         (scenario(toy("").reset("false")), "`reset` command failed"),
-        (scenario(toy("").matching(IdLocation::Header("order".to_owned()))), "has no id"),
-        (
-            scenario(toy("").samples(["9{id}"]).matching(IdLocation::Value)),
-            "Check the `match` setting",
-        ),
-        (scenario(toy("").samples(["{id}-1"]).matching(IdLocation::Value)), "The last number"),
+        (scenario(toy("old-client")), "rejected OffsetFetch v0"),
+        (scenario(toy("charges")), "payments:80 (HTTP) were refused"),
+        (scenario(program("appends").input("orders")), "no result depends on the input"),
+        (scenario(ledger("appends").results(["false"])), "`results` command failed"),
+        (scenario(ledger("appends").results(["seq 7100001 7100021"])), "before the run"),
+        (scenario(ledger("appends").results(["tail -n 1 toy-ledger"])), "would not be noticed"),
+        (scenario(payments("charges").dependencies(["http://payments=localhost:1"])), "reach"),
         (scenario(toy("")).step(isolate("toy").request(request(Api::Produce))), "was still active"),
     ] {
         let run = run(&scenario);

@@ -38,8 +38,7 @@ use crate::config::{Endpoint, KafkaConfig, LISTENERS_MAX};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::replica::RequestId;
 use crate::sasl::SaslProvider;
-pub use authenticator::illegal_sasl_state;
-use authenticator::{Authenticator, Step};
+pub use authenticator::{Authenticator, Step, illegal_sasl_state};
 use connection_memory::ConnectionMemory;
 
 /// The maximum number of bytes read ahead from a muted connection. Kafka reads none.

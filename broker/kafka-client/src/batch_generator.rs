@@ -1,6 +1,8 @@
 //! Generates the records that a producer application sends. All records have the same length and
 //! are unique.
 
+use std::sync::Arc;
+
 use kafka_wire::record_batch::{self, BatchBuilder, RECORD_BATCH_OVERHEAD};
 
 use crate::record_accumulator::RecordGroup;
@@ -8,31 +10,11 @@ use crate::record_accumulator::RecordGroup;
 /// The number of leading digits in a value, which hold the record number.
 const DIGITS: usize = 12;
 
-/// Sample records for a user's program, one per `send`. The key and the `id` header hold the record
-/// number.
-#[derive(Clone, Debug)]
-pub struct Samples {
-    pub first_number: u64,
-    /// Value templates, used round-robin. `{id}` is replaced with the record number.
-    pub values: Vec<String>,
-}
+/// The input records for a user's program, one per `send`. Sends are numbered from 0.
+pub trait Samples: std::fmt::Debug + Send + Sync {
+    fn partition(&self, send: u64, partitions: usize) -> i32;
 
-impl Samples {
-    fn batch(&self, groups: &[RecordGroup]) -> Vec<u8> {
-        let mut batch = BatchBuilder::with_capacity(0);
-        for group in groups {
-            let id = (self.first_number + group.number).to_string();
-            let value = self.values[group.number as usize % self.values.len()].replace("{id}", &id);
-            let id = id.as_bytes();
-            batch.push_with_headers(
-                group.wall_ms,
-                Some(id),
-                Some(value.as_bytes()),
-                &[[b"id", id]],
-            );
-        }
-        batch.finish().0.into()
-    }
+    fn append(&self, send: u64, timestamp_ms: i64, batch: &mut BatchBuilder);
 }
 
 #[derive(Debug)]
@@ -44,7 +26,7 @@ pub struct BatchGenerator {
     keys: Option<u32>,
     /// Every nth keyed record is a tombstone.
     tombstone_every: Option<u32>,
-    samples: Option<Samples>,
+    samples: Option<Arc<dyn Samples>>,
     /// A batch with a single record group (the records from one call to `send`). Other such batches
     /// differ only in their record numbers and timestamps.
     batch_template: Vec<u8>,
@@ -86,14 +68,18 @@ impl BatchGenerator {
         Self { tombstone_every, ..self }
     }
 
-    pub fn with_samples(self, samples: Option<Samples>) -> Self {
+    pub fn with_samples(self, samples: Option<Arc<dyn Samples>>) -> Self {
         Self { samples, ..self }
     }
 
     /// Builds a batch from these record groups, without setting its checksum.
     pub fn batch(&self, groups: &[RecordGroup]) -> Vec<u8> {
         if let Some(samples) = &self.samples {
-            return samples.batch(groups);
+            let mut batch = BatchBuilder::with_capacity(0);
+            for group in groups {
+                samples.append(group.number, group.wall_ms, &mut batch);
+            }
+            return batch.finish().0.into();
         }
         let first_number = |group: &RecordGroup| group.number.wrapping_mul(u64::from(self.records));
         if let ([group], None) = (groups, self.keys) {

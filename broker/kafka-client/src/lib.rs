@@ -76,7 +76,7 @@ pub struct ProducerConfig {
     /// Every nth keyed record is a tombstone.
     pub tombstone_every: Option<u32>,
     /// Sample records that override the keys and values defined by the three fields above.
-    pub samples: Option<Samples>,
+    pub samples: Option<Arc<dyn Samples>>,
     /// The producer stops after this many batches.
     pub batches_max: Option<u64>,
     /// `acks`: 0, 1, or -1 for all.

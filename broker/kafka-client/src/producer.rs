@@ -382,6 +382,9 @@ impl Producer {
         if let Some(partition) = self.config.partition {
             return known.contains_key(&partition).then_some(partition);
         }
+        if let Some(samples) = &self.config.samples {
+            return (!known.is_empty()).then(|| samples.partition(self.next_batch, known.len()));
+        }
         let (partition, _) = known.range(self.next_partition..).chain(known).next()?;
         self.next_partition = partition.saturating_add(1);
         Some(*partition)

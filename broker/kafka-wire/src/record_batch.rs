@@ -468,9 +468,9 @@ pub fn visit_records(
     visit_uncompressed_records(header, &uncompressed_records(header, batch)?, visit)
 }
 
-/// Returns the value of the last header with this name, given the raw record bytes from
-/// [`visit_records`].
-pub fn last_header(record: &[u8], name: &str) -> Option<Bytes> {
+/// Returns the names and values of a record's headers, given the raw record bytes from
+/// [`visit_records`]. A null value is empty.
+pub fn headers(record: &[u8]) -> Option<Vec<(Bytes, Bytes)>> {
     let mut reader = RecordReader { bytes: &Bytes::copy_from_slice(record), position: 0 };
     // Skip the length, attributes, timestamp and offset, then the key and value.
     for _ in 0..4 {
@@ -478,15 +478,11 @@ pub fn last_header(record: &[u8], name: &str) -> Option<Bytes> {
     }
     reader.field().ok()?;
     reader.field().ok()?;
-    let mut found = None;
+    let mut found = Vec::new();
     for _ in 0..reader.varint().ok()? {
-        let key = reader.field().ok()??;
-        let value = reader.field().ok()?;
-        if key == name {
-            found = value;
-        }
+        found.push((reader.field().ok()??, reader.field().ok()?.unwrap_or_default()));
     }
-    found
+    Some(found)
 }
 
 /// The bytes of all records of a complete batch.

@@ -58,6 +58,8 @@ pub enum PointOutcome {
     NotReached,
     /// A known client library bug stalled the application, and nothing else failed.
     StalledByLibrary,
+    /// With repeated keys, some inputs have no result of their own, which may be intended.
+    NotComparable,
     /// The run could not be evaluated.
     Inconclusive,
     /// The application violated a guarantee.
@@ -75,6 +77,7 @@ impl PointOutcome {
             Self::PassedAfterCrash => "passed after a crash",
             Self::NotReached => "not reached",
             Self::StalledByLibrary => "hit a library bug",
+            Self::NotComparable => "not comparable",
             Self::Inconclusive => "inconclusive",
             Self::Failed => "FAILED",
             Self::NotTried => "not tested",
@@ -117,12 +120,22 @@ impl Search {
         for violation in run.violations.iter().skip(1) {
             text += &labelled("also", &violation.message, style);
         }
-        text.extend(self.point.iter().map(|title| labelled("fault", title, style)));
+        let has_call_fault = run.application.as_ref().is_some_and(|own| own.call_fault.is_some());
+        text.extend(
+            self.point
+                .iter()
+                .filter(|_| !has_call_fault)
+                .map(|title| labelled("fault", title, style)),
+        );
         for (index, step) in run.steps.iter().enumerate() {
             let line = format!("{} at {}", step.action, format_length(step.at));
             text += &labelled(if index == 0 { "steps" } else { "" }, &line, style);
         }
-        if run.steps.is_empty() && self.point.is_none() && run.verdict == Verdict::Fail {
+        if run.steps.is_empty()
+            && !has_call_fault
+            && self.point.is_none()
+            && run.verdict == Verdict::Fail
+        {
             text += &labelled("fault", "none (the application fails without any fault)", style);
         }
         text += &application(run, style);
@@ -152,7 +165,7 @@ impl Search {
             0 => format!("all {all}"),
             left => format!("{} of {all}", self.points.len() - left),
         };
-        for outcome in [StalledByLibrary, Skipped, PassedAfterCrash, NotReached] {
+        for outcome in [StalledByLibrary, Skipped, PassedAfterCrash, NotReached, NotComparable] {
             if let Some(first) = with(outcome).next() {
                 text += &format!(
                     "; {} {} (first: {})",

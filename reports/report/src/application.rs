@@ -9,6 +9,8 @@ use crate::style::Style;
 use crate::time::seconds;
 
 const SIMULATED_CLOCK: &str = "simulated (time advances only while the application waits)";
+const REAL_DEPENDENCY: &str =
+    "simulated (a seed reproduces the run only if the dependencies respond identically)";
 const REAL_CLOCK: &str = "real (a seed reproduces the faults, but not the exact run)";
 
 /// The results of the application under test.
@@ -19,9 +21,21 @@ pub struct ApplicationReport {
     pub name: String,
     /// Whether the application ran on the real clock, which makes the run non-reproducible.
     pub has_real_clock: bool,
+    /// Whether a real server took part, whose responses may differ in a replay.
+    pub has_real_dependency: bool,
+    /// The fault that was injected into a call, and its time.
+    pub call_fault: Option<String>,
+    /// The calls to dependencies and the file changes at which faults can be injected.
+    pub calls: Vec<CallSite>,
+    /// The outputs that were compared with the fault-free runs.
+    pub verified: Vec<String>,
+    /// The outputs, fields and kinds of input that the verdict does not cover.
+    pub not_verified: Vec<String>,
+    /// The number of inputs that have no result even without faults.
+    pub inputs_without_result: u64,
     /// The reason why the application could not run on the simulated clock, if any.
     pub escape: Option<String>,
-    /// A one-line summary: `243 records in orders produced 250 results in invoices`.
+    /// A one-line summary: `243 inputs produced 250 in invoices`.
     pub summary: String,
     /// The number of input records. Without an input topic, the number of records that the
     /// application reported sending.
@@ -45,6 +59,25 @@ pub struct ApplicationReport {
     pub output: Vec<OutputLine>,
 }
 
+/// One call to a dependency, or one change to a file.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct CallSite {
+    /// The dependency and the kind of call: `postgres: INSERT ledger`.
+    pub name: String,
+    /// The position among the calls with this name, counted from 1.
+    pub nth: u64,
+    /// Whether the call changes a file.
+    pub is_file: bool,
+}
+
+impl CallSite {
+    /// The `nth` call with this name.
+    pub fn new(name: String, nth: u64, is_file: bool) -> Self {
+        Self { name, nth, is_file }
+    }
+}
+
 /// The client library and settings, as inferred from the application's requests.
 #[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
@@ -52,7 +85,7 @@ pub struct ClientProfile {
     /// The library name and version (`apache-kafka-java 4.4.0`), or the `client.id` if the client
     /// does not report them (KIP-511).
     pub library: Option<String>,
-    /// The `acks` setting of the producer that writes the results.
+    /// The `acks` setting of the producers that write the results; -1 only if all of them use it.
     pub acks: Option<i16>,
     /// Whether the producer that writes the results uses `enable.idempotence`.
     pub is_idempotent: bool,
@@ -70,8 +103,17 @@ pub struct ClientProfile {
     pub reads_committed: Option<bool>,
     /// The number of requests, keyed by API name.
     pub requests: BTreeMap<&'static str, u64>,
-    /// The number of Produce requests that carried results.
-    pub output_requests: u64,
+    /// Like `requests`, without those that the application repeated after it had finished its work.
+    #[serde(skip)]
+    pub busy_requests: BTreeMap<&'static str, u64>,
+    /// The number of Produce requests that carried results, keyed by topic.
+    pub output_requests: BTreeMap<String, u64>,
+    /// The topics that the application tried to create.
+    pub created_topics: BTreeSet<String>,
+    /// The topics that the application used, but that neither it nor the scenario creates.
+    pub missing_topics: Vec<String>,
+    /// Whether the application reported any result as `done`.
+    pub has_reports: bool,
     /// The topics that the application used.
     pub topics: BTreeSet<String>,
     /// Whether the application sent a request to `REHEARSAL_URL`.
@@ -122,13 +164,24 @@ impl ApplicationReport {
     /// Labelled fields for the terminal and the HTML report.
     pub fn facts(&self) -> Vec<(&'static str, String)> {
         let mut facts = vec![
+            ("fault", self.call_fault.clone().unwrap_or_default()),
             ("cause", self.reason.clone().unwrap_or_default()),
             ("fix", self.mitigation.clone().unwrap_or_default()),
             ("results", self.summary.clone()),
             ("client", self.client.words()),
         ];
+        if self.reason.is_none() && !self.verified.is_empty() {
+            facts.push(("verified", self.verified.join("; ")));
+            facts.push(("untested", self.not_verified.join("; ")));
+        }
         facts.retain(|(_, text)| !text.is_empty());
-        let clock = if self.has_real_clock { REAL_CLOCK } else { SIMULATED_CLOCK };
+        let clock = if self.has_real_clock {
+            REAL_CLOCK
+        } else if self.has_real_dependency {
+            REAL_DEPENDENCY
+        } else {
+            SIMULATED_CLOCK
+        };
         facts.push(("clock", clock.to_owned()));
         facts.extend(self.notes.iter().map(|note| ("note", note.clone())));
         facts

@@ -626,7 +626,9 @@ impl Run {
     /// Whether the same seed reproduces this run. That is not the case if an application ran on the
     /// real clock.
     pub fn is_reproducible(&self) -> bool {
-        self.application.as_ref().is_none_or(|application| !application.has_real_clock)
+        self.application.as_ref().is_none_or(|application| {
+            !application.has_real_clock && !application.has_real_dependency
+        })
     }
 
     /// The diagnosis of an outage or a violation, if there is one.

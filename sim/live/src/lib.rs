@@ -38,6 +38,7 @@ pub use faults::NodeFaults;
 use node::{ProcessConfig, ProcessSignal, SampleSender};
 pub use origin::{InternalOrigin, connect_internally};
 use signals::SignalWatcher;
+pub use tls::TlsSession;
 
 /// The maximum number of concurrent syncs per node.
 const SYNC_THREADS_MAX: usize = 4;

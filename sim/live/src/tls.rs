@@ -8,10 +8,10 @@ use rustls::{ServerConfig, ServerConnection};
 
 const IN_MEMORY: &str = "writing to memory does not fail";
 
-pub(super) struct TlsSession(ServerConnection);
+pub struct TlsSession(ServerConnection);
 
 impl TlsSession {
-    pub(super) fn new(config: Arc<ServerConfig>) -> Self {
+    pub fn new(config: Arc<ServerConfig>) -> Self {
         let mut connection = ServerConnection::new(config).expect("the default sizes are valid");
         // The stream's own queue does the buffering.
         connection.set_buffer_limit(None);
@@ -19,7 +19,7 @@ impl TlsSession {
     }
 
     /// Decrypts received bytes. The result is empty if they complete no plaintext.
-    pub(super) fn decrypt(&mut self, mut received: &[u8]) -> io::Result<Bytes> {
+    pub fn decrypt(&mut self, mut received: &[u8]) -> io::Result<Bytes> {
         let mut plaintext = Vec::with_capacity(received.len());
         // rustls consumes no more input once the peer has closed the session.
         while !received.is_empty() && self.0.read_tls(&mut received)? > 0 {
@@ -32,16 +32,16 @@ impl TlsSession {
         Ok(plaintext.into())
     }
 
-    pub(super) fn encrypt(&mut self, plaintext: &[u8]) {
+    pub fn encrypt(&mut self, plaintext: &[u8]) {
         self.0.writer().write_all(plaintext).expect(IN_MEMORY);
     }
 
-    pub(super) fn close(&mut self) {
+    pub fn close(&mut self) {
         self.0.send_close_notify();
     }
 
     /// Takes the pending TLS output. It must be sent after calling any other method.
-    pub(super) fn take_output(&mut self) -> Bytes {
+    pub fn take_output(&mut self) -> Bytes {
         let mut output = Vec::new();
         while self.0.wants_write() {
             self.0.write_tls(&mut output).expect(IN_MEMORY);

@@ -16,13 +16,11 @@ use crate::syscall::{input, integer_syscall, memfd_create, syscall};
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libpreload.so"));
 
 /// Injects the runtime into `command` and returns the control socket. `listener` is the path of a
-/// Unix socket, and `sandbox` is the path of a directory. The caller must add
-/// [`crate::protocol::LIBRARY_PATH`] to `LD_PRELOAD`.
-pub fn inject(command: &mut Command, listener: &Path, sandbox: &Path) -> io::Result<UnixStream> {
+/// Unix socket. The caller must add [`crate::protocol::LIBRARY_PATH`] to `LD_PRELOAD`.
+pub fn inject(command: &mut Command, listener: &Path) -> io::Result<UnixStream> {
     let (ours, theirs) = UnixStream::pair()?;
     let open = |path| File::options().read(true).custom_flags(O_PATH as i32).open(path);
-    let inherited: [OwnedFd; 4] =
-        [theirs.into(), library()?.into(), open(listener)?.into(), open(sandbox)?.into()];
+    let inherited: [OwnedFd; 3] = [theirs.into(), library()?.into(), open(listener)?.into()];
     // SAFETY: `prepare` only makes system calls, which is allowed between `fork` and `execve`.
     unsafe { command.pre_exec(move || prepare(&inherited)) };
     Ok(ours)
@@ -37,7 +35,7 @@ fn library() -> io::Result<File> {
     Ok(file)
 }
 
-fn prepare(inherited: &[OwnedFd; 4]) -> io::Result<()> {
+fn prepare(inherited: &[OwnedFd; 3]) -> io::Result<()> {
     // If this call is denied, the runtime reports the error.
     integer_syscall(SYS_PERSONALITY, [ADDR_NO_RANDOMIZE]);
     // A run must not depend on ignored signals or open files inherited from the parent process.

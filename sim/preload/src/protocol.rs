@@ -7,8 +7,60 @@ pub const CONTROL_FD: i64 = 1000;
 pub const LIBRARY_PATH: &str = "/proc/self/fd/1001";
 /// The supervisor's Unix socket, for connections and for the control sockets of children.
 pub const LISTENER_PATH: &str = "/proc/self/fd/1002";
-pub const SANDBOX_PATH: &str = "/proc/self/fd/1003";
-pub const LAST_FD: i64 = 1003;
+pub const LISTENER_FD: i64 = 1002;
+pub const LAST_FD: i64 = LISTENER_FD;
+
+/// The maximum length of the text of a reply.
+pub const TEXT_BYTES_MAX: usize = 4_200;
+/// In the arguments of [`ReplyKind::Execute`], this value plus an offset points into the data.
+pub const DATA_ADDRESS: i64 = i64::MIN;
+/// See [`RequestKind::Write`].
+pub const CRASH_AFTERWARDS: i64 = 1;
+/// The size of the `sockaddr_un` of an [`OwnAddress`], which is padded with zeros.
+pub const UNIX_ADDRESS_BYTES: usize = 64;
+
+/// The abstract Unix socket name that replaces an address on which the program listens.
+pub struct OwnAddress {
+    /// The program's real process group id.
+    pub group: i64,
+    pub family: i64,
+    /// The port, or the hash of a path.
+    pub port: u64,
+}
+
+impl core::fmt::Display for OwnAddress {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        write!(f, "rehearsal-{}-{}-{}", self.group, self.family, self.port)
+    }
+}
+
+/// What a system call does with a path. The first four follow a final symbolic link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PathAccess {
+    Inspect,
+    /// Opens a file or directory for reading.
+    Open,
+    /// Opens a file for writing, or changes its attributes.
+    Modify,
+    /// Truncates a file, or creates it exclusively.
+    Overwrite,
+    InspectLink,
+    /// Like `Open`, with `O_NOFOLLOW`.
+    OpenLink,
+    /// Creates something other than a regular file, and fails if the path exists.
+    Create,
+    Remove,
+    /// Either path of `rename` or `link`.
+    Rename,
+}
+
+impl PathAccess {
+    pub fn decode(number: i64) -> Option<Self> {
+        use PathAccess::*;
+        let all = [Inspect, Open, Modify, Overwrite, InspectLink, OpenLink, Create, Remove, Rename];
+        all.into_iter().find(|access| *access as i64 == number)
+    }
+}
 
 pub const NEVER: i64 = i64::MAX;
 
@@ -17,19 +69,37 @@ pub const REPORT_PREFIX: &[u8] = b"rehearsal: done";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
-    /// The first request after `fork` or `execve`, even a failed one. Returns a seed.
+    /// The first request after `fork` or `execve`, even a failed one. Returns a seed. The
+    /// reply text, if any, is the path of a static executable to load.
     Start,
     /// All threads are blocked. `value` is the earliest deadline.
     Wait,
     /// Like `Wait`, but nothing visible to another process has happened since the previous wait.
     WaitAgain,
-    /// A connection to port `value` is pending on the listener.
+    /// The connection of descriptor `value` is pending on the listener. The request text is its
+    /// destination: an IP address with a port, or the path of a Unix socket.
     Connect,
+    /// The program listens on TCP port `value`.
+    Listen,
+    /// The request text is the start of a datagram for UDP port `value`. The reply text, if any, is
+    /// the response.
+    Datagram,
+    /// A call uses the path in the request text, relative to directory `value`. The first argument
+    /// is a [`PathAccess`]. The reply text, if any, replaces the path. Returns the same as `Write`.
+    Path,
+    /// A call changes the regular file `value`. Returns 0 to proceed, a negative error number,
+    /// [`CRASH_AFTERWARDS`], or the number of microseconds for which to hang before crashing.
+    Write,
+    /// The program asks to be killed. There is no reply.
+    Crash,
+    /// `value` is the result of [`ReplyKind::Execute`], and the request text is the updated data.
+    Executed,
     /// The control socket of child process `value` is pending on the listener. Returns the child's
     /// simulated process id.
     Fork,
     /// The process is about to execute the file named in the request text. Returns 1 if that file
-    /// may run without the runtime.
+    /// may run without the runtime, or a negative error number. The reply text is the file to
+    /// execute instead.
     Execute,
     /// Process `value` was sent SIGKILL. Returns once it has exited.
     Kill,
@@ -83,6 +153,12 @@ impl Request {
             Wait,
             WaitAgain,
             Connect,
+            Listen,
+            Datagram,
+            Path,
+            Write,
+            Crash,
+            Executed,
             Fork,
             Execute,
             Kill,
@@ -112,6 +188,11 @@ pub enum ReplyKind {
     /// In reply to a wait: copy the process with all its threads. The original sends `Fork`, the
     /// copy sends `Start`, and then both wait again.
     Duplicate,
+    /// In reply to `Start`: the program's stacks are too small for a signal handler, as in Go.
+    SmallStacks,
+    /// In reply to a wait or to `Executed`: make system call `value`. The reply text holds its six
+    /// arguments, followed by the data that they point to.
+    Execute,
 }
 
 #[derive(Clone, Copy)]
@@ -121,24 +202,28 @@ pub struct Reply {
     pub thread: i64,
     pub now_us: i64,
     pub wall_us: i64,
+    /// The length of the text that follows.
+    pub text_bytes: i64,
 }
 
 impl Reply {
     /// A reply that only sets the clocks.
     pub const fn at(now_us: i64, wall_us: i64) -> Self {
-        Self { kind: ReplyKind::Value, value: 0, thread: 0, now_us, wall_us }
+        Self { kind: ReplyKind::Value, value: 0, thread: 0, now_us, wall_us, text_bytes: 0 }
     }
 
     pub fn encode(&self) -> Message {
-        [self.kind as i64, self.value, self.thread, self.now_us, self.wall_us, 0, 0, 0, 0, 0]
-            .map(i64::to_ne_bytes)
+        let Self { kind, value, thread, now_us, wall_us, text_bytes } = *self;
+        [kind as i64, value, thread, now_us, wall_us, text_bytes, 0, 0, 0, 0].map(i64::to_ne_bytes)
     }
 
     pub fn decode(message: Message) -> Self {
         use ReplyKind::*;
-        let [kind, value, thread, now_us, wall_us, ..] = message.map(i64::from_ne_bytes);
-        let kind = [Value, Hosted, Blocked, Completed, Duplicate][kind as usize];
-        Self { kind, value, thread, now_us, wall_us }
+        let [kind, value, thread, now_us, wall_us, text_bytes, ..] =
+            message.map(i64::from_ne_bytes);
+        let kind =
+            [Value, Hosted, Blocked, Completed, Duplicate, SmallStacks, Execute][kind as usize];
+        Self { kind, value, thread, now_us, wall_us, text_bytes }
     }
 }
 

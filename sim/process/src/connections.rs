@@ -26,7 +26,8 @@ struct Connection {
 #[derive(Default)]
 pub struct Connections {
     open: BTreeMap<Socket, Connection>,
-    count: u64,
+    /// The number of connections that the program has opened.
+    pub count: u64,
     /// Whether the last call to `receive` read any bytes.
     has_received: bool,
     effects: Vec<Effect>,
@@ -34,11 +35,21 @@ pub struct Connections {
 
 impl Connections {
     /// `stream` must be non-blocking.
-    pub fn add(&mut self, stream: Box<dyn Stream>, port_index: usize) {
+    pub fn add(&mut self, stream: Box<dyn Stream>, address: String) -> Socket {
         self.count += 1;
         let socket = Socket(self.count);
+        self.insert(socket, stream);
+        self.report(Effect::Connected { socket, address });
+        socket
+    }
+
+    pub fn insert(&mut self, socket: Socket, stream: Box<dyn Stream>) {
         self.open.insert(socket, Connection { stream, unsent: BytesMut::new(), is_closing: false });
-        self.effects.push(Effect::Connected { socket, port_index });
+    }
+
+    /// Adds an effect to the result of the next `receive`.
+    pub fn report(&mut self, effect: Effect) {
+        self.effects.push(effect);
     }
 
     pub fn send(&mut self, socket: Socket, bytes: &[u8]) {
@@ -59,6 +70,14 @@ impl Connections {
     /// buffer.
     pub fn were_busy(&self) -> bool {
         self.has_received || self.open.values().any(|connection| !connection.unsent.is_empty())
+    }
+
+    /// The open connections, or `None` if any of them has data to deliver.
+    pub fn idle_sockets(&self) -> Option<Vec<Socket>> {
+        let sockets = self.open.iter();
+        sockets
+            .map(|(socket, connection)| connection.unsent.is_empty().then_some(*socket))
+            .collect()
     }
 
     /// Writes as much as the sockets accept.

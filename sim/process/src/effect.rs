@@ -2,15 +2,22 @@
 
 use bytes::Bytes;
 
-/// Identifies a connection within one process.
+/// Identifies a connection within one process. The program's own connections are numbered from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Socket(pub u64);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// The program opened a connection. `connect` succeeds immediately, as it would through a
-    /// proxy.
-    Connected { socket: Socket, port_index: usize },
+    /// proxy. `address` is `host:port`, where loopback is `localhost`, or the path of a Unix
+    /// socket.
+    Connected { socket: Socket, address: String },
+    /// The program listens on a TCP port. Only reported on the simulated clock.
+    Listening { port: u16 },
+    /// The program sent a UDP datagram, which was dropped.
+    DroppedDatagram { port: u16 },
+    /// SIGTERM ended a process that has children, which did not receive the signal.
+    SignalNotForwarded,
     /// The program sent bytes. The stream may be split at any point.
     Sent { socket: Socket, bytes: Bytes },
     /// The program closed a connection. Not reported for sockets that the caller has closed.
@@ -22,6 +29,6 @@ pub enum Effect {
     /// terminated it, `code` is 128 plus the signal number.
     Exited { code: i32 },
     /// The program cannot run on the simulated clock and was killed. No further effects follow. The
-    /// reason is a verb phrase: "connects to 127.0.0.1:5432".
+    /// reason is a verb phrase: "is a 32-bit program".
     Escaped(String),
 }

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
+use std::path::Path;
 
 use machine::Duration;
 
@@ -43,6 +44,20 @@ impl Ports {
     }
 }
 
+/// A fault in a change to a file. A crash is reported as exit code 137.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileFault {
+    CrashBefore,
+    CrashAfter,
+    /// The thread blocks for this time, and then the program crashes without making the change.
+    Hang(Duration),
+    /// The call fails with `ENOSPC`.
+    Fail,
+}
+
+/// Receives a verb such as `write` and a path, before the program changes a file that outlives it.
+pub type FileObserver = Box<dyn FnMut(&str, &Path) -> Option<FileFault>>;
+
 pub struct Launch {
     /// The program and its arguments.
     pub command: Vec<String>,
@@ -55,4 +70,6 @@ pub struct Launch {
     /// line. Later work then takes a very short time. If `None`, nothing can happen between the
     /// work and its report.
     pub first_report_delay: Option<Duration>,
+    /// Only called on the simulated clock.
+    pub on_file_change: FileObserver,
 }

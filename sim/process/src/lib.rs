@@ -6,6 +6,7 @@
 //! effects. This crate has no Kafka-specific code.
 
 mod activity;
+mod cached_process;
 mod connections;
 mod driver;
 mod effect;
@@ -19,6 +20,7 @@ pub mod hosted;
 mod launch;
 mod os;
 mod output;
+mod private_files;
 mod process;
 mod process_group;
 mod procfs;
@@ -38,8 +40,10 @@ mod simulated_clock;
 mod tests;
 
 pub use activity::Activity;
+pub use cached_process::{CachedProcess, ProcessCache, ProcessInput};
 pub use effect::{Effect, Socket};
-pub use launch::{Clock, Launch, Ports};
+pub use launch::{Clock, FileFault, FileObserver, Launch, Ports};
 pub use os::cpu_time_of_children;
+pub use private_files::{PrivateFiles, RUN_DIRECTORY};
 pub use process::Process;
 pub use sandbox::Sandbox;

@@ -5,8 +5,9 @@ pub use platform::*;
 #[cfg(unix)]
 mod platform {
     use std::io::{self, PipeReader};
-    use std::os::unix::process::{CommandExt, ExitStatusExt};
-    use std::process::{Command, ExitStatus};
+    pub use std::os::unix::fs::symlink;
+    use std::os::unix::process::CommandExt;
+    use std::process::Command;
     use std::time::Duration;
 
     use nix::fcntl::{FcntlArg, OFlag, fcntl};
@@ -16,6 +17,7 @@ mod platform {
     };
     use nix::sys::signal::{kill, killpg};
     use nix::sys::time::TimeValLike;
+    use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
     use nix::unistd::Pid;
 
     /// Sets the process group. Group 0 creates a new group.
@@ -37,8 +39,20 @@ mod platform {
         Ok(())
     }
 
-    pub fn exit_code(status: ExitStatus) -> i32 {
-        status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or_default())
+    /// Reaps a child process if it has exited, and returns its exit code.
+    pub fn try_wait(pid: u32) -> Option<i32> {
+        match waitpid(Pid::from_raw(pid.cast_signed()), Some(WaitPidFlag::WNOHANG)).ok()? {
+            WaitStatus::Exited(_, code) => Some(code),
+            WaitStatus::Signaled(_, signal, _) => Some(128 + signal as i32),
+            _ => None,
+        }
+    }
+
+    /// Kills and reaps a child process.
+    pub fn kill_child(pid: u32) {
+        signal(pid, KILL);
+        // If this fails, nothing else can be done.
+        let _ = waitpid(Pid::from_raw(pid.cast_signed()), None);
     }
 
     /// The total CPU time of this program's terminated child processes.
@@ -52,7 +66,7 @@ mod platform {
 #[cfg(not(unix))]
 mod platform {
     use std::io::{self, PipeReader};
-    use std::process::{Command, ExitStatus};
+    use std::process::Command;
     use std::time::Duration;
 
     #[derive(Clone, Copy)]
@@ -67,8 +81,14 @@ mod platform {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    pub fn exit_code(status: ExitStatus) -> i32 {
-        status.code().unwrap_or_default()
+    pub fn try_wait(_: u32) -> Option<i32> {
+        None
+    }
+
+    pub fn kill_child(_: u32) {}
+
+    pub fn symlink(_: &std::path::Path, _: &std::path::Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 
     pub fn cpu_time_of_children() -> Duration {

@@ -10,7 +10,7 @@ const MAX_READ_BYTES: u64 = 64 * 1024;
 const MIN_PIPE_BYTES: usize = 4_096;
 
 pub struct Output {
-    pipe: PipeReader,
+    pub pipe: PipeReader,
     line: Vec<u8>,
     last_read_bytes: usize,
 }
@@ -42,6 +42,10 @@ impl Output {
     /// Whether the program may have been blocked on a full pipe before the last read.
     pub fn was_busy(&self) -> bool {
         self.last_read_bytes >= MIN_PIPE_BYTES
+    }
+
+    pub fn is_between_lines(&self) -> bool {
+        self.line.is_empty()
     }
 
     /// The remaining lines of a program that has exited, including any unterminated last line.

@@ -1,15 +1,16 @@
 //! Manages the lifecycle of a program on either the real or the simulated clock.
 
 use std::io;
+use std::path::Path;
 
 use machine::{Duration, Instant, WallTime};
 
 use crate::connections::Connections;
-use crate::driver::{Escape, State};
+use crate::driver::{Escape, FileUse, Snapshot, State};
 use crate::effect::{Effect, Socket};
 use crate::launch::{Clock, Launch};
 use crate::sandbox::Sandbox;
-use crate::{real_clock, simulated_clock};
+use crate::{os, procfs, real_clock, simulated_clock};
 
 /// The delay before running again if a socket or the output pipe may have been full.
 const RETRY_INTERVAL: Duration = Duration::from_millis(2);
@@ -19,6 +20,8 @@ pub struct Process {
     state: State,
     connections: Connections,
     now: Instant,
+    /// The files that the program used in the last `run`.
+    file_use: FileUse,
 }
 
 impl Process {
@@ -32,7 +35,12 @@ impl Process {
             Clock::Real => real_clock::spawn(launch, sandbox)?,
             Clock::Simulated => simulated_clock::spawn(launch, sandbox)?,
         };
-        Ok(Self { state, connections: Connections::default(), now: Instant::ZERO })
+        Ok(Self {
+            state,
+            connections: Connections::default(),
+            now: Instant::ZERO,
+            file_use: FileUse::default(),
+        })
     }
 
     /// On the simulated clock, sets the time and runs the threads until all are blocked. On the
@@ -51,6 +59,7 @@ impl Process {
             Ok(code) => code.map(|code| Effect::Exited { code }),
             Err(Escape(reason)) => Some(Effect::Escaped(reason)),
         };
+        self.file_use = driver.take_file_use();
         let traffic = self.connections.receive();
         let mut lines = group.output.lines();
 
@@ -84,11 +93,44 @@ impl Process {
         self.connections.close(socket);
     }
 
-    /// Sends SIGTERM. On the simulated clock it arrives in the next `run`.
+    /// Connects to a port of a program on the simulated clock. If the program does not listen
+    /// there, the next `run` reports `socket` as closed.
+    pub fn connect(&mut self, socket: Socket, port: u16) {
+        let State::Running(group, driver) = &self.state else { return };
+        match driver.connect(group, port) {
+            Some(stream) => self.connections.insert(socket, stream),
+            None => self.connections.report(Effect::Closed { socket }),
+        }
+    }
+
+    /// Sends SIGTERM to the first process only, like `docker stop` with `--init`. On the simulated
+    /// clock it arrives in the next `run`.
     pub fn terminate(&mut self) {
         if let State::Running(group, _) = &self.state {
-            group.terminate();
+            if procfs::has_children(group.id()) && !procfs::catches_sigterm(group.id()) {
+                self.connections.report(Effect::SignalNotForwarded);
+            }
+            os::signal(group.id(), os::TERMINATE);
         }
+    }
+
+    pub(crate) fn take_file_use(&mut self) -> FileUse {
+        std::mem::take(&mut self.file_use)
+    }
+
+    pub(crate) fn snapshot(&mut self, store: &Path) -> Option<Box<dyn Snapshot>> {
+        let State::Running(group, driver) = &mut self.state else { return None };
+        let open = self.connections.idle_sockets().filter(|_| group.output.is_between_lines())?;
+        driver.snapshot(group, open, self.connections.count, store)
+    }
+
+    pub(crate) fn restore(
+        snapshot: &mut dyn Snapshot,
+        launch: Launch,
+        sandbox: &Sandbox,
+    ) -> Option<Self> {
+        let (state, connections) = snapshot.restore(launch, sandbox).ok()?;
+        Some(Self { state, connections, now: Instant::ZERO, file_use: FileUse::default() })
     }
 
     /// Pauses the program. `run` must not be called until `resume`.

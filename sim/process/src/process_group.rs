@@ -1,7 +1,7 @@
 //! A program, its child processes and their combined output.
 
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::{fs, io};
 
 use crate::output::Output;
@@ -9,7 +9,9 @@ use crate::sandbox::{GROUP_FILE, MARKER};
 use crate::{os, procfs};
 
 pub struct ProcessGroup {
-    leader: Child,
+    /// A child of this process.
+    leader: u32,
+    exit_code: Option<i32>,
     pub output: Output,
     dir: PathBuf,
 }
@@ -22,26 +24,23 @@ impl ProcessGroup {
         // Otherwise Python buffers its output and loses it when killed.
         command.env("PYTHONUNBUFFERED", "1");
         os::set_group(&mut command, 0);
-        let group = Self { leader: command.spawn()?, output, dir };
+        Self::adopt(command.spawn()?.id(), output, dir)
+    }
+
+    /// Takes ownership of a child process that leads its group.
+    pub fn adopt(leader: u32, output: Output, dir: PathBuf) -> io::Result<Self> {
+        let group = Self { leader, exit_code: None, output, dir };
         fs::write(group.dir.join(GROUP_FILE), format!("{}\n", group.id()))?;
         Ok(group)
     }
 
     pub fn id(&self) -> u32 {
-        self.leader.id()
+        self.leader
     }
 
     pub fn exit_code(&mut self) -> Option<i32> {
-        self.leader.try_wait().ok().flatten().map(os::exit_code)
-    }
-
-    pub fn terminate(&self) {
-        if cfg!(not(target_os = "linux")) {
-            return os::signal_group(self.id(), os::TERMINATE);
-        }
-        for pid in procfs::behind_shells(self.id()) {
-            os::signal(pid, os::TERMINATE);
-        }
+        self.exit_code = self.exit_code.or_else(|| os::try_wait(self.leader));
+        self.exit_code
     }
 
     /// Signals the process group and any children that have left it. Returns whether any process
@@ -68,9 +67,10 @@ impl Drop for ProcessGroup {
                 break;
             }
         }
-        // If these fail, nothing else can be done.
+        // If this fails, nothing else can be done.
         let _ = fs::remove_file(self.dir.join(GROUP_FILE));
-        let _ = self.leader.kill();
-        let _ = self.leader.wait();
+        if self.exit_code.is_none() {
+            os::kill_child(self.leader);
+        }
     }
 }

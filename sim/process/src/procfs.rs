@@ -15,22 +15,11 @@ pub fn with_variable(variable: &str) -> Vec<u32> {
     pids.filter(|&pid| read(pid, "environ").split('\0').any(|entry| entry == variable)).collect()
 }
 
-/// Returns the process itself or, if it is a shell that would not forward SIGTERM, the programs
-/// that it runs.
-pub fn behind_shells(pid: u32) -> Vec<u32> {
-    let children = read(pid, &format!("task/{pid}/children"));
-    if children.is_empty() || !is_shell(pid) || catches_sigterm(pid) {
-        return vec![pid];
-    }
-    children.split_whitespace().flat_map(str::parse).flat_map(behind_shells).collect()
+pub fn has_children(pid: u32) -> bool {
+    !read(pid, &format!("task/{pid}/children")).is_empty()
 }
 
-fn is_shell(pid: u32) -> bool {
-    let program = fs::read_link(format!("/proc/{pid}/exe")).unwrap_or_default();
-    ["sh", "bash", "dash", "zsh", "ksh", "busybox"].iter().any(|shell| program.ends_with(shell))
-}
-
-fn catches_sigterm(pid: u32) -> bool {
+pub fn catches_sigterm(pid: u32) -> bool {
     const SIGTERM_BIT: u64 = 1 << 14;
     let status = read(pid, "status");
     let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).unwrap_or_default();

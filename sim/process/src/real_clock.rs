@@ -53,10 +53,11 @@ impl Driver for RealClock {
         self.now = now;
         self.anchor.set(Some(due));
         let exit_code = group.exit_code();
-        for (port_index, listener) in self.listeners.iter().enumerate() {
+        for listener in &self.listeners {
             for stream in listener.incoming().map_while(Result::ok).take(128) {
                 if stream.set_nonblocking(true).is_ok() && stream.set_nodelay(true).is_ok() {
-                    connections.add(Box::new(stream), port_index);
+                    let address = format!("localhost:{}", listener.local_addr()?.port());
+                    connections.add(Box::new(stream), address);
                 }
             }
         }

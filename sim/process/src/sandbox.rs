@@ -8,8 +8,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use crate::os;
+use crate::private_files::PrivateFiles;
 
 /// `$1` is the process group, `$2` is the sandbox directory, and `$3` is the directory to remove
 /// (or an empty string). A dying process can still fork or create a file, so both steps are
@@ -44,6 +46,7 @@ pub struct Sandbox {
     group_leader: Child,
     watchdog: Child,
     processes: AtomicU32,
+    pub(crate) private_files: Arc<Mutex<PrivateFiles>>,
 }
 
 impl Sandbox {
@@ -53,7 +56,7 @@ impl Sandbox {
             return Err(io::ErrorKind::Unsupported.into());
         }
         let dir = tempfile::Builder::new().prefix("rehearsal-kafka-").tempdir()?.keep();
-        Self::start(dir.clone(), &dir)
+        Self::start(dir.canonicalize()?, &dir)
     }
 
     /// Creates a sandbox in a directory that is kept afterwards. The directory must be empty or not
@@ -78,7 +81,13 @@ impl Sandbox {
         let group_leader = shell("read -r _").spawn()?;
         let watchdog =
             shell(WATCHDOG).arg(group_leader.id().to_string()).arg(&dir).arg(to_remove).spawn()?;
-        Ok(Self { dir, group_leader, watchdog, processes: AtomicU32::new(0) })
+        let private_files = Arc::new(PrivateFiles::new(dir.join(".files")).into());
+        Ok(Self { dir, group_leader, watchdog, processes: AtomicU32::new(0), private_files })
+    }
+
+    /// The files that programs on the simulated clock have changed.
+    pub fn private_files(&self) -> MutexGuard<'_, PrivateFiles> {
+        self.private_files.lock().expect("no thread panics while it holds the lock")
     }
 
     pub fn dir(&self) -> &Path {

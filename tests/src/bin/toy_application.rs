@@ -1,9 +1,10 @@
 //! A minimal application for testing `[application]`, written without a client library. It copies
 //! records from `orders-0` to `invoices-0` on a single broker. The argument selects a deliberate
-//! bug, or a way to report a side effect instead of producing output records.
+//! bug, or another kind of result.
 
 use std::io::{self, Read, Write};
-use std::net::TcpStream;
+use std::io::{BufRead, BufReader};
+use std::net::{TcpListener, TcpStream};
 
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
 use kafka_wire::id::Offset;
@@ -66,12 +67,12 @@ impl Client {
 
     /// Produces `records` and returns whether the broker acknowledged them.
     fn produce(&mut self, records: &[Record]) -> io::Result<bool> {
-        let topic = m::TopicName("invoices".into());
-        let data = PartitionProduceData {
-            topic,
-            records: record_batch::build_batch(records),
-            ..Default::default()
-        };
+        self.produce_batch("invoices", record_batch::build_batch(records))
+    }
+
+    fn produce_batch(&mut self, topic: &str, records: bytes::Bytes) -> io::Result<bool> {
+        let topic = m::TopicName(topic.to_owned().into());
+        let data = PartitionProduceData { topic, records, ..Default::default() };
         let request = ProduceRequest {
             acks: if std::env::args().any(|argument| argument == "acks-1") { 1 } else { -1 },
             timeout_ms: 30_000,
@@ -110,16 +111,93 @@ fn is_new(record: &Record) -> bool {
     std::fs::File::create_new(format!("{directory}/{id}")).is_ok()
 }
 
+fn text(bytes: &Option<bytes::Bytes>) -> String {
+    String::from_utf8_lossy(bytes.as_deref().unwrap_or_default()).into_owned()
+}
+
+/// Returns whether the payment service responded with success.
+fn charge(record: &Record) -> io::Result<bool> {
+    let mut stream = TcpStream::connect("payments:80")?;
+    let request = format!("POST /charges/{} HTTP/1.0\r\n\r\n", text(&record.key));
+    stream.write_all(request.as_bytes())?;
+    Ok(io::read_to_string(stream)?.contains(" 200 "))
+}
+
+/// Appends a line to a file in the working directory.
+fn append(record: &Record) -> io::Result<()> {
+    let mut file = std::fs::File::options().create(true).append(true).open("toy-ledger")?;
+    file.write_all(format!("{}|{}\n", text(&record.key), std::process::id()).as_bytes())
+}
+
+/// Produces the first line of each request to port 8080.
+fn serve(client: &mut Client, responds_first: bool) -> io::Result<()> {
+    for stream in TcpListener::bind("0.0.0.0:8080")?.incoming() {
+        let mut stream = stream?;
+        let line = BufReader::new(&stream).lines().next().transpose()?;
+        let records = [Record { timestamp: 0, key: None, value: line.map(Into::into) }];
+        let status = if responds_first || client.produce(&records)? { 204 } else { 503 };
+        stream.write_all(format!("HTTP/1.0 {status} -\r\n\r\n").as_bytes())?;
+        if responds_first {
+            client.produce(&records)?;
+        }
+    }
+    Ok(())
+}
+
 fn main() -> io::Result<()> {
     let mode = std::env::args().nth(1).unwrap_or_default();
     let address = std::env::var("KAFKA_BOOTSTRAP_SERVERS").map_err(io::Error::other)?;
     let mut client = Client(TcpStream::connect(address)?);
+    if mode.starts_with("serves") {
+        return serve(&mut client, mode == "serves-early");
+    }
+    if mode == "old-client" {
+        client.call(m::OffsetFetchRequest::default(), 0)?;
+    }
     let mut position = client.committed_offset()?;
+    let mut count = if mode == "counts" { position.0 } else { 0 };
     loop {
         let mut records = client.fetch(&mut position)?;
         match mode.as_str() {
             _ if records.is_empty() => continue,
             "commits-first" => client.commit(position)?,
+            "filters" => records.retain(|record| !text(&record.key).ends_with(['3', '7'])),
+            "ships-carelessly" => {
+                client.produce_batch("shipments", record_batch::build_batch(&records))?;
+            }
+            "counts" | "counts-from-zero" => {
+                for record in &mut records {
+                    count += 1;
+                    record.key = Some("orders".into());
+                    record.value = Some(count.to_string().into());
+                }
+            }
+            "parses" if records.iter().any(|record| !text(&record.value).starts_with('{')) => {
+                return Err(io::Error::other("an order is not JSON"));
+            }
+            "reuses-sequence" => {
+                for record in std::mem::take(&mut records) {
+                    let batch = record_batch::build_batch(&[record]);
+                    let sequence = count - i64::from(count >= 15);
+                    let batch = record_batch::with_producer(&batch, 1 << 40, 0, sequence as i32);
+                    client.produce_batch("invoices", batch)?;
+                    count += 1;
+                }
+            }
+            "charges" | "charges-carelessly" => {
+                for record in std::mem::take(&mut records) {
+                    if !charge(&record)? && mode == "charges" {
+                        return Err(io::Error::other("a payment failed"));
+                    }
+                }
+            }
+            "appends" | "appends-unseen" => {
+                for record in std::mem::take(&mut records) {
+                    if mode == "appends" || is_new(&record) {
+                        append(&record)?;
+                    }
+                }
+            }
             "reverses" => records.reverse(),
             "skips-seen" => records.retain(is_new),
             "prints" | "posts" => report(&std::mem::take(&mut records), mode == "posts")?,

@@ -18,7 +18,7 @@ use kafka_wire::{
 use crate::sasl::{SaslError, SaslProvider, SaslServer};
 
 #[derive(Debug)]
-pub(super) struct Authenticator {
+pub struct Authenticator {
     provider: Arc<dyn SaslProvider>,
     /// `None` before the handshake.
     exchange: Option<Exchange>,
@@ -32,7 +32,7 @@ struct Exchange {
 }
 
 /// What to do with a frame.
-pub(super) enum Step {
+pub enum Step {
     /// The frame is an ApiVersions request, which needs no authentication.
     Pass,
     Respond(Bytes),

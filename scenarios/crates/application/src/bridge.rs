@@ -1,136 +1,121 @@
-//! Wraps a real process as a simulated node, connecting its sockets to the simulated network.
+//! Wraps a real process as a simulated node, and decides where each of its connections leads.
 //!
-//! The process gets one loopback port per broker, and broker addresses in responses are rewritten
-//! to these ports. An additional port receives the application's HTTP reports.
+//! The process gets one loopback port per broker, one for its HTTP reports and one for the schema
+//! registry. A connection to a declared dependency is proxied. Any other connection is identified
+//! by its first bytes: Kafka and registry requests are served by the simulation, and the rest is
+//! closed.
 
-use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
-use std::io;
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::rc::Rc;
 
 use bytes::Bytes;
 use history::NodeEvent;
-use kafka_proxy::frames;
-use kafka_wire::messages::StrBytes;
-use kafka_wire::{Request, Response};
-use machine::{Conn, Context, Duration, FrameDecoder, Input, Instant, Machine};
-use process::{Clock, Effect, Launch, Ports, Process, Sandbox, Socket};
-use scenario::application::Application;
-use scenario::application_secrets::{Secrets, expand_variables};
+use kafka_wire::messages::FindCoordinatorRequest;
+use machine::{Conn, Context, Duration, Input, Instant, Machine};
+use process::{
+    CachedProcess, Clock, Effect, FileFault, FileObserver, Launch, Ports, ProcessInput, Socket,
+};
+use scenario::application_io::{CallAction, Dependency, HttpInput, Protocol, Server};
 
-use crate::ids;
-use crate::journal::{Journal, ProcessRecord};
-use crate::wire::{InFlightRequest, WireReader};
+use crate::dependencies::DependencyConnection;
+use crate::http::{self, HttpRequest, HttpResponse};
+use crate::journal::{FILES, HANG_TIME, ProcessRecord};
+use crate::kafka_connection::{KafkaConnection, is_kafka};
+use crate::output_lines::{parse_report, without_colours};
+use crate::schemas::Registry;
+use crate::security::TlsServer;
+use crate::setup::{RunSetup, expand};
+use crate::wire::WireReader;
+use crate::{http_input, ids};
 
 const LOOPBACK: &str = "127.0.0.1";
 const BOOTSTRAP_VARIABLES: [&str; 2] =
     ["KAFKA_BOOTSTRAP_SERVERS", "SPRING_KAFKA_BOOTSTRAP_SERVERS"];
-/// The default `socket.request.max.bytes`. A TLS handshake, read as a length prefix, exceeds it.
-const REQUEST_BYTES_MAX: usize = 100 << 20;
 /// Rate limit for application output in the timeline: one line per interval, with a burst allowance
 /// of [`LINE_BURST`].
 const LINE_INTERVAL: Duration = Duration::from_millis(200);
 const LINE_BURST: Duration = Duration::from_secs(10);
-const NOT_PLAINTEXT: &str = "connects with TLS or SASL, which the simulated cluster does not \
-     support: set security.protocol=PLAINTEXT for the test";
+/// The time that a new cluster gets to create `__consumer_offsets` before a consumer starts.
+const COORDINATOR_SETUP_TIME: Duration = Duration::from_millis(500);
+/// How long a connection to an undeclared address stays open without a request.
+const IDENTIFICATION_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a service that listens for input checks whether there is any.
+const HTTP_INPUT_INTERVAL: Duration = Duration::from_millis(250);
+/// The socket of an input request is this number plus the request's id.
+const FIRST_INPUT_SOCKET: u64 = 1 << 32;
+const TLS_HANDSHAKE: u8 = 0x16;
+const KILLED_EXIT_CODE: i32 = 137;
 
 type Cx<'a> = Context<'a, NodeEvent>;
 
-/// The state shared by all application processes in one run. No process outlives this state.
-pub struct BridgeConfig {
-    pub application: Application,
-    pub journal: RefCell<Journal>,
-    /// The client addresses of the brokers.
-    brokers: Vec<String>,
-    sandbox: io::Result<Sandbox>,
-    /// Secrets to mask in all application output before it reaches the journal or the timeline.
-    secrets: Secrets,
-}
-
-impl BridgeConfig {
-    /// Creates the sandbox and runs the application's `reset` command.
-    pub fn new(application: Application, brokers: Vec<String>) -> Self {
-        let sandbox = prepare(&application);
-        let secrets = Secrets::of(&application);
-        Self { sandbox, secrets, application, journal: RefCell::default(), brokers }
-    }
-}
-
-fn expand(word: &str) -> io::Result<String> {
-    expand_variables(word)
-        .map_err(|name| io::Error::other(format!("the environment variable {name} is not set")))
-}
-
-fn prepare(application: &Application) -> io::Result<Sandbox> {
-    let sandbox = Sandbox::new()?;
-    std::fs::create_dir(sandbox.dir().join("state"))?;
-    if let Some(scenario) = &application.reset {
-        let scenario = expand(scenario)?;
-        let mut shell = sandbox.command("/bin/sh".as_ref());
-        let output =
-            shell.current_dir(std::env::current_dir()?).args(["-c", &scenario]).output()?;
-        if !output.status.success() {
-            let printed = String::from_utf8_lossy(&output.stderr);
-            return Err(io::Error::other(format!(
-                "the `reset` command failed: {}",
-                printed.trim()
-            )));
-        }
-    }
-    Ok(sandbox)
+/// The other end of a connection.
+enum Peer {
+    /// Not known until the first request is complete.
+    Unknown {
+        address: String,
+        sent: Vec<u8>,
+        deadline: Instant,
+    },
+    Broker(Box<KafkaConnection>),
+    Dependency(Box<DependencyConnection>),
+    /// A report to `REHEARSAL_URL`, which takes effect at `due`.
+    Report {
+        request: HttpRequest,
+        due: Instant,
+    },
+    /// The simulator, which has sent the input with this id.
+    HttpClient {
+        id: u64,
+        received: Vec<u8>,
+    },
 }
 
 pub struct Bridge {
-    /// `None` until the process has started.
-    process: Option<Process>,
-    config: Rc<BridgeConfig>,
+    /// `None` before the process has started and after it has ended.
+    process: Option<CachedProcess>,
+    starts_at: Option<Instant>,
+    /// When a fault in a call kills the process.
+    killed_at: Option<Instant>,
+    setup: Rc<RunSetup>,
     instance: u32,
     /// The index of this process in the journal.
     index: usize,
     reader: WireReader,
-    /// One port per broker, followed by the HTTP port.
+    /// One port per broker, followed by the ports for reports and for the registry.
     ports: Vec<u16>,
-    connections: BTreeMap<Socket, Connection>,
-    /// The bytes received so far for each incomplete HTTP request.
-    http_requests: BTreeMap<Socket, Vec<u8>>,
+    peers: BTreeMap<Socket, Peer>,
+    tls_sessions: BTreeMap<Socket, Box<dyn TlsServer>>,
+    /// The number of Kafka connections to other addresses. They go to the brokers in turn.
+    redirections: usize,
+    /// Set once the process listens on the port of `http-input`.
+    http_input: Option<HttpInput>,
     /// The `first-effect-takes` delay. Cleared when the first HTTP report arrives.
     first_report_delay: Option<Duration>,
-    delayed_report: Option<DelayedReport>,
     now: Instant,
     lines_shown_until: Instant,
 }
 
-struct DelayedReport {
-    socket: Socket,
-    path: String,
-    due: Instant,
-}
-
-struct Connection {
-    conn: Conn,
-    is_open: bool,
-    requests: FrameDecoder,
-    responses: FrameDecoder,
-    in_flight: VecDeque<InFlightRequest>,
-}
-
 impl Bridge {
     /// `instance` is numbered from 1.
-    pub fn new(config: Rc<BridgeConfig>, node: &str, instance: u32) -> Self {
-        let index = config.journal.borrow().processes.len();
+    pub fn new(setup: Rc<RunSetup>, node: &str, instance: u32) -> Self {
+        let index = setup.journal.borrow().processes.len();
         let record = ProcessRecord { node: node.to_owned(), ..ProcessRecord::default() };
-        config.journal.borrow_mut().processes.push(record);
+        setup.journal.borrow_mut().processes.push(record);
         Self {
             process: None,
-            reader: WireReader::new(config.application.clone(), index),
-            first_report_delay: config.application.first_effect_takes.filter(|_| index == 0),
-            delayed_report: None,
-            config,
+            starts_at: None,
+            killed_at: None,
+            reader: WireReader::new(setup.application.clone(), index),
+            first_report_delay: setup.application.first_effect_takes.filter(|_| index == 0),
+            setup,
             instance,
             index,
             ports: Vec::new(),
-            connections: BTreeMap::new(),
-            http_requests: BTreeMap::new(),
+            peers: BTreeMap::new(),
+            tls_sessions: BTreeMap::new(),
+            redirections: index,
+            http_input: None,
             now: Instant::ZERO,
             lines_shown_until: Instant::ZERO,
         }
@@ -139,278 +124,404 @@ impl Bridge {
     /// Suspends the process. The simulator only withholds inputs from a paused node, so a real
     /// process must be paused explicitly.
     pub fn pause(&self) {
-        self.config.journal.borrow_mut().processes[self.index].was_paused = true;
-        self.process.iter().for_each(Process::pause);
+        self.setup.journal.borrow_mut().processes[self.index].was_paused = true;
+        self.process.iter().for_each(CachedProcess::pause);
     }
 
     pub fn resume(&self) {
-        self.process.iter().for_each(Process::resume);
+        self.process.iter().for_each(CachedProcess::resume);
     }
 
-    fn start(&mut self, seed: u64) -> io::Result<Process> {
-        let BridgeConfig { application, brokers, sandbox, .. } = &*self.config;
-        let sandbox = sandbox.as_ref().map_err(|error| io::Error::other(error.to_string()))?;
+    fn start(&mut self, cx: &mut Cx<'_>) -> Result<CachedProcess, Box<dyn std::error::Error>> {
+        let setup = &self.setup;
+        let application = &setup.application;
+        let brokers = setup.brokers.len();
         let clock = if application.has_real_clock { Clock::Real } else { Clock::Simulated };
-        let ports = Ports::open(clock, brokers.len() + 1)?;
+        let ports = Ports::open(clock, brokers + 2)?;
         self.ports = ports.numbers().to_vec();
         let addresses: Vec<_> =
             self.ports.iter().map(|port| format!("{LOOPBACK}:{port}")).collect();
-        let bootstrap = addresses[..brokers.len()].join(",");
+        let bootstrap = addresses[..brokers].join(",");
+        let registry = format!("http://{}", addresses[brokers + 1]);
         let mut variables = vec![
             ("REHEARSAL_INSTANCE", self.instance.to_string()),
             ("REHEARSAL_PROCESS", (self.index + 1).to_string()),
-            ("REHEARSAL_STATE", sandbox.dir().join("state").display().to_string()),
-            ("REHEARSAL_URL", format!("http://{}", addresses[brokers.len()])),
+            ("REHEARSAL_URL", format!("http://{}", addresses[brokers])),
         ];
+        if setup.resources().dependencies.iter().all(|own| own.protocol != Protocol::Registry) {
+            variables.push(("SCHEMA_REGISTRY_URL", registry.clone()));
+        }
         let names =
             BOOTSTRAP_VARIABLES.into_iter().chain(application.bootstrap_variable.as_deref());
         variables.extend(names.map(|name| (name, bootstrap.clone())));
-        let variables =
-            variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        let command =
-            application.command.iter().map(|word| expand(&word.replace("{bootstrap}", &bootstrap)));
-        let launch = Launch {
-            command: command.collect::<io::Result<_>>()?,
-            variables,
-            ports,
-            seed,
-            first_report_delay: self.first_report_delay,
+        let shared = setup.variables(clock == Clock::Simulated);
+        let ca =
+            shared.iter().find(|(name, _)| name == "REHEARSAL_CA").map_or("", |(_, path)| path);
+        let fill = |text: &str| {
+            text.replace("{bootstrap}", &bootstrap)
+                .replace("{registry}", &registry)
+                .replace("{ca}", ca)
         };
-        Process::spawn(launch, sandbox)
+        variables.extend(shared.iter().map(|(name, value)| (name.as_str(), fill(value))));
+        let command = application.command.iter().map(|word| expand(&fill(word)));
+        let launch = Launch {
+            command: command.collect::<Result<_, _>>()?,
+            variables: variables
+                .into_iter()
+                .map(|(name, value)| (name.to_owned(), value))
+                .collect(),
+            ports,
+            seed: cx.rng("process").next_u64(),
+            first_report_delay: self.first_report_delay,
+            on_file_change: self.file_observer(),
+        };
+        let sandbox = setup.resources().sandbox.clone();
+        let cache = setup.process_cache.borrow().clone();
+        Ok(CachedProcess::spawn(launch, sandbox, cache, cx.now(), cx.wall_time())?)
     }
 
-    fn give_up(&self, problem: String, cx: &mut Cx<'_>) {
-        let problem = self.config.secrets.mask(problem);
-        cx.exit(1, &problem);
-        self.config.journal.borrow_mut().problem.get_or_insert(problem);
+    fn file_observer(&self) -> FileObserver {
+        let setup = self.setup.clone();
+        let index = self.index;
+        Box::new(move |verb: &str, path: &Path| {
+            let file = ids::generalize(&path.file_name()?.to_string_lossy());
+            let mut journal = setup.journal.borrow_mut();
+            journal.has_other_storage = true;
+            let now = journal.now;
+            Some(
+                match journal.add_call(
+                    index,
+                    FILES,
+                    &format!("{FILES}: {verb} {file}"),
+                    &[],
+                    now,
+                )? {
+                    CallAction::KillBefore => FileFault::CrashBefore,
+                    CallAction::KillAfter | CallAction::LoseResponse => FileFault::CrashAfter,
+                    CallAction::Hang => FileFault::Hang(HANG_TIME),
+                    CallAction::Fail | CallAction::Outage => FileFault::Fail,
+                },
+            )
+        })
     }
 
-    fn process(&mut self) -> &mut Process {
-        self.process.as_mut().expect("a node without a process has exited")
+    fn push(&mut self, input: ProcessInput) {
+        if let Some(process) = &mut self.process {
+            process.push(input);
+        }
     }
 
-    fn socket_of(&self, conn: Conn) -> Option<Socket> {
-        self.connections
-            .iter()
-            .find(|(_, connection)| connection.conn == conn)
-            .map(|(socket, _)| *socket)
+    fn send(&mut self, socket: Socket, bytes: Vec<u8>) {
+        let bytes = match self.tls_sessions.get_mut(&socket) {
+            Some(session) => session.encrypt(&bytes),
+            None => bytes.into(),
+        };
+        if !bytes.is_empty() {
+            self.push(ProcessInput::Send(socket, bytes));
+        }
+    }
+
+    fn close(&mut self, socket: Socket) {
+        self.remove(socket);
+        self.push(ProcessInput::Close(socket));
+    }
+
+    fn remove(&mut self, socket: Socket) {
+        self.tls_sessions.remove(&socket);
+        match self.peers.remove(&socket) {
+            Some(Peer::Report { request, .. }) => {
+                let mut words = request.path.splitn(3, '/').skip(1);
+                let status = if self.report(words.next().zip(words.next())) { 200 } else { 404 };
+                self.send(
+                    socket,
+                    http::respond(&HttpRequest { closes: true, ..request }, status, ""),
+                );
+            }
+            Some(Peer::HttpClient { id, received }) => {
+                self.setup
+                    .http_load
+                    .borrow_mut()
+                    .finish(id, HttpResponse::parse(&received, "", true));
+            }
+            _ => {}
+        }
     }
 
     fn apply(&mut self, effect: Effect, cx: &mut Cx<'_>) {
+        let setup = self.setup.clone();
         match effect {
-            Effect::Connected { socket, port_index } => {
-                let Some(address) = self.config.brokers.get(port_index) else {
-                    self.http_requests.insert(socket, Vec::new());
-                    return;
-                };
-                let connection = Connection {
-                    conn: cx.connect(address),
-                    is_open: false,
-                    requests: FrameDecoder::new(REQUEST_BYTES_MAX),
-                    responses: FrameDecoder::new(i32::MAX as usize),
-                    in_flight: VecDeque::new(),
-                };
-                self.connections.insert(socket, connection);
-            }
-            Effect::Sent { socket, bytes } => match self.connections.get_mut(&socket) {
-                Some(connection) => {
-                    connection.requests.push(&bytes);
-                    self.forward_requests(socket, cx);
+            Effect::Connected { socket, address } => {
+                let mut dependencies = setup.resources().dependencies.iter();
+                if let Some(dependency) = dependencies.find(|known| known.address == address) {
+                    return self.connect_to_dependency(socket, dependency.clone(), &[]);
                 }
-                None => self.receive_http(socket, &bytes),
-            },
+                let is_own = self.port_index(&address).is_some();
+                let deadline =
+                    if is_own { Instant::NEVER } else { self.now + IDENTIFICATION_TIMEOUT };
+                self.peers.insert(socket, Peer::Unknown { address, sent: Vec::new(), deadline });
+            }
+            Effect::Sent { socket, bytes } => self.receive(socket, bytes, cx),
             Effect::Closed { socket } => {
-                self.http_requests.remove(&socket);
-                self.release_report_if(|report| report.socket == socket);
-                if let Some(connection) = self.connections.remove(&socket) {
-                    cx.close(connection.conn);
+                self.poll_peer(socket);
+                match self.peers.get(&socket) {
+                    Some(Peer::Broker(connection)) => cx.close(connection.conn),
+                    Some(Peer::Unknown { sent, .. }) if !sent.is_empty() => self.refuse(socket, ""),
+                    _ => {}
                 }
+                self.remove(socket);
             }
+            Effect::Listening { port } => {
+                setup.journal.borrow_mut().listening_since.entry(port).or_insert(self.now);
+                let input =
+                    setup.application.http_input.as_ref().and_then(|text| text.parse().ok());
+                let input = input.filter(|input: &HttpInput| input.port == port);
+                self.http_input = input.or(self.http_input.take());
+            }
+            Effect::DroppedDatagram { port } => {
+                setup.journal.borrow_mut().dropped_udp_ports.insert(port);
+            }
+            Effect::SignalNotForwarded => setup.journal.borrow_mut().has_missed_sigterm = true,
             Effect::Printed(line) => {
-                if !self.record_line(&line) && self.lines_shown_until < self.now + LINE_BURST {
+                if let Some(line) = self.record_line(&line)
+                    && self.lines_shown_until < self.now + LINE_BURST
+                {
                     self.lines_shown_until = self.lines_shown_until.max(self.now) + LINE_INTERVAL;
-                    let line = self.config.secrets.mask(line);
                     cx.emit(NodeEvent::Guest(format!("prints: {line}")));
                 }
             }
+            Effect::Exited { code: KILLED_EXIT_CODE }
+                if setup.journal.borrow().has_fault_in(self.index) =>
+            {
+                self.killed_at = Some(self.now);
+            }
             Effect::Exited { code } => {
-                self.config.journal.borrow_mut().processes[self.index].exit =
-                    Some((self.now, code));
-                cx.exit(code, "the program has ended");
+                setup.journal.borrow_mut().processes[self.index].exit = Some((self.now, code));
             }
             Effect::Escaped(how) => {
-                self.config.journal.borrow_mut().has_escaped = true;
-                self.give_up(how, cx);
+                setup.journal.borrow_mut().has_escaped = true;
+                setup.give_up(how);
             }
         }
     }
 
-    fn forward_requests(&mut self, socket: Socket, cx: &mut Cx<'_>) {
-        while let Some(connection) =
-            self.connections.get_mut(&socket).filter(|connection| connection.is_open)
-        {
-            let frame = match connection.requests.next_frame() {
-                Ok(Some(frame)) => frame,
-                Ok(None) => return,
-                Err(_) => return self.give_up(NOT_PLAINTEXT.to_owned(), cx),
+    fn port_index(&self, address: &str) -> Option<usize> {
+        let port: u16 = address.rsplit_once(':')?.1.parse().ok()?;
+        self.ports.iter().position(|own| *own == port)
+    }
+
+    fn connect_to_dependency(&mut self, socket: Socket, dependency: Dependency, sent: &[u8]) {
+        let mut connection = DependencyConnection::new(self.setup.clone(), self.index, dependency);
+        connection.sent.extend_from_slice(sent);
+        self.peers.insert(socket, Peer::Dependency(connection.into()));
+    }
+
+    fn receive(&mut self, socket: Socket, mut bytes: Bytes, cx: &mut Cx<'_>) {
+        if let Some(session) = self.tls_sessions.get_mut(&socket) {
+            match session.decrypt(&bytes) {
+                Ok(plaintext) => bytes = plaintext,
+                Err(error) => return self.refuse(socket, &format!(" (TLS: {error})")),
+            }
+            self.send(socket, Vec::new());
+        }
+        match self.peers.get_mut(&socket) {
+            Some(Peer::Unknown { address, sent, .. }) => {
+                sent.extend_from_slice(&bytes);
+                let address = address.clone();
+                let sent = std::mem::take(sent);
+                self.identify(socket, address, sent, cx);
+            }
+            Some(Peer::Broker(connection)) => {
+                connection.requests.push(&bytes);
+                match connection.forward_requests(&self.setup, &mut self.reader, cx) {
+                    Ok(responses) => self.send(socket, responses),
+                    Err(problem) => self.setup.give_up(problem),
+                }
+            }
+            Some(Peer::Dependency(connection)) => connection.sent.extend_from_slice(&bytes),
+            Some(Peer::HttpClient { received, .. }) => {
+                received.extend_from_slice(&bytes);
+                if HttpResponse::parse(received, "", false).is_some() {
+                    self.close(socket);
+                }
+            }
+            Some(Peer::Report { .. }) | None => {}
+        }
+    }
+
+    /// Replaces a [`Peer::Unknown`], or returns `sent` to it if more bytes are needed.
+    fn identify(&mut self, socket: Socket, address: String, sent: Vec<u8>, cx: &mut Cx<'_>) {
+        let setup = self.setup.clone();
+        let brokers = setup.brokers.len();
+        let port_index = self.port_index(&address);
+        let host = address.rsplit_once(':').unwrap_or_default().0;
+        let has_tls = self.tls_sessions.contains_key(&socket);
+        if sent.first() == Some(&TLS_HANDSHAKE) && !has_tls {
+            let tls = setup.resources().security.tls.as_ref();
+            let Some(session) = tls.and_then(|accept| accept(host)) else {
+                return self.refuse(socket, " (TLS; if this is Kafka, add --tls)");
             };
-            let mut bytes = frames::with_length_prefix(&frame);
-            if let Some(mut request) = frames::decode_request(&frame) {
-                match (&mut request.body, self.config.application.session_timeout) {
-                    (Request::SaslHandshake(_), _) => {
-                        return self.give_up(NOT_PLAINTEXT.to_owned(), cx);
-                    }
-                    (Request::JoinGroup(body), Some(timeout)) => {
-                        body.session_timeout_ms =
-                            timeout.as_millis().try_into().unwrap_or(i32::MAX);
-                        let client = request.client_id.as_deref().unwrap_or_default();
-                        let id = request.correlation_id;
-                        bytes =
-                            kafka_wire::encode_request(&request.body, request.version, id, client);
-                    }
-                    _ => {}
+            self.tls_sessions.insert(socket, session);
+            return self.receive(socket, sent.into(), cx);
+        }
+        match (is_kafka(&sent), HttpRequest::parse(&sent)) {
+            (Some(true), _) => {
+                let broker = port_index.filter(|index| *index < brokers).unwrap_or_else(|| {
+                    setup.journal.borrow_mut().redirected.insert(address.clone());
+                    self.redirections += 1;
+                    self.redirections % brokers
+                });
+                let host = if has_tls { host } else { LOOPBACK };
+                let conn = cx.connect(&setup.brokers[broker]);
+                let mut connection = KafkaConnection::new(conn, host.to_owned(), &setup);
+                connection.requests.push(&sent.into());
+                self.peers.insert(socket, Peer::Broker(connection.into()));
+            }
+            (_, Ok(Some(request))) if port_index == Some(brokers) => {
+                setup.journal.borrow_mut().client.reports_by_http = true;
+                let due = self.now + self.first_report_delay.take().unwrap_or_default();
+                self.peers.insert(socket, Peer::Report { request, due });
+            }
+            (_, Ok(Some(request))) => {
+                let is_known = setup.journal.borrow().redirected.contains(&address);
+                if port_index.is_none() && !is_known && !Registry::serves(&request.path) {
+                    return self.refuse(socket, " (HTTP)");
                 }
-                let call =
-                    self.reader.request(request, &mut self.config.journal.borrow_mut(), self.now);
-                if frames::expects_response(&call.request.body) {
-                    connection.in_flight.push_back(call);
+                if port_index.is_none() {
+                    setup.journal.borrow_mut().redirected.insert(address.clone());
+                }
+                let server = Server::Stub(String::new());
+                let registry = Dependency { protocol: Protocol::Registry, address, server };
+                self.connect_to_dependency(socket, registry, &sent);
+            }
+            (Some(false), Err(_)) => self.refuse(socket, ""),
+            (None, _) | (_, Ok(None)) => {
+                if let Some(Peer::Unknown { sent: buffer, .. }) = self.peers.get_mut(&socket) {
+                    *buffer = sent;
                 }
             }
-            cx.send(connection.conn, bytes);
         }
     }
 
-    fn forward_responses(&mut self, socket: Socket) {
-        while let Some(connection) = self.connections.get_mut(&socket)
-            && let Ok(Some(frame)) = connection.responses.next_frame()
-        {
-            let id = kafka_wire::correlation_id(&frame);
-            let mut bytes = frames::with_length_prefix(&frame);
-            if let Some(call) =
-                connection.in_flight.pop_front_if(|call| Some(call.request.correlation_id) == id)
-                && let Some(mut response) = frames::decode_response(&frame, &call.request)
-            {
-                if self.replace_addresses(&mut response) {
-                    bytes = frames::encode_response(&response, &call.request);
-                }
-                self.reader.response(
-                    call,
-                    &response,
-                    &mut self.config.journal.borrow_mut(),
-                    self.now,
-                );
-            }
-            self.process().send(socket, &bytes);
+    fn refuse(&mut self, socket: Socket, detail: &str) {
+        if let Some(Peer::Unknown { address, .. }) = self.peers.get(&socket) {
+            self.setup.journal.borrow_mut().refused.insert(address.clone(), detail.to_owned());
         }
+        self.close(socket);
     }
 
-    /// Rewrites broker addresses to loopback ports, and returns whether the response had any. An
-    /// unknown address must never be passed through: with imported production files, it could point
-    /// at the real cluster.
-    fn replace_addresses(&self, response: &mut Response) -> bool {
-        let mut addresses = addresses_in(response);
-        addresses.retain(|(host, _)| !host.is_empty());
-        for (host, port) in &mut addresses {
-            let address = format!("{host}:{port}");
-            let broker = self.config.brokers.iter().position(|known| *known == address);
-            if broker.is_none() {
-                let problem = format!(
-                    "was directed to {address}, which is not the client address of any broker"
-                );
-                self.config.journal.borrow_mut().problem.get_or_insert(problem);
-            }
-            **host = LOOPBACK.into();
-            **port = self.ports[broker.unwrap_or(0)].into();
-        }
-        !addresses.is_empty()
+    fn is_killed(&self) -> bool {
+        self.killed_at.is_some_and(|at| at <= self.now)
     }
 
-    /// Records a line of output, and returns whether it is a `rehearsal:` report. A logger may have
-    /// added text around the report.
-    fn record_line(&self, line: &str) -> bool {
-        let mut words = line.split_once("rehearsal: ").unwrap_or_default().1.split([' ', '"']);
-        let is_report = self.report(words.next(), words.next());
-        if !is_report {
-            let line = self.config.secrets.mask(line.to_owned());
-            self.config.journal.borrow_mut().print(self.index, line, self.now);
-        }
-        is_report
-    }
-
-    fn report(&self, word: Option<&str>, id: Option<&str>) -> bool {
-        let application = &self.config.application;
-        let id = id.and_then(|id| ids::normalize(id, application));
-        let (Some(word), Some(id)) = (word, id) else { return false };
-        // If the application has an output topic, a `done` report is no substitute for a record in
-        // that topic.
-        if word == "done" && application.output.is_some() {
-            return false;
-        }
-        self.config.journal.borrow_mut().report(self.index, word, &id, self.now)
-    }
-
-    /// Handles an HTTP report such as `POST /done/17`. The client is responsible for closing the
-    /// connection.
-    fn receive_http(&mut self, socket: Socket, bytes: &Bytes) {
-        let Some(mut received) = self.http_requests.remove(&socket) else { return };
-        received.extend_from_slice(bytes);
-        let mut headers = [httparse::EMPTY_HEADER; 64];
-        let mut request = httparse::Request::new(&mut headers);
-        if request.parse(&received).is_ok_and(|status| status.is_partial()) {
-            self.http_requests.insert(socket, received);
+    fn poll_peer(&mut self, socket: Socket) {
+        if self.is_killed() {
             return;
         }
-        let path = request.path.unwrap_or_default().to_owned();
-        self.config.journal.borrow_mut().client.reports_by_http = true;
-        match self.first_report_delay.take() {
-            Some(delay) => {
-                self.delayed_report = Some(DelayedReport { socket, path, due: self.now + delay })
+        match self.peers.get_mut(&socket) {
+            Some(Peer::Unknown { deadline, .. }) if *deadline <= self.now => {
+                self.refuse(socket, "")
             }
-            None => self.respond_to_http(socket, &path),
+            Some(Peer::Report { due, .. }) if *due <= self.now => self.close(socket),
+            Some(Peer::Dependency(connection)) => {
+                let reaction = connection.poll(self.now);
+                self.killed_at = self.killed_at.or(reaction.kills_at);
+                self.send(socket, reaction.bytes);
+                if reaction.closes {
+                    self.close(socket);
+                }
+            }
+            _ => {}
         }
     }
 
-    fn release_report_if(&mut self, condition: impl FnOnce(&mut DelayedReport) -> bool) {
-        if let Some(report) = self.delayed_report.take_if(condition) {
-            self.respond_to_http(report.socket, &report.path);
+    fn poll_peers(&mut self) {
+        let others = self.peers.iter().filter(|(_, peer)| !matches!(peer, Peer::Broker(_)));
+        for socket in Vec::from_iter(others.map(|(socket, _)| *socket)) {
+            self.poll_peer(socket);
         }
     }
 
-    fn respond_to_http(&mut self, socket: Socket, path: &str) {
-        let mut words = path.splitn(3, '/').skip(1);
-        let status =
-            if self.report(words.next(), words.next()) { "200 OK" } else { "404 Not Found" };
-        let response =
-            format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
-        self.process().send(socket, response.as_bytes());
+    fn open_input_requests(&self) -> usize {
+        self.peers.range(Socket(FIRST_INPUT_SOCKET)..).count()
     }
-}
 
-fn addresses_in(response: &mut Response) -> Vec<(&mut StrBytes, &mut i32)> {
-    let endpoints = match response {
-        Response::Metadata(body) => {
-            return body
-                .brokers
-                .iter_mut()
-                .map(|broker| (&mut broker.host, &mut broker.port))
-                .collect();
+    fn send_http_input(&mut self) {
+        let Some(input) = &self.http_input else { return };
+        let id = self.setup.http_load.borrow_mut().take(self.open_input_requests(), self.now);
+        let Some(id) = id else { return };
+        self.setup.journal.borrow_mut().add_input(id);
+        let request = http_input::encode(input, &self.setup.resources().source, id);
+        let socket = Socket(FIRST_INPUT_SOCKET + id);
+        self.push(ProcessInput::Connect(socket, input.port));
+        self.peers.insert(socket, Peer::HttpClient { id, received: Vec::new() });
+        match request {
+            Ok(bytes) => self.send(socket, bytes),
+            Err(error) => self.setup.give_up(format!("has an invalid `http-input`: {error}")),
         }
-        Response::DescribeCluster(body) => {
-            return body
-                .brokers
-                .iter_mut()
-                .map(|broker| (&mut broker.host, &mut broker.port))
-                .collect();
+    }
+
+    /// Records a line of output. Returns the line for display, unless it is a report.
+    fn record_line(&self, line: &str) -> Option<String> {
+        let line = without_colours(line);
+        if self.report(parse_report(&line)) {
+            return None;
         }
-        Response::FindCoordinator(body) => {
-            let listed = body.coordinators.iter_mut().map(|node| (&mut node.host, &mut node.port));
-            return listed.chain([(&mut body.host, &mut body.port)]).collect();
+        let line = self.setup.secrets.mask(line);
+        self.setup.journal.borrow_mut().print(self.index, line.clone(), self.now);
+        Some(line)
+    }
+
+    fn report(&self, keyword_and_id: Option<(&str, &str)>) -> bool {
+        let Some((keyword, id)) = keyword_and_id else { return false };
+        // If the application has an output topic, a `done` report is no substitute for a record in
+        // that topic.
+        if keyword == "done" && self.setup.application.output.is_some() {
+            return false;
         }
-        Response::Produce(body) => &mut body.node_endpoints,
-        Response::Fetch(body) => &mut body.node_endpoints,
-        _ => return Vec::new(),
-    };
-    endpoints.iter_mut().map(|endpoint| (&mut endpoint.host, &mut endpoint.port)).collect()
+        self.setup.journal.borrow_mut().report(self.index, keyword, id, self.now)
+    }
+
+    fn handle_broker_input(&mut self, conn: Conn, input: &Input, cx: &mut Cx<'_>) {
+        let found = self.peers.iter_mut().find_map(|(socket, peer)| match peer {
+            Peer::Broker(connection) if connection.conn == conn => Some((*socket, connection)),
+            _ => None,
+        });
+        let Some((socket, connection)) = found else { return };
+        match input {
+            Input::Opened { .. } => {
+                connection.is_open = true;
+                self.receive(socket, Bytes::new(), cx);
+            }
+            Input::Received { bytes, .. } => {
+                let Self { ports, setup, reader, .. } = self;
+                let responses = connection.forward_responses(bytes, ports, setup, reader, self.now);
+                self.send(socket, responses);
+            }
+            _ => self.close(socket),
+        }
+    }
+
+    fn run_process(&mut self, cx: &mut Cx<'_>) {
+        if self.starts_at.take_if(|at| *at <= self.now).is_some() {
+            match self.start(cx) {
+                Ok(process) => self.process = Some(process),
+                Err(error) => {
+                    let program = &self.setup.application.command[0];
+                    self.setup.give_up(format!("cannot be started with `{program}`: {error}"));
+                }
+            }
+        }
+        self.poll_peers();
+        if self.is_killed() {
+            return;
+        }
+        self.send_http_input();
+        let effects = self.process.as_mut().map(|process| process.run(cx.now(), cx.wall_time()));
+        if let Some(effects) = effects.filter(|effects| !effects.is_empty()) {
+            effects.into_iter().for_each(|effect| self.apply(effect, cx));
+            self.poll_peers();
+        }
+    }
 }
 
 impl Machine for Bridge {
@@ -418,48 +529,68 @@ impl Machine for Bridge {
     type View = ();
 
     fn handle(&mut self, input: Input, cx: &mut Cx<'_>) {
+        let setup = self.setup.clone();
         self.now = cx.now();
+        setup.journal.borrow_mut().now = self.now;
+        let had_fault = setup.journal.borrow().injected.is_some();
+        let application = &setup.application;
         match input {
-            Input::Booted => match self.start(cx.rng("process").next_u64()) {
-                Ok(process) => self.process = Some(process),
-                Err(error) => {
-                    let program = &self.config.application.command[0];
-                    return self
-                        .give_up(format!("cannot be started with `{program}`: {error}"), cx);
-                }
-            },
-            Input::Opened { conn, .. } => {
-                let Some(socket) = self.socket_of(conn) else { return };
-                self.connections.entry(socket).and_modify(|connection| connection.is_open = true);
-                self.forward_requests(socket, cx);
+            // A production cluster has its group coordinators ready, so trigger their creation.
+            Input::Booted
+                if application.input.is_some() && self.index < application.instances as usize =>
+            {
+                self.starts_at = Some(self.now + COORDINATOR_SETUP_TIME);
+                cx.connect(&setup.brokers[0]);
             }
-            Input::Received { conn, bytes } => {
-                let Some(socket) = self.socket_of(conn) else { return };
-                self.connections
-                    .entry(socket)
-                    .and_modify(|connection| connection.responses.push(&bytes));
-                self.forward_responses(socket);
+            Input::Booted => self.starts_at = Some(self.now),
+            Input::Opened { conn, .. } if self.starts_at.is_some() => {
+                let request = FindCoordinatorRequest::default().with_key("rehearsal".into());
+                cx.send(conn, kafka_wire::encode_request(&request.into(), 1, 0, "rehearsal"));
             }
-            Input::Closed { conn, .. } => {
-                let Some(socket) = self.socket_of(conn) else { return };
-                self.connections.remove(&socket);
-                self.process().close(socket);
+            Input::Opened { conn, .. }
+            | Input::Received { conn, .. }
+            | Input::Closed { conn, .. } => {
+                self.handle_broker_input(conn, &input, cx);
             }
             Input::Stop => {
-                self.config.journal.borrow_mut().processes[self.index].got_sigterm = true;
-                self.process().terminate();
+                setup.journal.borrow_mut().processes[self.index].got_sigterm = true;
+                if self.process.is_none() {
+                    return cx.exit(0, "the program has not started yet");
+                }
+                self.push(ProcessInput::Terminate);
             }
             _ => {}
         }
-        self.release_report_if(|report| report.due <= cx.now());
-        for effect in self.process().run(cx.now(), cx.wall_time()) {
-            self.apply(effect, cx);
+        if setup.journal.borrow().problem.is_none() {
+            self.run_process(cx);
+        }
+        let journal = setup.journal.borrow();
+        if let Some(injected) = journal.injected.as_ref().filter(|_| !had_fault) {
+            cx.emit(NodeEvent::Guest(format!("fault: {}", injected.fault)));
+        }
+        if let Some(problem) = &journal.problem {
+            cx.exit(1, problem);
+        } else if let Some((_, code)) = journal.processes[self.index].exit {
+            cx.exit(code, "the program has ended");
+        } else if self.is_killed() {
+            cx.exit(KILLED_EXIT_CODE, "the program was killed");
         }
     }
 
     fn wake_at(&self) -> Option<Instant> {
-        let report_due = self.delayed_report.as_ref().map(|report| report.due);
-        Instant::earliest([self.process.as_ref()?.wake_at(), report_due])
+        let peers = self.peers.values().map(|peer| match peer {
+            Peer::Unknown { deadline: at, .. } | Peer::Report { due: at, .. } => Some(*at),
+            Peer::Dependency(connection) => connection.wake_at(),
+            Peer::Broker(_) | Peer::HttpClient { .. } => None,
+        });
+        let next_input = self.http_input.as_ref().map(|_| {
+            let next_at = self.setup.http_load.borrow().next_at(self.open_input_requests());
+            next_at.unwrap_or(self.now + HTTP_INPUT_INTERVAL)
+        });
+        let process = self.process.as_ref().and_then(CachedProcess::wake_at);
+        let times = peers.chain([self.starts_at, self.killed_at, next_input, process]).flatten();
+        let earliest = times.min().filter(|at| *at != Instant::NEVER)?;
+        Some(earliest.max(self.now + Duration::from_micros(1)))
     }
 
     fn view(&self) {}
@@ -467,10 +598,12 @@ impl Machine for Bridge {
 
 impl Drop for Bridge {
     fn drop(&mut self) {
-        self.release_report_if(|_| true);
-        for line in self.process.as_mut().map(Process::kill).unwrap_or_default() {
+        for line in self.process.take().map(CachedProcess::kill).unwrap_or_default() {
             self.record_line(&line);
         }
-        self.config.journal.borrow_mut().processes[self.index].ended_at = Some(self.now);
+        while let Some((&socket, _)) = self.peers.first_key_value() {
+            self.remove(socket);
+        }
+        self.setup.journal.borrow_mut().processes[self.index].ended_at = Some(self.now);
     }
 }

@@ -1,61 +1,121 @@
-//! Extracts the input record id from a record that the application produced.
+//! The ids of input records, and how they are recognised in results.
+//!
+//! An id is a seven-digit number that is unlikely to occur by chance. A result can therefore be
+//! traced to its input without knowing the result's format.
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use kafka_wire::record_batch::{self, Record, RecordBatchHeader};
-use scenario::application::{Application, IdLocation};
+use kafka_wire::record_batch::{self, Record};
+use scenario::application::IdLocation;
 use serde_json::Value;
 
-/// Input records are numbered, so `invoice-0017` refers to input 17. Without an input topic, any
-/// text is an id.
-pub fn normalize(text: &str, application: &Application) -> Option<String> {
-    if application.input.is_none() {
-        return Some(text.trim().to_owned());
-    }
-    let digits =
-        text.rsplit(|letter: char| !letter.is_ascii_digit()).find(|digits| !digits.is_empty())?;
-    Some(digits.parse::<u64>().ok()?.to_string())
+/// The id of the first input record.
+pub const FIRST: u64 = 7_100_001;
+const DIGITS: usize = 7;
+
+/// Returns the bytes as a string, unless they look like a binary format.
+pub fn as_text(bytes: &[u8]) -> Option<&str> {
+    let is_printable = |byte: &u8| *byte >= b' ' || b"\t\n\r".contains(byte);
+    str::from_utf8(bytes).ok().filter(|_| bytes.iter().all(is_printable))
 }
 
-/// Returns the id of each record in a batch of results. For a record without an id, the error
-/// describes its key and value.
-pub fn of_batch(batch: &Bytes, application: &Application) -> Vec<Result<String, String>> {
-    let mut ids = Vec::new();
-    let read = RecordBatchHeader::read(batch).and_then(|header| {
-        record_batch::visit_records(&header, batch, &mut |_, record, bytes| {
-            let text = locate(record, bytes, &application.id_location);
-            let id = text.and_then(|text| normalize(&text, application));
-            ids.push(id.ok_or_else(|| describe(record)));
-        })
-    });
-    ids.extend(read.err().map(|error| Err(error.to_string())));
+/// Finds the ids up to `last`. In binary data, an id may also be a varint (Protobuf), a zigzag
+/// varint (Avro) or a fixed-size integer.
+pub fn find(bytes: &[u8], last: u64) -> BTreeSet<u64> {
+    let is_binary = as_text(bytes).is_none();
+    let mut ids = BTreeSet::new();
+    let mut add = |number: u64| {
+        if (FIRST..=last).contains(&number) {
+            ids.insert(number);
+        }
+    };
+    for run in bytes.split(|byte| !byte.is_ascii_digit()).filter(|run| run.len() >= DIGITS) {
+        let digits = &run[run.iter().take_while(|digit| **digit == b'0').count()..];
+        // In binary data, an adjacent length or tag may look like a digit.
+        if digits.len() == DIGITS || is_binary && digits.len() <= DIGITS + 2 {
+            for window in digits.windows(DIGITS) {
+                add(window.iter().fold(0, |sum, digit| sum * 10 + u64::from(digit - b'0')));
+            }
+        }
+    }
+    for &[a, b, c, d] in bytes.array_windows().take_while(|_| is_binary) {
+        if a == 0 || d == 0 {
+            add(u32::from_be_bytes([a, b, c, d]).into());
+            add(u32::from_le_bytes([a, b, c, d]).into());
+        } else if a & b & c >= 0x80 && d < 0x80 {
+            let varint = [d, c, b, a].iter().fold(0, |sum, byte| sum << 7 | u64::from(byte & 0x7f));
+            add(varint);
+            add(if varint % 2 == 0 { varint / 2 } else { 0 });
+        }
+    }
     ids
 }
 
-fn locate(record: &Record, bytes: &[u8], location: &IdLocation) -> Option<String> {
-    let field = match location {
-        IdLocation::Key => record.key.clone()?,
-        IdLocation::Value => record.value.clone()?,
-        IdLocation::Header(name) => record_batch::last_header(bytes, name)?,
+/// The part of a record that `match` selects. `raw` is the encoded record.
+pub fn locate(record: &Record, raw: &[u8], location: &IdLocation) -> Option<Bytes> {
+    match location {
+        IdLocation::Key => record.key.clone(),
+        IdLocation::Value => record.value.clone(),
+        IdLocation::Header(name) => {
+            let mut headers = record_batch::headers(raw)?.into_iter();
+            headers.rfind(|(key, _)| key == name).map(|(_, value)| value)
+        }
         IdLocation::JsonField(pointer) => {
             let value: Value = serde_json::from_slice(record.value.as_ref()?).ok()?;
-            return match value.pointer(pointer)? {
-                Value::String(text) => Some(text.clone()),
-                Value::Number(number) => Some(number.to_string().trim_end_matches(".0").to_owned()),
+            match value.pointer(pointer)? {
+                Value::String(text) => Some(text.clone().into()),
+                Value::Number(number) => {
+                    Some(number.to_string().trim_end_matches(".0").to_owned().into())
+                }
                 _ => None,
-            };
+            }
         }
-    };
-    // A big-endian number, as written by Java's `IntegerSerializer` or `LongSerializer`.
-    if matches!(field.len(), 4 | 8) && field[0] == 0 {
-        return Some(field.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)).to_string());
     }
-    String::from_utf8(field.into()).ok()
 }
 
-fn describe(record: &Record) -> String {
-    let start = |field: &Option<Bytes>| match field {
-        Some(bytes) => format!("`{}`", String::from_utf8_lossy(&bytes[..bytes.len().min(80)])),
-        None => "null".to_owned(),
-    };
-    format!("key {}, value {}", start(&record.key), start(&record.value))
+/// A readable form of a key or value.
+pub fn display(bytes: &[u8]) -> String {
+    // A big-endian number, as written by Java's `IntegerSerializer` or `LongSerializer`.
+    if matches!(bytes.len(), 4 | 8) && bytes[0] == 0 {
+        return bytes.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)).to_string();
+    }
+    as_text(bytes).map_or_else(|| bytes.escape_ascii().to_string(), |text| text.trim().to_owned())
+}
+
+/// Replaces each word that looks like an id with `#`, so that the names of similar calls are equal.
+/// A word such as `v2` is kept.
+pub fn generalize(name: &str) -> String {
+    let words = name.split_inclusive(['/', '.', ' ']).map(|part| {
+        let word = part.trim_end_matches(['/', '.', ' ']);
+        let digits = word.matches(|letter: char| letter.is_ascii_digit()).count();
+        if digits == 0
+            || digits == 1 && word.split(['-', '_']).all(|piece| piece.parse::<u8>().is_err())
+        {
+            return part.to_owned();
+        }
+        format!("#{}", &part[word.len()..])
+    });
+    words.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_is_found_in_any_encoding_but_not_inside_another_number() {
+        let found = |bytes: &[u8]| Vec::from_iter(find(bytes, 7_100_240));
+        for bytes in [
+            &b"invoice-7100017"[..],
+            b"00000000-0000-4000-8000-000007100017",
+            b"\x0e71000172",
+            b"\x08\xf1\xac\xb1\x03",
+            b"\xe2\xd9\xe2\x06",
+            &7_100_017_u64.to_be_bytes(),
+        ] {
+            assert_eq!(found(bytes), [7_100_017], "{bytes:?}");
+        }
+        assert!(found(b"17100017 71000170 7100241 17").is_empty());
+    }
 }

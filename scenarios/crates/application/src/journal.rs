@@ -1,16 +1,26 @@
 //! Records what the application's processes sent, received and printed. Evaluation happens in
 //! `verdict`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use kafka_wire::id::Offset;
-use machine::Instant;
+use machine::{Duration, Instant};
 use report::application::{ClientProfile, OutputLine};
 use report::time::duration;
+use scenario::application::Application;
+use scenario::application_io::{CallAction, CallFault};
 
 use crate::client_bugs::{ClientBug, ClientBugDetector};
+use crate::http::HttpRequest;
+use crate::ids;
+use crate::results::{ResultItem, Sink};
 
+/// The prefix of the names of file changes.
+pub(crate) const FILES: &str = "file";
+/// Long enough for two auto-commits.
+pub(crate) const HANG_TIME: Duration = Duration::from_secs(12);
+const OUTAGE_TIME: Duration = Duration::from_secs(60);
 /// The maximum number of output lines kept. The oldest are dropped first.
 const OUTPUT_LINES_MAX: usize = 5_000;
 
@@ -29,6 +39,40 @@ pub struct Journal {
     /// duplicates.
     pub last_result_at: Option<Instant>,
     pub last_new_result_at: Instant,
+    /// The last time that the application first fetched, mentioned or committed some input.
+    pub last_progress_at: Instant,
+    /// When the application was sent the final SIGTERM.
+    pub stopped_at: Option<Instant>,
+    /// The time of the current simulation step.
+    pub(crate) now: Instant,
+    /// The highest id of any input so far, or 0.
+    pub last_id: u64,
+    /// When the application first listened on each TCP port.
+    pub listening_since: BTreeMap<u16, Instant>,
+
+    /// The calls and file changes since the application started working.
+    pub calls: Vec<CallRecord>,
+    /// The fault to inject. The number counts the matching calls.
+    pending_fault: Option<(CallFault, u64)>,
+    pub injected: Option<InjectedFault>,
+    /// The index of the last call that contained each input id.
+    pub(crate) last_calls: BTreeMap<String, usize>,
+    /// The undeclared addresses that the application connected to, each with a description.
+    pub(crate) refused: BTreeMap<String, String>,
+    /// The addresses of other Kafka clusters and registries, which the simulation has replaced.
+    pub(crate) redirected: BTreeSet<String>,
+    pub(crate) dropped_udp_ports: BTreeSet<u16>,
+    pub(crate) rejected_apis: BTreeSet<String>,
+    /// Whether SIGTERM ended a wrapper process instead of reaching the application.
+    pub(crate) has_missed_sigterm: bool,
+    /// The topics besides the input that the application fetched from.
+    pub(crate) other_inputs: BTreeSet<String>,
+    /// The topics and HTTP calls that the application wrote to, but that are not verified.
+    pub(crate) unverified_sinks: BTreeSet<Sink>,
+    /// What the `results` commands printed before the application started.
+    pub(crate) initial_rows: Vec<ResultItem>,
+    /// The last body that was sent to each resource with PUT or DELETE, and the idempotency keys.
+    idempotent_calls: BTreeMap<String, Vec<u8>>,
 
     /// The number of distinct results that were acknowledged or reported as done.
     pub completed_results: u64,
@@ -37,8 +81,12 @@ pub struct Journal {
     pub(crate) results: BTreeMap<String, ResultRecord>,
     /// The keys of `results`, in the order in which the application first sent or reported them.
     pub(crate) ids_in_order: Vec<String>,
-    /// The ids reported with `rehearsal: done`.
-    pub(crate) effects: Vec<String>,
+    /// The results that a broker or an HTTP service has acknowledged, and the `done` reports.
+    pub acknowledged: Vec<ResultItem>,
+    /// The highest offset that the application has tried to commit for each input partition.
+    pub(crate) highest_commits: BTreeMap<i32, Offset>,
+    /// The process and the offset of the last fetch from each input partition.
+    pub(crate) last_fetches: BTreeMap<i32, (usize, Offset)>,
     /// The successful non-transactional offset commits for the input topic.
     pub(crate) commits: Vec<Commit>,
     /// The offset commits that got no response, and may have been applied.
@@ -48,13 +96,28 @@ pub struct Journal {
     /// The processes that have received each input batch, by partition and base offset.
     pub(crate) readers: BTreeMap<(i32, Offset), Vec<usize>>,
     pub(crate) has_asked_for_log_end: bool,
-    /// Whether the application wrote to a topic that is not verified.
-    pub(crate) has_other_output: bool,
+    /// Whether the application wrote to a file, a database or a topic that is not verified.
+    pub(crate) has_other_storage: bool,
     /// Whether the application sent offsets to a transaction without its group generation
     /// (KIP-447).
     pub(crate) has_unfenced_commit: bool,
     pub(crate) output: VecDeque<OutputLine>,
     pub(crate) printed_lines: u64,
+}
+
+pub struct CallRecord {
+    pub(crate) name: String,
+    pub(crate) process: usize,
+    pub at: Instant,
+    pub(crate) fault: Option<CallAction>,
+}
+
+pub struct InjectedFault {
+    pub(crate) fault: CallFault,
+    pub(crate) process: usize,
+    target: String,
+    pub at: Instant,
+    pub until: Instant,
 }
 
 #[derive(Default)]
@@ -79,6 +142,8 @@ pub(crate) struct ResultRecord {
     pub writes: Vec<Write>,
     /// The time at which the result was first acknowledged or reported as done.
     pub completed_at: Option<Instant>,
+    /// The sinks in which a result is complete.
+    sinks: BTreeSet<Sink>,
     /// The status that each process last reported for the result.
     pub claims: BTreeMap<usize, Claim>,
 }
@@ -90,6 +155,8 @@ pub(crate) struct Write {
     pub topic: Arc<str>,
     pub partition: i32,
     pub acks: i16,
+    /// The batch's sequence number, if the producer had already used it for other records.
+    pub reused_sequence: Option<i32>,
     pub state: WriteState,
 }
 
@@ -125,15 +192,94 @@ impl ProcessRecord {
 }
 
 impl Journal {
-    /// Whether nothing more is expected for this input: its result is complete, or was in flight
-    /// when its process ended.
-    pub fn is_settled(&self, id: &str) -> bool {
-        let Some(result) = self.results.get(id) else { return false };
-        let is_in_doubt = |write: &Write| {
-            self.processes[write.process].ended_at.is_some()
-                && matches!(write.state, WriteState::Unanswered | WriteState::InTransaction)
+    pub(crate) fn new(fault: Option<CallFault>) -> Self {
+        Self { pending_fault: fault.map(|fault| (fault, 0)), ..Self::default() }
+    }
+
+    /// Called before an input is sent.
+    pub fn add_input(&mut self, id: u64) {
+        self.last_id = self.last_id.max(id);
+    }
+
+    /// Records a call to the dependency `target`, and returns the fault to apply to it.
+    pub(crate) fn add_call(
+        &mut self,
+        process: usize,
+        target: &str,
+        name: &str,
+        request: &[u8],
+        now: Instant,
+    ) -> Option<CallAction> {
+        let has_started = self.last_id > 0 || !self.results.is_empty();
+        if !has_started || self.stopped_at.is_some() {
+            return None;
+        }
+        let mut action = None;
+        if let Some(InjectedFault { fault, target: failed, until, .. }) = &self.injected {
+            let is_down = fault.action == CallAction::Outage && failed == target && now < *until;
+            action = is_down.then_some(CallAction::Outage);
+        }
+        let is_due = |(fault, count): &mut (CallFault, u64)| {
+            *count += u64::from(fault.call == name);
+            *count >= fault.nth.max(1)
         };
-        result.completed_at.is_some() || result.writes.last().is_some_and(is_in_doubt)
+        if let Some((fault, _)) = self.pending_fault.take_if(is_due) {
+            action = Some(fault.action);
+            let until = match fault.action {
+                CallAction::Hang => now + HANG_TIME,
+                CallAction::Outage => now + OUTAGE_TIME,
+                _ => now,
+            };
+            self.injected =
+                Some(InjectedFault { fault, process, target: target.to_owned(), at: now, until });
+        }
+        for id in ids::find(request, self.last_id) {
+            if self.last_calls.insert(id.to_string(), self.calls.len()).is_none() {
+                self.last_progress_at = now;
+            }
+        }
+        self.calls.push(CallRecord { name: name.to_owned(), process, at: now, fault: action });
+        action
+    }
+
+    /// Whether the injected fault is in one of this process's calls.
+    pub(crate) fn has_fault_in(&self, process: usize) -> bool {
+        self.injected.as_ref().is_some_and(|injected| injected.process == process)
+    }
+
+    /// Records a successful HTTP call, unless it only reads or is an idempotent repetition.
+    pub(crate) fn add_http_result(
+        &mut self,
+        name: &str,
+        request: &HttpRequest,
+        application: &Application,
+        now: Instant,
+    ) {
+        let HttpRequest { method, path, body, idempotency_key, .. } = request;
+        let result = ResultItem::of_request(name, request, self.last_id);
+        if ["GET", "HEAD", "OPTIONS"].contains(&method.as_str())
+            || !application.has_input()
+            || !result.sink.is_verified(application)
+        {
+            self.unverified_sinks.insert(result.sink);
+            return;
+        }
+        let calls = &mut self.idempotent_calls;
+        let is_repetition = match idempotency_key {
+            Some(key) => calls.insert(format!("{name} {key}"), Vec::new()).is_some(),
+            None if method == "PUT" || method == "DELETE" => {
+                calls.insert(format!("{name} {path}"), body.clone()).as_ref() == Some(body)
+            }
+            None => false,
+        };
+        if !is_repetition {
+            self.complete(result, now);
+        }
+    }
+
+    /// Whether the application has held back a result until the final SIGTERM.
+    pub(crate) fn has_results_after_stop(&self) -> bool {
+        self.stopped_at.is_some_and(|at| self.last_new_result_at > at)
     }
 
     pub fn is_completed(&self, id: &str) -> bool {
@@ -159,13 +305,18 @@ impl Journal {
         })
     }
 
-    pub(crate) fn complete(&mut self, id: &str, now: Instant) {
+    pub(crate) fn complete(&mut self, result: ResultItem, now: Instant) {
         self.last_result_at = Some(now);
-        if !self.is_completed(id) {
-            self.result_mut(id).completed_at = Some(now);
-            self.completed_results += 1;
-            self.last_new_result_at = now;
+        for id in &result.ids {
+            self.completed_results += u64::from(!self.is_completed(id));
+            let record = self.result_mut(id);
+            record.completed_at.get_or_insert(now);
+            if record.sinks.insert(result.sink.clone()) {
+                self.last_new_result_at = now;
+                self.last_progress_at = now;
+            }
         }
+        self.acknowledged.push(result);
     }
 
     /// Records a `rehearsal: WORD ID` report. Returns whether `word` is a known keyword.
@@ -175,8 +326,8 @@ impl Journal {
             "sent" => Claim::Sent,
             "failed" => Claim::Failed,
             "done" => {
-                self.effects.push(id.to_owned());
-                self.complete(id, now);
+                self.client.has_reports = true;
+                self.complete(ResultItem::of_line(Sink::Reports, id, self.last_id), now);
                 return true;
             }
             _ => return false,

@@ -1,12 +1,14 @@
 //! Runs a user's application against the simulated cluster, and verifies its results.
 //!
 //! ```text
-//! process ◄─sockets─► Bridge ◄─simulated TCP─► brokers ──read back──┐
-//!                       └─ requests, responses, lines ─► Journal ─► verdict
+//!                       ┌─► dependencies ──────`results` command─────┐
+//! process ◄─sockets─► Bridge ◄─simulated TCP─► brokers ──read back──┤
+//!                       └─ requests, calls, lines ─► Journal ─► Observation ─► verdict
+//!                                         fault-free runs ─► Expected ─────────┘
 //! ```
 //!
-//! Losses and duplicates are determined from the logs that a client reads back at the end of the
-//! run. The journal explains their causes, and records what the application claimed to have done.
+//! Losses and duplicates are determined by comparing the final results with those of fault-free
+//! runs. The journal explains their causes, and records what the application claimed to have done.
 //!
 //! Unlike all other simulated nodes, the bridge is not a plain value, because it owns a process.
 //! For each input, it lets the process run and translates its socket calls into `cx.connect` and
@@ -14,13 +16,31 @@
 //! process, so the runner needs no second event loop. The journal is separate from the history, and
 //! no cluster invariant reads it.
 
+mod baseline;
 mod bridge;
 mod client_bugs;
+mod coverage;
+mod dependencies;
+mod http;
+mod http_input;
 mod ids;
+mod input;
 mod journal;
+mod kafka_connection;
+mod observation;
+mod output_lines;
 mod reasons;
+mod results;
+mod schemas;
+pub mod security;
+mod setup;
 pub mod verdict;
 mod wire;
 
-pub use bridge::{Bridge, BridgeConfig};
+pub use bridge::Bridge;
+pub use ids::FIRST as FIRST_INPUT_ID;
+pub use input::{InputSequence, check_samples};
 pub use journal::Journal;
+pub use observation::{BaselineInput, Expected, Observation};
+pub use process::ProcessCache;
+pub use setup::RunSetup;

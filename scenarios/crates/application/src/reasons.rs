@@ -1,11 +1,13 @@
 //! Uses the application's Kafka requests to infer why a record was lost, duplicated or reordered.
 
 use kafka_wire::error;
-use kafka_wire::id::Offset;
 use machine::{Duration, Instant};
 use report::style::{format_length, pluralize};
+use scenario::application_io::CallAction;
 
 use crate::journal::{Commit, Journal, ProcessRecord, Write, WriteState};
+use crate::observation::InputRecord;
+use crate::results::Sink;
 
 /// How long a producer is given to retry a failed write: several times `retry.backoff.max.ms`.
 const RETRY_TIME_MAX: Duration = Duration::from_secs(5);
@@ -13,15 +15,6 @@ const RETRY_TIME_MAX: Duration = Duration::from_secs(5);
 pub struct Reason {
     pub text: String,
     pub mitigation: Option<&'static str>,
-}
-
-/// A record of the input topic.
-pub struct InputRecord {
-    pub id: String,
-    pub partition: i32,
-    pub offset: Offset,
-    /// The base offset of the record's batch.
-    pub batch: Offset,
 }
 
 impl InputRecord {
@@ -65,9 +58,72 @@ pub fn first_commit_past<'j>(input: &InputRecord, journal: &'j Journal) -> Optio
     journal.commits.iter().find(|commit| input.is_before(commit))
 }
 
+/// Whether the last process to read the partition started after the record, and never received it.
+pub fn was_skipped(input: &InputRecord, journal: &Journal) -> bool {
+    let Some((process, position)) = journal.last_fetches.get(&input.partition) else {
+        return false;
+    };
+    let readers = journal.readers.get(&(input.partition, input.batch));
+    *position > input.offset && readers.is_none_or(|readers| !readers.contains(process))
+}
+
+fn writes_to<'j>(sink: Option<&Sink>, id: &str, journal: &'j Journal) -> Vec<&'j Write> {
+    let is_selected = |write: &&Write| sink.is_none_or(|sink| sink.to_string() == *write.topic);
+    journal.writes_of(id).iter().filter(is_selected).collect()
+}
+
+/// Explains a loss by the fault that was injected into a call. `commit` is the first one that was
+/// past the lost record.
+fn from_call_fault(id: &str, commit: Option<&Commit>, journal: &Journal) -> Option<Reason> {
+    let injected = journal.injected.as_ref()?;
+    let node = &journal.processes[injected.process].node;
+    let call = &injected.fault.call;
+    let at = time(injected.at);
+    let is_committed_by_victim = commit?.process == injected.process;
+    Some(match injected.fault.action {
+        CallAction::Fail | CallAction::Outage | CallAction::LoseResponse
+            if is_committed_by_victim && commit?.sent_at >= injected.at =>
+        {
+            reason(
+                format!(
+                    "`{call}` failed at {at}, but {node} committed past record {id} at {}",
+                    time(commit?.sent_at)
+                ),
+                "retry a failed call until it succeeds, or exit without committing the record",
+            )
+        }
+        _ if is_committed_by_victim => return None,
+        _ => reason(
+            format!(
+                "{node} was interrupted at `{call}` at {at}. Record {id} was delivered again, and \
+                 was committed without its result"
+            ),
+            "if the application deduplicates, store the marker and the result in one transaction",
+        ),
+    })
+}
+
+/// Explains why an HTTP request has no result.
+pub fn lost_request(id: &str, sink: Option<&Sink>, is_accepted: bool, journal: &Journal) -> Reason {
+    if !is_accepted {
+        return reason(
+            format!("request {id} did not succeed, but a part of its results was stored"),
+            "store all results in one transaction, and publish events from an outbox table",
+        );
+    }
+    from_writes(id, sink, journal).unwrap_or_else(|| {
+        reason(
+            format!(
+                "the service responded to request {id} with success, but its result was not stored"
+            ),
+            "respond only after the result is acknowledged, and with an error if that fails",
+        )
+    })
+}
+
 /// Explains why a result was lost, based on the attempts to write it.
-fn from_writes(id: &str, journal: &Journal) -> Option<Reason> {
-    let last = journal.writes_of(id).last()?;
+fn from_writes(id: &str, sink: Option<&Sink>, journal: &Journal) -> Option<Reason> {
+    let last = *writes_to(sink, id, journal).last()?;
     let node = &journal.processes[last.process].node;
     let sent = format!(
         "{node} sent record {id} to {}-{} at {}",
@@ -79,11 +135,19 @@ fn from_writes(id: &str, journal: &Journal) -> Option<Reason> {
         && journal.processes[last.process].ended_at > Some(last.at + RETRY_TIME_MAX);
     let has_continued = journal.results.values().flat_map(|result| &result.writes).any(|later| {
         later.process == last.process
+            && later.topic == last.topic
             && later.partition == last.partition
             && later.at > last.at
             && (had_time_to_retry || later.state == WriteState::Acknowledged)
     });
     Some(match last.state {
+        WriteState::Acknowledged if let Some(sequence) = last.reused_sequence => reason(
+            format!(
+                "{sent} with sequence number {sequence}, which its client library had already used \
+                 for other records. The broker discarded the batch as a duplicate"
+            ),
+            "upgrade the client library, or avoid concurrent sends to one partition",
+        ),
         WriteState::Acknowledged if last.acks == 0 => reason(
             format!("{sent} with acks=0, so it could not detect that the record was not stored"),
             "acks=all",
@@ -113,10 +177,15 @@ fn from_writes(id: &str, journal: &Journal) -> Option<Reason> {
     })
 }
 
-pub fn lost_result(lost: &[&InputRecord], topic: &str, journal: &Journal) -> Reason {
+pub fn lost_result(
+    lost: &[&InputRecord],
+    sink: Option<&Sink>,
+    topic: &str,
+    journal: &Journal,
+) -> Reason {
     let first = lost[0];
     let id = &first.id;
-    if let Some(reason) = from_writes(id, journal) {
+    if let Some(reason) = from_writes(id, sink, journal) {
         return reason;
     }
     let readers = journal.readers.get(&(first.partition, first.batch)).cloned().unwrap_or_default();
@@ -127,7 +196,10 @@ pub fn lost_result(lost: &[&InputRecord], topic: &str, journal: &Journal) -> Rea
     if journal.has_asked_for_log_end && !readers.contains(&successor) {
         let node = &journal.processes[successor].node;
         let text = format!("{node} started consuming at the log end, past record {id}");
-        return reason(text, "auto.offset.reset=earliest");
+        return reason(text, "resume from committed offsets, with auto.offset.reset=earliest");
+    }
+    if let Some(reason) = from_call_fault(id, commit, journal) {
+        return reason;
     }
     let Some(commit) = commit else {
         let text =
@@ -135,7 +207,8 @@ pub fn lost_result(lost: &[&InputRecord], topic: &str, journal: &Journal) -> Rea
         return Reason { text, mitigation: None };
     };
     let process = &journal.processes[commit.process];
-    let has_tried = journal.writes_of(id).iter().any(|write| write.process == commit.process);
+    let writes = writes_to(sink, id, journal);
+    let has_tried = writes.iter().any(|write| write.process == commit.process);
     if !has_tried && readers.first().is_some_and(|reader| *reader != commit.process) {
         let text = format!(
             "an earlier process read record {id} but neither finished nor committed it. {} wrote \
@@ -149,14 +222,29 @@ pub fn lost_result(lost: &[&InputRecord], topic: &str, journal: &Journal) -> Rea
              stored",
         );
     }
+    let stored = journal.last_calls.get(id).map(|index| &journal.calls[*index]);
+    if let (Some(Sink::Topic(output)), Some(call)) = (sink, stored)
+        && call.fault.is_none()
+    {
+        let node = &journal.processes[call.process].node;
+        return reason(
+            format!(
+                "{node} last used record {id} in `{}` at {}, and the offset was committed, but no \
+                 broker acknowledged its result in {output}",
+                call.name,
+                time(call.at)
+            ),
+            "commit the offset, or remove the outbox entry, only after the acknowledgement",
+        );
+    }
     let mut early = early_commit(commit, lost, topic, journal);
     if commit.process + 1 < journal.processes.len() {
         early.text += &exit_description(process);
-    } else if journal.writes_of(id).is_empty() {
+    } else if sink.is_none() && writes.is_empty() && stored.is_none() {
         early.text += &format!("; it never tried to write a result for record {id}");
         early.mitigation = Some(
             "commit only processed records. If the application skips such records intentionally, \
-             provide `samples` that all produce a result",
+             remove `one-result-per-input`",
         );
     }
     early
@@ -177,10 +265,10 @@ pub fn early_commit(
         time(sent_at),
         pluralize(covered.count() as u64, "earlier result was", "earlier results were"),
     );
-    if !journal.effects.is_empty() {
+    if journal.client.output_requests.is_empty() {
         return reason(
             text,
-            "disable auto-commit, and commit a record only after reporting it as done",
+            "disable auto-commit, and commit a record only after its result is stored",
         );
     }
     reason(
@@ -192,7 +280,16 @@ pub fn early_commit(
 
 /// Explains the loss of a record that `process` reported as sent.
 pub fn lost_record(id: &str, process: usize, journal: &Journal) -> Reason {
-    from_writes(id, journal).unwrap_or_else(|| {
+    if journal.has_missed_sigterm
+        && journal.processes[process].got_sigterm
+        && journal.writes_of(id).is_empty()
+    {
+        return reason(
+            format!("record {id} was still buffered when SIGTERM ended the application's wrapper"),
+            "start the application with `exec`, and flush the producer on SIGTERM",
+        );
+    }
+    from_writes(id, None, journal).unwrap_or_else(|| {
         let process = &journal.processes[process];
         let node = &process.node;
         reason(
@@ -229,13 +326,18 @@ fn commits_one_short(inputs: &[InputRecord], journal: &Journal) -> bool {
     })
 }
 
-pub fn duplicate(id: &str, inputs: &[InputRecord], journal: &Journal) -> Reason {
+pub fn duplicate(
+    id: &str,
+    sink: Option<&Sink>,
+    inputs: &[InputRecord],
+    journal: &Journal,
+) -> Reason {
     if let Some(reason) = retry(id, journal) {
         return reason;
     }
-    let writes = journal.writes_of(id);
-    let [first, .., last] = writes else {
-        let text = format!("the application reported record {id} as done more than once");
+    let [first, .., last] = writes_to(sink, id, journal)[..] else {
+        let text =
+            format!("the application processed record {id} again, and repeated its side effect");
         return reason(
             text,
             "store the id or offset atomically with the side effect, and skip duplicates",
@@ -341,6 +443,12 @@ pub fn no_progress(journal: &Journal) -> Reason {
         }
         _ => format!("{node} is running but makes no progress"),
     };
+    if let Some(injected) =
+        journal.injected.as_ref().filter(|own| own.process + 1 == journal.processes.len())
+    {
+        text += &format!(" after `{}` failed", injected.fault.call);
+        return reason(text, "reconnect and retry after a failed call, or exit with an error");
+    }
     if let Some((api, code)) = last.last_error {
         text += &format!("; its last error was {} in response to {api}", error::name(code));
     }

@@ -3,35 +3,46 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use invariants::InvariantDescription;
-use kafka_client::cluster_contents::{FetchedLog, Visibility};
-use kafka_wire::id::TopicPartition;
-use machine::SortedMap;
 use report::application::ApplicationReport;
-use report::style::{first_names, group_digits, pluralize};
+use report::style::{first_names, format_length, group_digits, pluralize};
 use scenario::application::Application;
 
-use crate::ids;
+use crate::baseline::{Change, Differences};
+use crate::coverage;
 use crate::journal::{Claim, Journal, WriteState};
-use crate::reasons::{self, InputRecord, Reason};
+use crate::observation::{Expected, InputRecord, Observation};
+use crate::reasons::{self, Reason};
+use crate::results::{ResultItem, Sink};
+use crate::setup::RunSetup;
 
 /// The advice for an application that cannot run on the simulated clock.
-pub const REAL_CLOCK_HINT: &str = "That is not allowed on the simulated clock. Make sure that \
-     the application reads its bootstrap servers from KAFKA_BOOTSTRAP_SERVERS, or name its own \
-     variable with --bootstrap-variable. `--clock real` (`clock = \"real\"` in a scenario) runs \
-     it without the sandbox, so it can reach any real cluster or database";
+pub const REAL_CLOCK_HINT: &str = "That is not supported on the simulated clock. `--clock real` \
+     (`clock = \"real\"` in a scenario) runs the application without containment, so it can reach \
+     any real cluster or database";
 
 pub const LOST: InvariantDescription = InvariantDescription {
     name: "result-lost",
-    rule: "The application produces a result for every input record.",
-    explanation: "A result is an output record that is visible to a read_committed consumer, or a \
-         `rehearsal: done ID` line. Without an input topic, the output must contain every record \
-         that the application reported as sent, or that a broker acknowledged.",
+    rule: "The application produces every result that it produces without faults.",
+    explanation: "A result is a record that is visible to a read_committed consumer, a successful \
+         HTTP call, a line that a `results` command prints, or a `rehearsal: done ID` line. A \
+         record in the dead-letter topic replaces the results of its input. Without an input, the \
+         output must contain every record that the application reported as sent, or that a broker \
+         acknowledged.",
+    exemptions: &[],
+    exempt_during: &[],
+};
+pub const CHANGED: InvariantDescription = InvariantDescription {
+    name: "result-changed",
+    rule: "The application's results have the same values as without faults.",
+    explanation: "Applies to the fields that are equal in two fault-free runs, and to the final \
+         values of aggregations. With at-least-once delivery, a change that duplicates could \
+         explain makes the run inconclusive.",
     exemptions: &[],
     exempt_during: &[],
 };
 pub const DUPLICATED: InvariantDescription = InvariantDescription {
     name: "result-duplicated",
-    rule: "The application produces at most one result per input record.",
+    rule: "The application produces no more results per input than without faults.",
     explanation: "Applies only if the application guarantees exactly-once processing.",
     exemptions: &[],
     exempt_during: &[],
@@ -58,7 +69,8 @@ pub const AT_RISK: InvariantDescription = InvariantDescription {
     rule: "The application commits an offset only after all earlier results are acknowledged.",
     explanation: "A crash after an early commit would lose those results. An early commit is \
          reported as a note instead of a failure if `allow-at-risk` is set, or if the \
-         application also writes to other topics, because it may have stored the records there.",
+         application also writes to files, a database or unverified topics, because it may have \
+         stored the records there.",
     exemptions: &[],
     exempt_during: &[],
 };
@@ -74,19 +86,21 @@ pub const RECOVERS: InvariantDescription = InvariantDescription {
     exempt_during: &[],
 };
 
-pub const INVARIANTS: [&InvariantDescription; 6] =
-    [&LOST, &DUPLICATED, &REORDERED, &ABORTED, &AT_RISK, &RECOVERS];
+pub const INVARIANTS: [&InvariantDescription; 7] =
+    [&LOST, &CHANGED, &DUPLICATED, &REORDERED, &ABORTED, &AT_RISK, &RECOVERS];
 
 /// The maximum number of ids listed in a message.
 const IDS_MAX: usize = 5;
 
 /// The state at the end of the run, provided by the runner.
 pub struct RunEnd<'a> {
-    /// The complete logs of all partitions of the application's topics, with no open transactions;
-    /// or the reason why the run cannot be evaluated.
-    pub logs: Result<&'a SortedMap<TopicPartition, FetchedLog>, String>,
-    /// Whether the application made no progress for `recovers-within` while it still had work to
-    /// do.
+    /// The inputs and results, or the reason why the run cannot be evaluated.
+    pub observation: Result<&'a Observation, &'a String>,
+    /// `None` for an application without input.
+    pub expected: Option<&'a Expected>,
+    /// Whether the run had any fault.
+    pub is_faulted: bool,
+    /// Whether an application without an input topic did not resume its work after the faults.
     pub has_stalled: bool,
     /// A cluster problem that would have stalled any application at that time.
     pub blocker: Option<String>,
@@ -99,52 +113,63 @@ pub struct OutputVerdict {
     pub report: ApplicationReport,
 }
 
-pub fn evaluate(
-    application: &Application,
-    journal: &Journal,
-    ending: &RunEnd<'_>,
-) -> OutputVerdict {
-    let mut checker =
-        ResultChecker { application, journal, ending, output_verdict: OutputVerdict::default() };
+pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
+    let journal = &*setup.journal.borrow();
+    let application = &setup.application;
+    let mut checker = ResultChecker {
+        setup,
+        application,
+        journal,
+        ending,
+        output_verdict: OutputVerdict::default(),
+    };
     checker.describe_processes();
-    match &ending.logs {
-        Err(why) => checker.output_verdict.inconclusive.push(why.clone()),
-        Ok(logs) => {
-            let results = Results::read(logs, application, journal);
-            match &application.input {
-                Some(topic) => checker.compare_with_input(topic, logs, &results),
-                None => checker.compare_with_claims(&results),
-            }
+    match (ending.observation, ending.expected) {
+        (Err(why), _) => checker.output_verdict.inconclusive.push(why.clone()),
+        (Ok(observation), Some(expected)) => checker.compare_with_baseline(observation, expected),
+        (Ok(observation), None) => checker.compare_with_claims(&Results::of(&observation.results)),
+    }
+    let mut verdict = checker.output_verdict;
+    if ending.observation.is_ok() {
+        coverage::describe(setup, ending.expected, &mut verdict.report);
+    }
+    let OutputVerdict { violations, inconclusive, report } = &mut verdict;
+    for text in violations.iter_mut().map(|(_, message)| message).chain(&mut *inconclusive) {
+        *text = setup.secrets.mask(std::mem::take(text));
+    }
+    if let Some(obstacle) = coverage::obstacle(journal) {
+        // The application cannot be blamed for failing in an incomplete environment.
+        if !ending.is_faulted {
+            inconclusive.extend(violations.drain(..).map(|(_, message)| message));
+            report.reason = None;
+            report.mitigation = None;
+        }
+        match inconclusive.first_mut() {
+            Some(first) => *first += &format!(". Note that {obstacle}"),
+            None => report.notes.push(obstacle),
         }
     }
-    checker.output_verdict
+    verdict
 }
 
+/// The ids in some results.
 struct Results {
-    /// The sequence of ids in each output partition, and the sequence of ids reported as side
-    /// effects.
+    /// The sequence of ids in each partition.
     sequences: Vec<Vec<String>>,
     counts: BTreeMap<String, usize>,
 }
 
 impl Results {
-    fn read(
-        logs: &SortedMap<TopicPartition, FetchedLog>,
-        application: &Application,
-        journal: &Journal,
-    ) -> Self {
-        let mut sequences = vec![journal.effects.clone()];
-        for (_, log) in logs.iter().filter(|(name, _)| application.has_results_in(&name.topic)) {
-            let batches =
-                log.batches.iter().filter(|batch| batch.visibility == Visibility::Committed);
-            let ids = batches.flat_map(|batch| ids::of_batch(&batch.bytes, application));
-            sequences.push(ids.flatten().collect());
+    fn of<'a>(items: impl IntoIterator<Item = &'a ResultItem>) -> Self {
+        let mut sequences = BTreeMap::<_, Vec<_>>::new();
+        for ResultItem { sink, partition, ids, .. } in items {
+            sequences.entry((sink, partition)).or_default().extend(ids.iter().cloned());
         }
         let mut counts = BTreeMap::new();
-        for id in sequences.iter().flatten() {
+        for id in sequences.values().flatten() {
             *counts.entry(id.clone()).or_default() += 1;
         }
-        Self { sequences, counts }
+        Self { sequences: sequences.into_values().collect(), counts }
     }
 
     fn count(&self, id: &str) -> usize {
@@ -156,32 +181,12 @@ impl Results {
     }
 }
 
-/// Reads the input records with the given visibility, sorted by id.
-fn read_input(
-    topic: &str,
-    logs: &SortedMap<TopicPartition, FetchedLog>,
-    visibility: Visibility,
-) -> Vec<InputRecord> {
-    let mut inputs = Vec::new();
-    for (name, log) in logs.iter().filter(|(name, _)| *name.topic == *topic) {
-        for batch in log.batches.iter().filter(|batch| batch.visibility == visibility) {
-            inputs.extend(batch.keyed_records.iter().map(|record| InputRecord {
-                id: String::from_utf8_lossy(&record.key).into_owned(),
-                partition: name.partition,
-                offset: record.offset,
-                batch: batch.base,
-            }));
-        }
-    }
-    inputs.sort_by_key(|input| input.id.parse::<u64>().ok());
-    inputs
-}
-
 fn ids_of(inputs: &[&InputRecord]) -> Vec<String> {
     inputs.iter().map(|input| input.id.clone()).collect()
 }
 
 struct ResultChecker<'a> {
+    setup: &'a RunSetup,
     application: &'a Application,
     journal: &'a Journal,
     ending: &'a RunEnd<'a>,
@@ -218,7 +223,7 @@ impl ResultChecker<'_> {
             format!("{count} of {all} records {what} (ids: {})", first_names(&ids, IDS_MAX)),
             reason,
         );
-        self.output_verdict.report.failed_records.insert(invariant.name, ids);
+        self.output_verdict.report.failed_records.entry(invariant.name).or_insert(ids);
     }
 
     fn describe_processes(&mut self) {
@@ -231,11 +236,15 @@ impl ResultChecker<'_> {
         report.name = self.application.name.clone();
         report.has_real_clock = self.application.has_real_clock;
         report.escape = if journal.has_escaped { journal.problem.clone() } else { None };
+        report.has_real_dependency = self.application.has_real_dependency();
+        report.call_fault = journal.injected.as_ref().map(|injected| {
+            format!("{} at {}", injected.fault, format_length(injected.at.as_micros()))
+        });
         report.crashes = crashes;
         report.client = journal.client.clone();
         report.output = journal.output.iter().cloned().collect();
         self.output_verdict.report = report;
-        if crashes > 0 && self.ending.logs.is_ok() {
+        if crashes > 0 && self.ending.observation.is_ok() {
             self.note(format!(
                 "the application exited with an error {}",
                 pluralize(crashes, "time", "times")
@@ -245,6 +254,15 @@ impl ResultChecker<'_> {
             self.note(
                 "the application did not exit in time after SIGTERM and was killed".to_owned(),
             );
+        }
+        if journal.has_missed_sigterm {
+            let note = "SIGTERM ended the first process without reaching its children, as in a \
+                 container. A start script should use `exec`";
+            self.note(note.to_owned());
+        }
+        if !journal.redirected.is_empty() {
+            let addresses = first_names(&Vec::from_iter(journal.redirected.clone()), IDS_MAX);
+            self.note(format!("connections to {addresses} were redirected to the simulation"));
         }
         let kept = journal.output.len() as u64;
         if journal.printed_lines > kept {
@@ -256,51 +274,206 @@ impl ResultChecker<'_> {
         }
     }
 
-    fn compare_with_input(
-        &mut self,
-        topic: &str,
-        logs: &SortedMap<TopicPartition, FetchedLog>,
-        results: &Results,
-    ) {
+    fn compare_with_baseline(&mut self, observation: &Observation, expected: &Expected) {
         let Self { application, journal, .. } = *self;
-        let inputs = read_input(topic, logs, Visibility::Committed);
-        let aborted = read_input(topic, logs, Visibility::Aborted);
-        let place =
-            application.output.as_ref().map_or(String::new(), |output| format!(" in {output}"));
+        let Observation { inputs, results: items, .. } = observation;
+        let baseline = &expected.baseline;
+        let results = Results::of(items);
+        let mut sinks = BTreeMap::<_, Vec<_>>::new();
+        items.iter().for_each(|item| sinks.entry(&item.sink).or_default().push(item));
+        let counts = Vec::from_iter(
+            sinks.iter().map(|(sink, own)| format!("{} in {sink}", group_digits(own.len() as u64))),
+        );
+        let counts =
+            if counts.is_empty() { "nothing".to_owned() } else { first_names(&counts, IDS_MAX) };
         self.output_verdict.report.records = inputs.len() as u64;
-        self.output_verdict.report.summary = format!(
-            "{} in {topic} produced {}{place}",
-            pluralize(inputs.len() as u64, "record", "records"),
-            pluralize(results.total(), "result", "results")
-        );
-        let known: BTreeSet<_> = inputs.iter().chain(&aborted).map(|input| &input.id).collect();
-        if let Some(id) = results.counts.keys().find(|id| !known.contains(id)) {
-            let why = format!(
-                "a result refers to record {id}, which is not in {topic}. Check the `match` setting"
-            );
-            return self.output_verdict.inconclusive.push(why);
+        self.output_verdict.report.summary =
+            format!("{} produced {counts}", pluralize(inputs.len() as u64, "input", "inputs"));
+        self.output_verdict.inconclusive.extend(baseline.problems.iter().cloned());
+        if items.is_empty() && baseline.verified.is_empty() {
+            return;
         }
-        if results.total() == inputs.len() as u64 && results.counts.len() < inputs.len() / 2 {
-            return self.output_verdict.inconclusive.push(format!(
-                "there are as many results as input records, but they contain only {} distinct \
-                 ids. Check the `match` setting. The last number in the matched field is used as \
-                 the id",
-                results.counts.len()
-            ));
+
+        let differences = expected.compare(self.setup, items);
+        for (sink, ids) in &differences.missing {
+            let ids = self.without_diverted(sink, ids, &differences);
+            self.check_missing(Some(sink), &ids, observation, expected);
         }
-        self.check_missing(topic, &place, &inputs, results);
-        self.check_duplicates(
-            inputs
-                .iter()
-                .map(|input| input.id.clone())
-                .filter(|id| results.count(id) > 1)
-                .collect(),
-            &inputs,
-        );
+        self.check_inputs_without_result(observation, expected, &results);
+        if self.ending.has_stalled {
+            self.stall("it accepted no further request".to_owned());
+        }
+        self.check_changes(&differences, observation, expected);
         let places = inputs
             .iter()
             .map(|input| (input.id.as_str(), (input.partition.into(), input.offset.0)));
-        self.check_order(&places.collect(), results);
+        let places: BTreeMap<_, _> = places.collect();
+        for (sink, own) in sinks {
+            let own = Results::of(own);
+            let mut duplicated = differences.duplicated.get(sink).cloned().unwrap_or_default();
+            if baseline.is_traced(sink) && application.has_one_result_per_input {
+                duplicated = own.counts.keys().filter(|id| own.count(id) > 1).cloned().collect();
+            }
+            self.check_duplicates(duplicated, Some(sink), inputs);
+            if baseline.is_traced(sink) && !matches!(sink, Sink::Rows(_)) {
+                self.check_order(&places, &own);
+            }
+        }
+        self.check_aborted(&observation.aborted, &results);
+        for (sink, ids) in &differences.unexpected {
+            let regular =
+                |id: &&String| places.contains_key(id.as_str()) && self.irregularity(id).is_none();
+            self.check_unexpected(sink, ids.iter().filter(regular).cloned().collect());
+        }
+        if !self.output_verdict.violations.is_empty() {
+            return;
+        }
+        if let Some(topic) = &application.input {
+            self.check_commits(topic, inputs);
+        }
+        if journal.has_results_after_stop() && !expected.has_results_after_stop {
+            let why = "the application held back some results until it received SIGTERM. It may be \
+                 waiting for a full batch or a lock, or buffering its output";
+            self.output_verdict.inconclusive.push(why.to_owned());
+        }
+    }
+
+    fn irregularity(&self, id: &str) -> Option<&'static str> {
+        self.setup.resources().source.irregularity(id.parse().ok()?)
+    }
+
+    /// Removes the inputs whose results went elsewhere. Only the user knows whether that is a loss.
+    fn without_diverted(
+        &mut self,
+        sink: &Sink,
+        ids: &[String],
+        differences: &Differences,
+    ) -> BTreeSet<String> {
+        let mut rest = BTreeSet::from_iter(ids.iter().cloned());
+        for (other, diverted) in &differences.unexpected {
+            if let Some(id) = rest.intersection(diverted).next() {
+                self.output_verdict.inconclusive.push(format!(
+                    "record {id} has a result in {other} instead of {sink}. If that is a \
+                     dead-letter topic, declare it with --dead-letters. To count the record as \
+                     lost, use --ignore '{other}'"
+                ));
+            }
+            rest = &rest - diverted;
+        }
+        rest
+    }
+
+    /// Handles the inputs for which the baseline has no result either.
+    fn check_inputs_without_result(
+        &mut self,
+        observation: &Observation,
+        expected: &Expected,
+        results: &Results,
+    ) {
+        let Expected { baseline, unprocessed, .. } = expected;
+        let mut ids = Vec::from_iter(observation.inputs.iter().map(|input| input.id.clone()));
+        ids.retain(|id| self.irregularity(id).is_none());
+        let regular = ids.len();
+        ids.retain(|id| results.count(id) == 0 && !baseline.expects_result_of(id));
+        let mut is_required = self.application.has_one_result_per_input;
+        if baseline.has_aggregates() && results.counts.is_empty() {
+            let found = observation.results.len();
+            if std::mem::take(&mut is_required) && found < regular {
+                let text =
+                    "`one-result-per-input` is set, and the results contain no ids".to_owned();
+                let message = format!("{regular} inputs produced only {found} results");
+                self.fail(&LOST, message, Reason { text, mitigation: None });
+            }
+        } else if !ids.is_empty() && !is_required && !baseline.has_aggregates() {
+            self.output_verdict.report.inputs_without_result = ids.len() as u64;
+            self.note(format!(
+                "{} of {regular} inputs have no result even without faults (ids: {}). If each \
+                 input needs one, use --one-result-per-input",
+                ids.len(),
+                first_names(&ids, IDS_MAX)
+            ));
+        }
+        is_required &= !baseline.verified.is_empty();
+        let was_acknowledged = |id: &String| self.journal.is_completed(id);
+        let missing = ids
+            .into_iter()
+            .filter(|id| is_required || unprocessed.contains(id) || was_acknowledged(id));
+        self.check_missing(None, &missing.collect(), observation, expected);
+    }
+
+    fn check_changes(
+        &mut self,
+        differences: &Differences,
+        observation: &Observation,
+        expected: &Expected,
+    ) {
+        let application = self.application;
+        let has_other_inputs =
+            differences.unexpected.keys().any(|sink| sink.is_dead_letters(application))
+                || application.http_input.is_some()
+                    && observation.inputs.len() != expected.accepted_inputs;
+        let doubt = |change: &Change| {
+            if let Some(blocker) = &self.ending.blocker {
+                Some(format!("However, {blocker}"))
+            } else if change.id.is_none() && has_other_inputs {
+                Some("That may be correct, because some inputs were rejected".to_owned())
+            } else if change.may_be_duplicate && !application.is_exactly_once {
+                let why = "At-least-once delivery allows an input to count twice, but that could \
+                     hide a loss. Use --guarantee exactly-once to require equal values, or \
+                     --ignore FIELD";
+                Some(why.to_owned())
+            } else {
+                None
+            }
+        };
+        let Some(change) = differences.changed.iter().min_by_key(|change| doubt(change).is_some())
+        else {
+            return;
+        };
+        let Change { sink, id, description, may_be_duplicate } = change;
+        if let Some(doubt) = doubt(change) {
+            return self.output_verdict.inconclusive.push(format!("{description}. {doubt}"));
+        }
+        if self.journal.client_bug().is_some() {
+            return self.stall(description.clone());
+        }
+        if id.is_some() {
+            let same_sink = differences.changed.iter().filter(|other| other.sink == *sink);
+            let ids = same_sink.filter_map(|other| other.id.clone()).collect();
+            let mitigation =
+                Some("if faults may change this field, exclude it with --ignore FIELD");
+            let reason = Reason { text: self.setup.secrets.mask(description.clone()), mitigation };
+            return self.fail_records(
+                &CHANGED,
+                ids,
+                &format!("have a different result in {sink}"),
+                reason,
+            );
+        }
+        let text = if *may_be_duplicate {
+            "the difference is consistent with inputs that were counted twice"
+        } else {
+            "the difference is like that of a run with missing inputs"
+        };
+        let mitigation =
+            Some("store the state and the input offsets atomically, and resume from both");
+        self.fail(&CHANGED, description.clone(), Reason { text: text.to_owned(), mitigation });
+    }
+
+    fn check_unexpected(&mut self, sink: &Sink, ids: Vec<String>) {
+        let Some(first) = ids.first() else { return };
+        if self.application.is_exactly_once && sink.is_declared(self.application) {
+            let text = format!("without faults, record {first} has no result in {sink}");
+            let what = format!("have an unexpected result in {sink}");
+            self.fail_records(&CHANGED, ids, &what, Reason { text, mitigation: None });
+        } else {
+            let count = pluralize(ids.len() as u64, "record", "records");
+            self.note(format!("{count} reached {sink} only in this run"));
+        }
+    }
+
+    fn check_aborted(&mut self, aborted: &[InputRecord], results: &Results) {
+        let journal = self.journal;
         let processed: Vec<_> =
             aborted.iter().filter(|input| results.count(&input.id) > 0).collect();
         if !processed.is_empty() {
@@ -314,47 +487,66 @@ impl ResultChecker<'_> {
             self.fail(&ABORTED, message, reasons::aborted_input(journal));
             self.output_verdict.report.failed_records.insert(ABORTED.name, ids);
         }
-        if self.output_verdict.violations.is_empty() {
-            self.check_commits(topic, &inputs);
-        }
     }
 
-    /// An input record without a result counts as lost if the application has moved past it, and as
-    /// pending otherwise.
+    /// An input without its result counts as lost if the application has moved past it, and as
+    /// pending otherwise. `sink` is `None` if any result would do.
     fn check_missing(
         &mut self,
-        topic: &str,
-        place: &str,
-        inputs: &[InputRecord],
-        results: &Results,
+        sink: Option<&Sink>,
+        ids: &BTreeSet<String>,
+        observation: &Observation,
+        expected: &Expected,
     ) {
         let journal = self.journal;
-        let done = inputs.iter().filter(|input| results.count(&input.id) > 0);
-        let last_done: BTreeMap<_, _> = done.map(|input| (input.partition, input.offset)).collect();
-        let missing = inputs.iter().filter(|input| results.count(&input.id) == 0);
+        let inputs = &observation.inputs;
+        let Some(first) = ids.first() else { return };
+        let place = sink.map_or(String::new(), |sink| format!(" in {sink}"));
+        // An outbox may still hold the result.
+        if self.ending.blocker.is_some() && journal.has_other_storage {
+            return self.stall(format!("record {first} has no result{place}"));
+        }
+        let Some(topic) = &self.application.input else {
+            let is_accepted = inputs.iter().any(|input| input.id == *first);
+            let reason = reasons::lost_request(first, sink, is_accepted, journal);
+            let what = format!("produced no result{place}");
+            return self.fail_records(&LOST, Vec::from_iter(ids.clone()), &what, reason);
+        };
+        let owed = inputs.iter().filter(|input| {
+            ids.contains(&input.id) || expected.baseline.expects_result_of(&input.id)
+        });
+        let last_ids: BTreeMap<_, _> = owed.map(|input| (input.partition, &input.id)).collect();
+        let present = Results::of(&observation.results);
+        let missing = inputs.iter().filter(|input| ids.contains(&input.id));
         let (lost, waiting): (Vec<_>, Vec<_>) = missing.partition(|input| {
+            let last = last_ids[&input.partition];
             reasons::first_commit_past(input, journal).is_some()
-                || !self.ending.has_stalled && last_done.get(&input.partition) > Some(&input.offset)
+                || reasons::was_skipped(input, journal)
+                || !ids.contains(last) && present.count(last) > 0
         });
         if !lost.is_empty() {
-            let reason = reasons::lost_result(&lost, topic, journal);
-            self.fail_records(
-                &LOST,
-                ids_of(&lost),
-                &format!("in {topic} produced no result{place}"),
-                reason,
-            );
+            let reason = reasons::lost_result(&lost, sink, topic, journal);
+            let what = format!("in {topic} produced no result{place}");
+            self.fail_records(&LOST, ids_of(&lost), &what, reason);
         }
-        if !waiting.is_empty() {
-            self.stall(format!(
-                "{} of {} records in {topic} still had no result",
-                waiting.len(),
-                inputs.len()
-            ));
-            self.output_verdict.report.failed_records.insert(RECOVERS.name, ids_of(&waiting));
-        } else if inputs.is_empty() {
-            self.stall(format!("no records were read from {topic}"));
+        let Some(next) = waiting.first() else { return };
+        let mut what = format!(
+            "{} of {} records in {topic} still had no result{place}",
+            waiting.len(),
+            inputs.len()
+        );
+        let previous =
+            inputs.iter().rfind(|input| input.id < next.id && input.partition == next.partition);
+        let latest = inputs.iter().rfind(|input| input.id < next.id);
+        if let Some((input, kind)) = previous
+            .into_iter()
+            .chain(latest)
+            .find_map(|input| Some((input, self.irregularity(&input.id)?)))
+        {
+            what += &format!(", after record {}, which is {kind}", input.id);
         }
+        self.stall(what);
+        self.output_verdict.report.failed_records.insert(RECOVERS.name, ids_of(&waiting));
     }
 
     fn stall(&mut self, what: String) {
@@ -372,15 +564,21 @@ impl ResultChecker<'_> {
         }
     }
 
-    fn check_duplicates(&mut self, ids: Vec<String>, inputs: &[InputRecord]) {
+    fn check_duplicates(&mut self, ids: Vec<String>, sink: Option<&Sink>, inputs: &[InputRecord]) {
+        let place = sink.map_or(String::new(), |sink| format!(" in {sink}"));
         let Some(first) = ids.first() else { return };
         if self.application.is_exactly_once {
-            let reason = reasons::duplicate(first, inputs, self.journal);
-            self.fail_records(&DUPLICATED, ids, "produced more than one result", reason);
+            let reason = reasons::duplicate(first, sink, inputs, self.journal);
+            self.fail_records(
+                &DUPLICATED,
+                ids,
+                &format!("produced duplicate results{place}"),
+                reason,
+            );
         } else {
             let count = pluralize(ids.len() as u64, "record", "records");
             self.note(format!(
-                "{count} produced duplicate results, which at-least-once delivery allows"
+                "{count} produced duplicate results{place}, which at-least-once delivery allows"
             ));
         }
     }
@@ -424,7 +622,7 @@ impl ResultChecker<'_> {
         let Some(commit) = inputs.iter().find_map(early_commit) else { return };
         let at_risk: Vec<_> = inputs.iter().filter(|input| early_commit(input).is_some()).collect();
         let reason = reasons::early_commit(commit, &at_risk, topic, journal);
-        if self.application.allows_at_risk || journal.has_other_output {
+        if self.application.allows_at_risk || journal.has_other_storage {
             self.note(format!(
                 "{}. A crash would lose these records, unless the application stores them \
                  elsewhere",
@@ -486,7 +684,7 @@ impl ResultChecker<'_> {
             let ids = lost.into_iter().map(|(id, _)| id).collect();
             self.fail_records(&LOST, ids, &format!("never reached {topic}"), reason);
         }
-        self.check_duplicates(duplicated, &[]);
+        self.check_duplicates(duplicated, None, &[]);
         self.check_order(&places, results);
         if starters.len() > 1 {
             self.note(
@@ -504,7 +702,10 @@ impl ResultChecker<'_> {
         } else if let Some(expected) =
             application.sends.filter(|sends| has_finished && records < *sends)
         {
-            self.stall(format!("it exited after {records} of {expected} records"));
+            self.stall(format!(
+                "it exited after {records} of {expected} records. The others were not produced, or \
+                 expired in the client"
+            ));
         }
         // Whether the application tried to send all its records and correctly reported none as
         // sent, because none was acknowledged.

@@ -1,47 +1,62 @@
 //! Records the Kafka requests and responses of one process in the journal.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_proxy::frames::TopicNames;
 use kafka_wire::id::{Offset, Uuid};
 use kafka_wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use kafka_wire::produce::{ProduceRequest, ProduceResponse};
 use kafka_wire::{DecodedRequest, Request, Response, error, record_batch};
-use machine::Instant;
+use machine::{Duration, Instant};
 use scenario::application::Application;
 
-use crate::ids;
 use crate::journal::{Commit, Journal, Write, WriteState};
+use crate::results::{ResultItem, Sink, describe};
 
 /// The ListOffsets timestamp that requests the log end offset.
 const LATEST: i64 = -1;
+/// The time without progress after which the application counts as idle.
+const IDLE_AFTER: Duration = Duration::from_secs(1);
 
 pub struct WireReader {
     application: Application,
     process: usize,
     topics: TopicNames,
     /// The writes in each open transaction, keyed by transactional id.
-    open_transactions: BTreeMap<String, Vec<WriteKey>>,
+    open_transactions: BTreeMap<String, Vec<SentRecord>>,
+    /// The first id in each idempotent batch, by topic, partition, producer id, epoch and sequence.
+    sequences: BTreeMap<(String, i32, i64, i16, i32), Vec<String>>,
 }
 
 /// A request that is awaiting its response.
 pub struct InFlightRequest {
     pub request: DecodedRequest,
     sent_at: Instant,
-    writes: Vec<WriteKey>,
+    writes: Vec<SentRecord>,
 }
 
-struct WriteKey {
-    id: String,
-    attempt: usize,
+/// A record that the application has sent.
+struct SentRecord {
+    result: ResultItem,
+    /// For each id in the record, the index of this attempt in the journal.
+    attempts: Vec<usize>,
 }
 
-impl WriteKey {
+impl SentRecord {
     fn set_state(&self, state: WriteState, journal: &mut Journal, now: Instant) {
-        journal.result_mut(&self.id).writes[self.attempt].state = state;
-        if state == WriteState::Acknowledged {
-            journal.complete(&self.id, now);
+        for (id, attempt) in self.result.ids.iter().zip(&self.attempts) {
+            journal.result_mut(id).writes[*attempt].state = state;
         }
+        if state == WriteState::Acknowledged {
+            journal.complete(self.result.clone(), now);
+        }
+    }
+}
+
+fn note_commit(partition: i32, offset: Offset, journal: &mut Journal, now: Instant) {
+    if journal.highest_commits.get(&partition) < Some(&offset) {
+        journal.highest_commits.insert(partition, offset);
+        journal.last_progress_at = now;
     }
 }
 
@@ -52,6 +67,7 @@ impl WireReader {
             process,
             topics: TopicNames::default(),
             open_transactions: BTreeMap::new(),
+            sequences: BTreeMap::new(),
         }
     }
 
@@ -64,6 +80,12 @@ impl WireReader {
         journal.processes[self.process].client_bugs.on_request(&request.body);
         let client = &mut journal.client;
         *client.requests.entry(request.body.api().name()).or_default() += 1;
+        let is_busy = journal.last_id == 0 || now < journal.last_progress_at + IDLE_AFTER;
+        let name = request.body.api().name();
+        let busy = client.busy_requests.entry(name).or_insert(1);
+        if is_busy && journal.stopped_at.is_none() {
+            *busy = client.requests[name];
+        }
         client.topics.extend(self.topics.of_request(&request.body).into_iter().map(str::to_owned));
         if client.library.is_none() {
             client.library = request.client_id.as_deref().map(|id| format!("client.id={id}"));
@@ -80,6 +102,13 @@ impl WireReader {
                     if self.is_input(&fetched.topic, fetched.topic_id) {
                         client.reads_committed = Some(body.isolation_level == 1);
                         journal.first_fetches.entry(fetched.partition).or_insert(now);
+                        journal
+                            .last_fetches
+                            .insert(fetched.partition, (self.process, fetched.fetch_offset));
+                    } else {
+                        journal.other_inputs.insert(
+                            self.topics.resolve(&fetched.topic, fetched.topic_id).to_owned(),
+                        );
                     }
                 }
             }
@@ -101,7 +130,17 @@ impl WireReader {
                 self.leave(journal, now)
             }
             Request::LeaveGroup(_) => self.leave(journal, now),
-            Request::OffsetCommit(body) => journal.commits_in_doubt.extend(self.commits(body, now)),
+            Request::CreateTopics(body) => {
+                client
+                    .created_topics
+                    .extend(body.topics.iter().map(|topic| topic.name.as_str().to_owned()));
+            }
+            Request::OffsetCommit(body) => {
+                for commit in self.commits(body, now) {
+                    note_commit(commit.partition, commit.offset, journal, now);
+                    journal.commits_in_doubt.push(commit);
+                }
+            }
             Request::TxnOffsetCommit(body) => {
                 journal.has_unfenced_commit |= body.generation_id_or_member_epoch < 0;
                 let inputs =
@@ -109,6 +148,7 @@ impl WireReader {
                 for partition in inputs.flat_map(|topic| &topic.partitions) {
                     let offset = Offset(partition.committed_offset);
                     journal.transactional_offsets.insert(partition.partition_index, offset);
+                    note_commit(partition.partition_index, offset, journal, now);
                 }
             }
             Request::InitProducerId(body) => {
@@ -127,50 +167,71 @@ impl WireReader {
     }
 
     fn produce(
-        &self,
+        &mut self,
         request: &ProduceRequest,
         journal: &mut Journal,
         now: Instant,
-    ) -> Vec<WriteKey> {
+    ) -> Vec<SentRecord> {
         let mut keys = Vec::new();
-        let mut has_results = false;
+        let application = &self.application;
+        let mut topics = BTreeSet::new();
         for data in &request.partitions {
             let topic = self.topics.resolve(&data.topic, data.topic_id);
-            if !self.application.has_results_in(topic) {
-                journal.has_other_output = true;
+            let partition = data.partition;
+            let sink = Sink::Topic(topic.to_owned());
+            if !sink.is_verified(application) {
+                journal.has_other_storage = true;
+                journal.unverified_sinks.insert(sink);
                 continue;
             }
-            has_results = true;
+            topics.insert(topic);
             for (header, batch) in record_batch::split_batches(&data.records).unwrap_or_default() {
                 journal.client.is_idempotent = header.producer_id >= 0;
-                for id in ids::of_batch(&batch, &self.application) {
-                    let id = match id {
-                        Ok(id) => id,
-                        Err(record) => {
-                            journal.problem.get_or_insert(format!(
-                                "wrote a record to {topic} that has no id at the location given \
-                                 by `match` ({record}). `match` can be key, value, header:NAME \
-                                 or json:FIELD"
-                            ));
-                            continue;
-                        }
-                    };
-                    let writes = &mut journal.result_mut(&id).writes;
-                    keys.push(WriteKey { id, attempt: writes.len() });
-                    writes.push(Write {
-                        process: self.process,
-                        at: now,
-                        topic: topic.into(),
-                        partition: data.partition,
-                        acks: request.acks,
-                        state: WriteState::Unanswered,
+                let results =
+                    ResultItem::of_batch(&batch, topic, partition, application, journal.last_id);
+                let mut reused_sequence = None;
+                if let Some(first) = results.first().filter(|_| header.producer_id >= 0) {
+                    let sequence = header.base_sequence;
+                    let key = (
+                        topic.to_owned(),
+                        partition,
+                        header.producer_id,
+                        header.producer_epoch,
+                        sequence,
+                    );
+                    let is_reused =
+                        *self.sequences.entry(key).or_insert(first.ids.clone()) != first.ids;
+                    reused_sequence = is_reused.then_some(sequence);
+                }
+                for result in results {
+                    if result.ids.is_empty() && !application.has_input() {
+                        journal.problem.get_or_insert(format!(
+                            "wrote a record to {topic} that has no id at the location given by \
+                             `match` ({}). `match` can be key, value, header:NAME or json:FIELD",
+                            describe(&result.fields)
+                        ));
+                    }
+                    let attempts = result.ids.iter().map(|id| {
+                        let writes = &mut journal.result_mut(id).writes;
+                        writes.push(Write {
+                            process: self.process,
+                            at: now,
+                            topic: topic.into(),
+                            partition,
+                            acks: request.acks,
+                            reused_sequence,
+                            state: WriteState::Unanswered,
+                        });
+                        writes.len() - 1
                     });
+                    keys.push(SentRecord { attempts: attempts.collect(), result });
                 }
             }
         }
-        if has_results {
-            journal.client.output_requests += 1;
-            journal.client.acks = Some(request.acks);
+        for topic in topics {
+            *journal.client.output_requests.entry(topic.to_owned()).or_default() += 1;
+            journal.client.acks =
+                journal.client.acks.filter(|acks| *acks != -1).or(Some(request.acks));
             journal.client.transactional_id =
                 request.transactional_id.as_deref().map(str::to_owned);
         }
@@ -213,9 +274,12 @@ impl WireReader {
                         for (header, _) in batches {
                             let batch = (data.partition, header.base_offset);
                             journal.readers.entry(batch).or_default().push(self.process);
-                            journal
-                                .fetched_until
-                                .insert(data.partition, Offset(header.last_offset().0 + 1));
+                            if journal.fetched_until.get(&data.partition)
+                                < Some(&header.next_offset())
+                            {
+                                journal.fetched_until.insert(data.partition, header.next_offset());
+                                journal.last_progress_at = now;
+                            }
                         }
                     }
                 }
@@ -227,16 +291,16 @@ impl WireReader {
     fn produced(
         &mut self,
         request: &ProduceRequest,
-        writes: Vec<WriteKey>,
+        writes: Vec<SentRecord>,
         response: &ProduceResponse,
         journal: &mut Journal,
         now: Instant,
     ) {
         for key in writes {
-            let write = &journal.writes_of(&key.id)[key.attempt];
+            let topic = key.result.sink.to_string();
             let result = response.partitions.iter().find(|entry| {
-                entry.partition == write.partition
-                    && self.topics.resolve(&entry.topic, entry.topic_id) == &*write.topic
+                entry.partition == key.result.partition
+                    && self.topics.resolve(&entry.topic, entry.topic_id) == topic
             });
             let Some(result) = result else { continue };
             if result.error_code != error::NONE {

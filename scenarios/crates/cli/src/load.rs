@@ -126,15 +126,27 @@ fn check_version_is_kept(loaded: &LoadedScenario, imported: &Cluster) -> Result<
     Err(ScenarioError::new(&loaded.path, message, help))
 }
 
+/// Warns before an application is started on the real clock.
+pub fn warn_if_uncontained(scenario: &Scenario) {
+    if scenario.application.as_ref().is_some_and(|application| application.has_real_clock) {
+        crate::terminal::print_warning(
+            "on the real clock, the application is not contained: it can reach real clusters and \
+             databases, and change your files",
+        );
+    }
+}
+
 /// Returns the scenario's cluster files and every path that its application command might
 /// reference.
 pub fn indirect_inputs(scenario: &Scenario, cluster: &Cluster) -> Vec<PathBuf> {
     let mut files: Vec<_> = cluster.source_files.iter().cloned().collect();
     let Some(application) = &scenario.application else { return files };
-    for word in application.command.iter().chain(&application.reset) {
+    let scripts = application.reset.iter().chain(&application.results);
+    let schemas = application.schema.iter().chain(&application.key_schema);
+    for word in application.command.iter().chain(scripts).chain(schemas).chain(&application.env) {
         // Paths may be embedded in an argument: `sh -c 'python shop.py'`, `--config=shop.ini`, `-cp
         // a.jar:b.jar`.
-        let parts = word.split([' ', '=', ':', ';', '<', '"', '\'']);
+        let parts = word.split([' ', '=', ':', ';', '<', '#', '"', '\'']);
         files.extend(parts.chain([word.as_str()]).map(PathBuf::from));
     }
     let search_path = std::env::var_os("PATH").unwrap_or_default();
@@ -296,6 +308,7 @@ impl TargetArgs {
     /// Sets the engine of a scenario and installs what it needs. Warns if a saved run executed
     /// other code.
     pub fn select_engine(&self, loaded: &mut LoadedScenario) -> Result<(), ScenarioError> {
+        warn_if_uncontained(&loaded.scenario);
         let mut versions = self.kafka_versions.iter();
         let kafka = versions.find(|given| Some(given.variant) == loaded.kafka_variant);
         let saved = loaded.scenario.apache.as_ref();

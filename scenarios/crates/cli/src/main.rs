@@ -180,6 +180,7 @@ fn main() -> ExitCode {
         }
     };
     terminal::set_colour(color);
+    application::security::install(up::security_for_application);
     let exit = match &command {
         Command::WhatIf(args) => what_if::what_if(args),
         Command::Plan(args) => plan::plan(args),

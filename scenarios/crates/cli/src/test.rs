@@ -12,6 +12,7 @@ use render::sweep::{SweepSummary, SweptRun};
 use report::run::Verdict;
 use report::run_data;
 use scenario::application::{Application, ApplicationOverrides, IdLocation, RESTART_POLICIES};
+use scenario::application_io::Sample;
 use scenario::application_secrets::Secrets;
 use scenario::target_cluster::{cluster_files, import_options};
 use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant};
@@ -27,17 +28,21 @@ use crate::{progress, signals};
 
 const EXAMPLES: &str = "\
 Examples:
-  # Test a processor: input record 17 must result in an invoice with key 17
-  rehearsal test --input orders --output invoices -- python shop.py
+  # Test a processor. Fault-free runs determine which results it must produce
+  rehearsal test --input orders -- python shop.py
 
-  # Test a consumer that prints `rehearsal: done 17` after processing record 17
-  rehearsal test --input orders -- node mailer.js
+  # Test a consumer that writes to PostgreSQL, with its options in a file
+  rehearsal test accounts.toml -- python accounts.py
+
+  # Test an HTTP endpoint that produces
+  rehearsal test --http-input 'POST :8080/orders' -- node checkout.js
 
   # Test a producer that prints `rehearsal: sent KEY` for each successful send
   rehearsal test --output clicks -- ./tracker {bootstrap}
 
 The broker addresses are passed in the KAFKA_BOOTSTRAP_SERVERS environment
-variable, and replace {bootstrap} in the command.";
+variable, and replace {bootstrap} in the command. Other Kafka addresses also
+lead to the simulated cluster.";
 
 /// The maximum number of names to try for the default failure file.
 const FAILURE_FILES_MAX: u32 = 100;
@@ -45,7 +50,7 @@ const FAILURE_FILES_MAX: u32 = 100;
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct TestArgs {
-    /// Scenario or cluster files [default: a cluster of three brokers]
+    /// Scenario, or options file and cluster files [default: a cluster of three brokers]
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     files: Vec<PathBuf>,
     /// Command that starts the application, with its arguments
@@ -65,6 +70,9 @@ pub struct TestArgs {
     /// Skip injection points whose title contains this text. Can be repeated
     #[arg(long, value_name = "TEXT")]
     skip: Vec<String>,
+    /// Start every process from scratch instead of from a snapshot
+    #[arg(long)]
+    cold_start: bool,
     #[command(flatten)]
     deny: DenyArgs,
     #[command(flatten)]
@@ -99,14 +107,30 @@ struct ApplicationArgs {
     /// Topic that the application consumes. The test produces numbered records to it
     #[arg(long, value_name = "TOPIC")]
     input: Option<String>,
-    /// Topic that the application produces its results to
+    /// Send the input as HTTP requests instead, such as 'POST :8080/orders'
+    #[arg(long, value_name = "REQUEST")]
+    http_input: Option<String>,
+    /// Service that the application may reach: postgres://, http://, registry:// or tcp://, and
+    /// HOST:PORT. Append =HOST:PORT to redirect it, or =stub for HTTP. Can be repeated
+    #[arg(long = "dependency", value_name = "URL")]
+    dependencies: Vec<String>,
+    /// Shell command that prints one stored result per line. Can be repeated
+    #[arg(long, value_name = "COMMAND")]
+    results: Vec<String>,
+    /// Output or field that is not verified, as named in the report. Can be repeated
+    #[arg(long, value_name = "NAME")]
+    ignore: Vec<String>,
+    /// Fail if an input has no result, even without faults
+    #[arg(long)]
+    one_result_per_input: bool,
+    /// Topic that must receive results. With an input, all other output topics are verified too
     #[arg(long, value_name = "TOPIC")]
     output: Option<String>,
     /// Dead-letter topic. A result may appear there instead of in the output topic
     #[arg(long, value_name = "TOPIC")]
     dead_letters: Option<String>,
     /// Where an output record carries the id of its input record: key, value, header:NAME or
-    /// json:FIELD [default: key]
+    /// json:FIELD [default: anywhere, or key without an input]
     #[arg(long = "match", value_name = "LOCATION")]
     id_location: Option<IdLocation>,
     /// Delivery guarantee to verify [default: at-least-once]
@@ -118,9 +142,37 @@ struct ApplicationArgs {
     /// Allow the application to commit offsets before its output records are acknowledged
     #[arg(long)]
     allow_at_risk: bool,
-    /// File of input record values, one per line. {id} is replaced with the record number
+    /// File of input values, one per line, or one binary value. {id} is replaced with the record's
+    /// id. Can be repeated
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
-    samples: Option<PathBuf>,
+    samples: Vec<PathBuf>,
+    /// Template for the input keys [default: {key}]
+    #[arg(long, value_name = "TEXT")]
+    key: Option<String>,
+    /// Header of each input. Can be repeated
+    #[arg(long = "header", value_name = "NAME=VALUE")]
+    headers: Vec<String>,
+    /// Number of distinct input keys [default: no key repeats]
+    #[arg(long, value_name = "N")]
+    keys: Option<u64>,
+    /// Schema with which the JSON samples are encoded: FILE.avsc, FILE.proto#Message or FILE.json
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    schema: Option<String>,
+    /// Schema with which the input keys are encoded
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    key_schema: Option<String>,
+    /// Id of the value schema in your own registry [default: use the embedded registry]
+    #[arg(long, value_name = "N")]
+    schema_id: Option<u32>,
+    /// Encode the input without Schema Registry framing
+    #[arg(long)]
+    unframed: bool,
+    /// Make some input records tombstones
+    #[arg(long)]
+    tombstones: bool,
+    /// Make one input malformed
+    #[arg(long)]
+    malformed: bool,
     /// Number of input records, not counting one final record per partition [default: 240]
     #[arg(long, value_name = "N")]
     records: Option<u64>,
@@ -155,6 +207,18 @@ struct ApplicationArgs {
     /// runs
     #[arg(long, value_name = "COMMAND")]
     reset: Option<String>,
+    /// Environment variable for the application, --reset and --results. Can be repeated
+    #[arg(long, value_name = "NAME=VALUE")]
+    env: Vec<String>,
+    /// Accept TLS connections to the brokers. The CA certificate is at $REHEARSAL_CA and {ca}
+    #[arg(long)]
+    tls: bool,
+    /// Add a user, and require SASL authentication with PLAIN or SCRAM. Can be repeated
+    #[arg(long = "user", value_name = "NAME:PASSWORD")]
+    users: Vec<String>,
+    /// Broker ssl. or sasl. setting, as for `up --set`. Can be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    security: Vec<String>,
     /// Additional environment variable to set to the broker addresses
     #[arg(long, value_name = "NAME")]
     bootstrap_variable: Option<String>,
@@ -165,7 +229,7 @@ struct ApplicationArgs {
 
 impl ApplicationArgs {
     /// Overrides the application settings that were given on the command line.
-    fn apply(&self, command: &[String], samples: Option<&Vec<String>>, own: &mut Application) {
+    fn apply(&self, command: &[String], samples: &[Sample], own: &mut Application) {
         fn replace<T: Clone, U: From<T>>(setting: &mut U, option: &Option<T>) {
             if let Some(value) = option {
                 *setting = value.clone().into();
@@ -182,7 +246,27 @@ impl ApplicationArgs {
         );
         own.is_in_order |= self.in_order;
         own.allows_at_risk |= self.allow_at_risk;
-        replace(&mut own.samples, &samples.cloned());
+        replace(&mut own.samples, &(!samples.is_empty()).then(|| samples.to_vec()));
+        for sample in &mut own.samples {
+            replace(&mut sample.key, &self.key);
+            sample.headers.extend_from_slice(&self.headers);
+        }
+        replace(&mut own.http_input, &self.http_input);
+        replace(&mut own.keys, &self.keys);
+        replace(&mut own.schema, &self.schema);
+        replace(&mut own.key_schema, &self.key_schema);
+        replace(&mut own.schema_id, &self.schema_id);
+        own.dependencies.extend_from_slice(&self.dependencies);
+        own.results.extend_from_slice(&self.results);
+        own.ignore.extend_from_slice(&self.ignore);
+        own.env.extend_from_slice(&self.env);
+        own.users.extend_from_slice(&self.users);
+        own.security.extend_from_slice(&self.security);
+        own.has_one_result_per_input |= self.one_result_per_input;
+        own.is_unframed |= self.unframed;
+        own.has_tombstones |= self.tombstones;
+        own.has_malformed_record |= self.malformed;
+        own.has_tls |= self.tls;
         replace(&mut own.records, &self.records);
         replace(&mut own.records_per_second, &self.rate);
         own.has_transactional_input |= self.transactional_input;
@@ -199,15 +283,46 @@ impl ApplicationArgs {
     }
 }
 
-fn read_samples(path: &Path) -> Result<Vec<String>, ScenarioError> {
+/// Converts a binary value to a template. `{id}` would change the length of an encoded string, so
+/// the first id stands for it.
+fn binary_template(mut bytes: &[u8]) -> String {
+    let placeholder = application::FIRST_INPUT_ID.to_string();
+    let mut template = "{hex:".to_owned();
+    while let [byte, rest @ ..] = bytes {
+        if let Some(rest) = bytes.strip_prefix(placeholder.as_bytes()) {
+            template += "}{id}{hex:";
+            bytes = rest;
+        } else {
+            template += &format!("{byte:02x}");
+            bytes = rest;
+        }
+    }
+    template + "}"
+}
+
+fn read_samples(path: &Path) -> Result<Vec<Sample>, ScenarioError> {
     let name = path.display().to_string();
     let help =
         "expected a text file with one value per line, such as {\"order\": {id}, \"total\": 5}";
     let error =
         |why: String| ScenarioError::new(&name, format!("cannot use `{name}`: {why}"), help);
-    let text = std::fs::read_to_string(path).map_err(|why| error(why.to_string()))?;
+    let bytes = std::fs::read(path).map_err(|why| error(why.to_string()))?;
+    let is_text = |text: &&str| !text.contains(|letter| letter < ' ' && !"\t\n\r".contains(letter));
+    let Some(text) = str::from_utf8(&bytes).ok().filter(is_text) else {
+        return Ok(vec![binary_template(&bytes).into()]);
+    };
+    // A formatted JSON document is one value.
+    if serde_json::from_str::<serde_json::Value>(
+        &["{id}", "{n}", "{key}"]
+            .iter()
+            .fold(text.to_owned(), |text, name| text.replace(name, "1")),
+    )
+    .is_ok()
+    {
+        return Ok(vec![text.trim().into()]);
+    }
     let samples: Vec<_> =
-        text.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
+        text.lines().filter(|line| !line.trim().is_empty()).map(Sample::from).collect();
     if samples.is_empty() { Err(error("the file is empty".to_owned())) } else { Ok(samples) }
 }
 
@@ -220,7 +335,9 @@ fn name_of(command: &[String]) -> String {
             ["py", "js", "mjs", "jar", "java", "sh"].iter().any(|own| extension == *own)
         })
     };
-    let file = paths.clone().find(is_script).or(paths.next().filter(|path| path.is_file()));
+    let module = paths.clone().skip_while(|word| *word != "-m").nth(1);
+    let file =
+        paths.clone().find(is_script).or(module).or(paths.next().filter(|path| path.is_file()));
     let stem = file.and_then(Path::file_stem).and_then(|stem| stem.to_str()).unwrap_or_default();
     let name = stem.replace('_', "-").to_lowercase();
     let is_usable = name
@@ -235,19 +352,31 @@ pub fn test(args: &TestArgs) -> Exit {
 }
 
 fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
-    let samples = args.application.samples.as_deref().map(read_samples).transpose()?;
-    let apply =
-        &|own: &mut Application| args.application.apply(&args.command, samples.as_ref(), own);
+    let samples = args.application.samples.iter().map(|path| read_samples(path));
+    let samples = samples.collect::<Result<Vec<_>, _>>()?.concat();
+    let apply = &|own: &mut Application| args.application.apply(&args.command, &samples, own);
     let default_name = &args.application.name.clone().unwrap_or_else(|| name_of(&args.command));
     let mut target = TargetCluster::FromScenario;
-    let scenario = match &args.files[..] {
+    let overrides = ApplicationOverrides { default_name, apply };
+    let mut files = &args.files[..];
+    let mut options = None;
+    if let [first, rest @ ..] = files
+        && first.extension().is_some_and(|extension| extension == "toml")
+    {
+        let name = first.to_string_lossy();
+        options = scenario::parse_application_options(&load::read_text(&name)?, &name, overrides)
+            .transpose()?;
+        files = if options.is_some() { rest } else { files };
+    }
+    let ApplicationArgs { input, http_input, output, .. } = &args.application;
+    let has_work = input.is_some() || http_input.is_some() || output.is_some();
+    let scenario = match files {
         [file]
-            if file.extension().is_some_and(|extension| extension == "toml")
-                || file.extension().is_none() && !file.exists() =>
+            if options.is_none()
+                && file.extension().map_or(!file.exists(), |extension| extension == "toml") =>
         {
             let name = file.to_string_lossy();
             let source = load::read_text(&name)?;
-            let overrides = ApplicationOverrides { default_name, apply };
             let scenario = scenario::parse_with_application(&source, &name, overrides)?;
             let section = &scenario.cluster_section;
             let options = import_options(section, &args.import.options());
@@ -255,10 +384,8 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
             target = imported.map_or(target, TargetCluster::from);
             scenario
         }
-        _ if args.command.is_empty()
-            || args.application.input.is_none() && args.application.output.is_none() =>
-        {
-            let message = "a test requires a command and at least one of --input and --output";
+        _ if options.is_none() && (args.command.is_empty() || !has_work) => {
+            let message = "a test requires a command and one of --input, --http-input and --output";
             let help = "rehearsal test --input orders --output invoices -- python shop.py";
             return Err(ScenarioError::new("", message, help));
         }
@@ -267,8 +394,11 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
                 load::check_saveable(files)?;
             }
             let imported = load::load_cluster(files, &args.import.options())?;
-            let mut application = Application::new(default_name);
-            apply(&mut application);
+            let application = options.unwrap_or_else(|| {
+                let mut application = Application::new(default_name);
+                apply(&mut application);
+                application
+            });
             let scenario = search::default_scenario(application, files, imported.as_ref())?;
             target = imported.map_or(target, TargetCluster::from);
             scenario
@@ -336,6 +466,11 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
     let (mut scenario, target, _) = loaded?;
     let files = files?;
     check_program_exists(&scenario)?;
+    if let Some(application) = &scenario.application {
+        let help = "see docs/how-to/test-your-application.md";
+        application::check_samples(application).map_err(|why| ScenarioError::new("", why, help))?;
+    }
+    load::warn_if_uncontained(&scenario);
     args.deny.apply(&mut scenario.expect);
     let progress = progress::start(None, "running the baseline");
     let signal_exit = Arc::new(OnceLock::new());
@@ -350,6 +485,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
         points_max: args.points,
         skip: &args.skip,
         denies_known: args.deny.has_known_issues(),
+        is_cold_start: args.cold_start,
         jobs: args.jobs.requested(),
         is_cancelled: &|| signal_exit.get().is_some(),
         on_progress: &|done, all| progress.set_message(format!("{done} of {all} injection points")),

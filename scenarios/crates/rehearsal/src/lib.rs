@@ -21,10 +21,10 @@
 //!
 //! | Item | Purpose |
 //! |---|---|
-//! | [`Scenario`] | a cluster, clients, faults and expectations, from a file, a string or [`build`] |
-//! | [`tests!`] | generates one test per scenario file in a directory |
-//! | [`Sim`] | a run that the test drives step by step |
-//! | [`Run`] | the result of a run: verdict, violations and outages |
+//! | [`Scenario`] | a cluster, clients, faults and expectations, from a file, a string or [`build`]
+//! | | [`tests!`] | generates one test per scenario file in a directory | | [`Sim`] | a run that
+//! the test drives step by step | | [`Run`] | the result of a run: verdict, violations and outages
+//! |
 //!
 //! This crate follows semantic versioning. The other `rehearsal-…` crates are internal and may
 //! change in any release.
@@ -73,7 +73,7 @@ pub mod results {
     #[doc(inline)]
     pub use render::search::{PointOutcome, Search, TriedPoint};
     #[doc(inline)]
-    pub use report::application::{ApplicationReport, ClientProfile, OutputLine};
+    pub use report::application::{ApplicationReport, CallSite, ClientProfile, OutputLine};
     #[doc(inline)]
     pub use report::diagnosis::{
         Cause, CausingStep, DecidingSetting, Diagnosis, Mitigation, Outcome, Reason, Subject,

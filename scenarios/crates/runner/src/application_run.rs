@@ -5,11 +5,16 @@
 //!                             ▲   input flows               │ one last record    SIGTERM
 //!                             └──────── a late step ────────┘ for each partition
 //! ```
+//!
+//! Afterwards, fault-free runs with the same inputs determine which results were due.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::{Arc, Mutex};
 
-use application::BridgeConfig;
-use application::verdict::{self, OutputVerdict, RunEnd};
+use application::verdict::{self, RunEnd};
+use application::{BaselineInput, Expected, FIRST_INPUT_ID, Observation, ProcessCache, RunSetup};
+use cluster::Cluster;
 use history::WorldQuery;
 use invariants::InvariantFailure;
 use kafka_client::cluster_contents::Visibility;
@@ -21,10 +26,13 @@ use machine::{Duration, Instant, Machine};
 use report::application::ApplicationReport;
 use report::failure_id::FailureReason;
 use report::run::{InconclusiveKind, InconclusiveReason};
+use scenario::application::Application;
+use scenario::application_io::HttpInput;
+use scenario::plan::Plan;
 use world::{Fault, NodeId};
 
 use crate::cluster_view::SimWorldQuery;
-use crate::deploy::{Deployment, Feed, NodeView};
+use crate::deploy::{Deployment, NodeView};
 use crate::restart_manager::RestartManager;
 use crate::run_log::RunLog;
 
@@ -33,14 +41,58 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the input is held back while the application fetches from only some of the partitions.
 const ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long to keep waiting for a missing output record once the application has produced output
-/// for the final input records. Applies only to applications that use the real clock.
+/// On the real clock, how long to wait for further results once the last input has one.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(15);
 /// The default `metadata.max.age.ms`, which bounds how long a client takes to discover a new
 /// partition.
 const METADATA_AGE_MAX: Duration = Duration::from_secs(300);
 /// The time between the final SIGTERM and SIGKILL, as with `docker stop`.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The time that a service gets between opening its port and its first request.
+const LISTEN_DELAY: Duration = Duration::from_secs(5);
+/// The interval and the maximum number of the requests that a service receives after the faults.
+const FINAL_REQUEST_INTERVAL: Duration = Duration::from_secs(1);
+const FINAL_REQUESTS_MAX: u64 = 1_000;
+/// How long the application must have made no progress before its results are first compared.
+const SETTLE_TIME: Duration = Duration::from_secs(1);
+/// The limit on the input of a scenario without `records`.
+const INPUTS_MAX: u64 = 1_000_000;
+/// Baselines use a moderate rate, so that they show which results a backlog must have too.
+const BASELINE_RATE_MAX: u64 = 100;
+
+/// The baselines of one application on one cluster, keyed by its `keys` setting and input ids.
+#[derive(Default)]
+pub struct BaselineCache(Mutex<BTreeMap<BaselineKey, Arc<Expected>>>);
+
+type BaselineKey = (Option<u64>, Vec<u64>);
+
+impl BaselineCache {
+    fn get(&self, key: &BaselineKey) -> Option<Arc<Expected>> {
+        self.0.lock().expect("no thread panics while it holds the lock").get(key).cloned()
+    }
+
+    fn insert(&self, key: BaselineKey, expected: Arc<Expected>) {
+        self.0.lock().expect("no thread panics while it holds the lock").insert(key, expected);
+    }
+}
+
+/// The shortcuts for a series of runs with the same application and cluster.
+#[derive(Clone, Default)]
+pub struct ApplicationOptions {
+    pub baselines: Arc<BaselineCache>,
+    pub processes: Option<Arc<ProcessCache>>,
+    /// Whether the run must have the same fingerprint as without these options. Otherwise it uses
+    /// snapshots, and ends as soon as it has the results of a cached baseline.
+    pub is_exact: bool,
+    /// Whether to skip the evaluation if the application uses a topic that the cluster lacks.
+    pub needs_all_topics: bool,
+    /// Set in a baseline run, which receives exactly these inputs.
+    pub inputs: Option<Arc<[u64]>>,
+}
+
+/// Executes a baseline run.
+type BaselineRunner = dyn Fn(&Plan, &Cluster, ApplicationOptions) -> Result<Observation, String>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
@@ -60,17 +112,21 @@ pub(crate) struct TimelineProgress {
 }
 
 pub(crate) struct ApplicationRun {
-    site: Rc<BridgeConfig>,
+    site: Rc<RunSetup>,
+    plan: Plan,
+    cluster: Cluster,
+    options: ApplicationOptions,
     phase: Phase,
     /// When the current phase started.
     since: Instant,
-    /// The number of records offered to the input producer. `offered_before_last` excludes the
-    /// final probe records.
-    offered: u64,
-    offered_before_last: u64,
+    /// The ids that the input producer's current process sends, and how many it has sent.
+    sequence: Arc<[u64]>,
+    offered: usize,
     in_transaction: Vec<u64>,
-    /// The input records whose results are still outstanding.
-    awaited: Vec<u64>,
+    committed: Vec<u64>,
+    /// When the results were last compared with a cached baseline, and the activity until then.
+    compared_at: Instant,
+    compared_activity: usize,
     /// The number of input partitions when the input producer started.
     initial_partitions: usize,
     has_stalled: bool,
@@ -80,20 +136,35 @@ pub(crate) struct ApplicationRun {
 }
 
 impl ApplicationRun {
-    pub fn new(site: Rc<BridgeConfig>, now: Instant) -> Self {
+    pub fn new(
+        site: Rc<RunSetup>,
+        plan: &Plan,
+        cluster: &Cluster,
+        options: ApplicationOptions,
+    ) -> Self {
+        site.process_cache.replace(options.processes.clone().filter(|_| !options.is_exact));
         Self {
             site,
+            plan: plan.clone(),
+            cluster: cluster.clone(),
+            options,
             phase: Phase::Starting,
-            since: now,
+            since: Instant::ZERO,
+            sequence: Arc::default(),
             offered: 0,
-            offered_before_last: 0,
             in_transaction: Vec::new(),
-            awaited: Vec::new(),
+            committed: Vec::new(),
+            compared_at: Instant::ZERO,
+            compared_activity: 0,
             initial_partitions: 0,
             has_stalled: false,
             blocker: None,
             problem: None,
         }
+    }
+
+    pub fn start(&mut self, at: Instant) {
+        self.since = at;
     }
 
     pub fn is_done(&self) -> bool {
@@ -103,14 +174,16 @@ impl ApplicationRun {
     pub fn on_feeder_event(&mut self, event: &KafkaClientEvent) {
         match event {
             KafkaClientEvent::Offered { .. } => {
+                let id = self.sequence[self.offered];
                 self.offered += 1;
+                self.site.journal.borrow_mut().add_input(id);
                 let is_transactional = self.site.application.has_transactional_input;
                 let list =
-                    if is_transactional { &mut self.in_transaction } else { &mut self.awaited };
-                list.push(self.offered);
+                    if is_transactional { &mut self.in_transaction } else { &mut self.committed };
+                list.push(id);
             }
             KafkaClientEvent::TransactionEnded { result: TransactionResult::Commit, .. } => {
-                self.awaited.append(&mut self.in_transaction);
+                self.committed.append(&mut self.in_transaction);
             }
             KafkaClientEvent::TransactionEnded { .. } => self.in_transaction.clear(),
             _ => {}
@@ -126,6 +199,12 @@ impl ApplicationRun {
     ) -> Vec<Fault> {
         let world = &deployment.world;
         let now = world.now();
+        let call_fault_end = self.site.journal.borrow().injected.as_ref().map(|fault| fault.until);
+        let timeline = &TimelineProgress {
+            has_pending_steps: timeline.has_pending_steps || call_fault_end > Some(now),
+            last_step_at: timeline.last_step_at.max(call_fault_end.map(|end| end.min(now))),
+            ..*timeline
+        };
         let is_faulted = !timeline.is_over
             && (timeline.has_pending_steps
                 || deployment
@@ -140,7 +219,7 @@ impl ApplicationRun {
             }
             Phase::CatchingUp if timeline.last_step_at > Some(self.since) => Some(Phase::Working),
             Phase::CatchingUp => {
-                self.has_caught_up_or_stalled(timeline, deployment).then_some(Phase::Stopping)
+                self.has_caught_up_or_stalled(deployment).then_some(Phase::Stopping)
             }
             Phase::Stopping | Phase::Done => {
                 let has_exited =
@@ -170,16 +249,26 @@ impl ApplicationRun {
         match phase {
             Phase::Working if previous == Phase::Starting => {
                 self.initial_partitions = self.input_partitions(deployment);
-                deployment.feed(Feed::Main)
+                let application = &self.site.application;
+                let rate = application.records_per_second;
+                let in_duration = (self.plan.duration.as_millis() * rate / 1_000).min(INPUTS_MAX);
+                let count = application.records.unwrap_or(in_duration);
+                let ids = self.options.inputs.clone().unwrap_or_else(|| self.next_ids(count));
+                self.feed(ids, Duration::from_secs(1).divided_by(rate), deployment)
             }
             Phase::Starting | Phase::Working => Vec::new(),
+            Phase::CatchingUp if self.options.inputs.is_some() => Vec::new(),
             Phase::CatchingUp => {
-                self.offered_before_last = self.offered;
                 self.in_transaction.clear();
-                let records = self.input_partitions(deployment) as u64;
-                deployment.feed(Feed::Last { first_number: self.offered + 1, records })
+                let count = match deployment.feeder {
+                    Some(_) => self.input_partitions(deployment) as u64,
+                    None => FINAL_REQUESTS_MAX,
+                };
+                self.feed(self.next_ids(count), FINAL_REQUEST_INTERVAL, deployment)
             }
             Phase::Stopping => {
+                self.site.journal.borrow_mut().stopped_at = Some(self.since);
+                self.site.http_load.borrow_mut().queue.clear();
                 self.blocker = self.find_blocker(deployment);
                 instances.map(|node| Fault::Stop { node }).collect()
             }
@@ -187,6 +276,26 @@ impl ApplicationRun {
                 instances.chain(deployment.feeder).map(|node| Fault::Kill { node }).collect()
             }
         }
+    }
+
+    fn next_ids(&self, count: u64) -> Arc<[u64]> {
+        let first = FIRST_INPUT_ID.max(self.site.journal.borrow().last_id + 1);
+        (first..first + count).collect()
+    }
+
+    /// Replaces the remaining input. `interval` is the time between HTTP requests.
+    fn feed(&mut self, ids: Arc<[u64]>, interval: Duration, deployment: &Deployment) -> Vec<Fault> {
+        let is_final = self.phase == Phase::CatchingUp;
+        if self.site.application.http_input.is_some() {
+            let mut load = self.site.http_load.borrow_mut();
+            load.queue = ids.iter().copied().collect();
+            load.interval = interval;
+            load.first_final_id = ids.first().copied().filter(|_| is_final);
+            return Vec::new();
+        }
+        self.sequence = ids.clone();
+        self.offered = 0;
+        self.site.inputs(ids).map(|inputs| deployment.feed(inputs, !is_final)).unwrap_or_default()
     }
 
     fn input_partitions(&self, deployment: &Deployment) -> usize {
@@ -202,15 +311,24 @@ impl ApplicationRun {
         let application = &self.site.application;
         let journal = self.site.journal.borrow();
         let now = deployment.world.now();
+        let http_input =
+            application.http_input.as_ref().and_then(|text| text.parse::<HttpInput>().ok());
         let is_ready = match journal.first_fetches.values().min() {
             Some(first) => {
                 journal.first_fetches.len() >= self.input_partitions(deployment)
                     || now > *first + ASSIGNMENT_TIMEOUT
             }
-            None => application.input.is_none() && journal.client.output_requests > 0,
+            None if let Some(input) = &http_input => {
+                journal.listening_since.get(&input.port).is_some_and(|at| now > *at + LISTEN_DELAY)
+            }
+            None => application.input.is_none() && !journal.client.output_requests.is_empty(),
         };
         let work = match &application.input {
             Some(topic) => format!("read from {topic}"),
+            None if let Some(input) = &http_input => {
+                let ports = Vec::from_iter(journal.listening_since.keys());
+                format!("listened on port {} (its ports: {ports:?})", input.port)
+            }
             None => format!("written to {}", application.output.as_deref().unwrap_or_default()),
         };
         let fault_free_since = timeline.last_step_at.unwrap_or(self.since).max(self.since);
@@ -229,6 +347,7 @@ impl ApplicationRun {
         } else if let Some((_, code)) = journal.processes.iter().find_map(|process| process.exit) {
             format!("exited with code {code} before it had {work}")
         } else if journal.client.requests.is_empty()
+            && http_input.is_none()
             && now > fault_free_since + CONNECT_TIMEOUT.min(application.recovers_within)
         {
             "never connected. The broker addresses are passed in KAFKA_BOOTSTRAP_SERVERS, and \
@@ -255,6 +374,15 @@ impl ApplicationRun {
         let Some(records) = application.records else { return timeline.is_over };
         let has_all_records = match deployment.feeder {
             Some(feeder) => self.has_fed(feeder, deployment),
+            None if application.http_input.is_some() => {
+                let load = self.site.http_load.borrow();
+                let active_at = load
+                    .last_sent_at
+                    .max(self.since)
+                    .max(timeline.last_step_at.unwrap_or_default());
+                load.queue.is_empty()
+                    || deployment.world.now() > active_at + application.recovers_within
+            }
             None => {
                 let time = Duration::from_secs(records).divided_by(application.records_per_second);
                 deployment.world.now() >= self.since + time
@@ -269,60 +397,55 @@ impl ApplicationRun {
             && self.in_transaction.is_empty()
     }
 
-    fn has_caught_up_or_stalled(
-        &mut self,
-        timeline: &TimelineProgress,
-        deployment: &Deployment,
-    ) -> bool {
-        let application = &self.site.application;
-        let journal = self.site.journal.borrow();
+    /// An application with input is done when it has made no progress for `recovers-within`.
+    fn has_caught_up_or_stalled(&mut self, deployment: &Deployment) -> bool {
+        let site = self.site.clone();
+        let application = &site.application;
+        let journal = site.journal.borrow();
+        let load = site.http_load.borrow();
         let world = &deployment.world;
-        let mut progress_at = self.since;
+        let now = world.now();
         let mut timeout = application.recovers_within;
+        if !application.has_input() {
+            let has_finished = |node: &NodeId| matches!(world.exit_of(*node), Some((0, _)));
+            let has_recovered = journal.last_result_at > Some(self.since)
+                || deployment.instances.iter().all(has_finished);
+            self.has_stalled = !has_recovered && now > self.since + timeout;
+            return has_recovered || self.has_stalled;
+        }
         if self.input_partitions(deployment) > self.initial_partitions {
             timeout = timeout + METADATA_AGE_MAX;
         }
-        let has_recovered;
-        if let Some(feeder) = deployment.feeder {
-            self.awaited.retain(|number| !journal.is_completed(&number.to_string()));
-            has_recovered = self.has_fed(feeder, deployment)
-                && self.awaited.iter().all(|number| *number <= self.offered_before_last);
-            progress_at = progress_at.max(journal.last_new_result_at);
-        } else {
-            let has_finished = |node: &NodeId| matches!(world.exit_of(*node), Some((0, _)));
-            has_recovered = journal.last_result_at > Some(self.since)
-                || deployment.instances.iter().all(has_finished);
-        }
-        if has_recovered
-            && self.awaited.iter().all(|number| journal.is_settled(&number.to_string()))
-        {
-            return true;
-        }
-        if has_recovered && application.has_real_clock {
+        let has_all_input = match deployment.feeder {
+            Some(feeder) => self.has_fed(feeder, deployment),
+            None => load.has_recovered() && load.in_flight == 0,
+        };
+        let mut last_ids = self.sequence.iter().rev().take(self.initial_partitions);
+        if application.has_real_clock && last_ids.all(|id| journal.is_completed(&id.to_string())) {
             timeout = timeout.min(STRAGGLER_TIMEOUT);
         }
-        if world.now() <= progress_at + timeout {
+        // Requests that keep failing are not progress, even if they have effects.
+        let is_failing = load.first_final_id.is_some() && !load.has_recovered();
+        let progress_at =
+            if is_failing { self.since } else { self.since.max(journal.last_progress_at) };
+        if now > progress_at + timeout {
+            self.has_stalled = is_failing;
+            return true;
+        }
+        // A comparison may run the user's command, so the intervals between them double.
+        let activity = journal.acknowledged.len() + journal.calls.len();
+        let wait = self.compared_at.max(progress_at).duration_since(progress_at);
+        if self.options.is_exact
+            || !has_all_input
+            || now < progress_at + wait + wait + SETTLE_TIME
+            || activity == self.compared_activity && !application.has_real_clock
+        {
             return false;
         }
-        self.has_stalled = !has_recovered;
-        if timeline.last_step_at.is_none()
-            && journal.last_result_at.is_none()
-            && deployment.feeder.is_some()
-        {
-            self.problem = Some(match &application.output {
-                Some(topic) => format!(
-                    "produced no output to {topic}, even without faults. Check that it accepts \
-                     input values such as {}, or set `samples` to provide different values",
-                    application.samples[0].replace("{id}", "17")
-                ),
-                None => {
-                    "reported no results: set its `output` topic, or have it print `rehearsal: \
-                     done ID`"
-                        .to_owned()
-                }
-            });
-        }
-        true
+        self.compared_at = now;
+        self.compared_activity = activity;
+        let key = (application.keys, Expected::inputs_for(&site, &self.committed));
+        self.options.baselines.get(&key).is_some_and(|expected| expected.is_met(&site))
     }
 
     /// Describes what blocks the application: an active fault, or a partition that has not
@@ -342,7 +465,7 @@ impl ApplicationRun {
         }
         for partition in &kafka.partitions {
             let name = &partition.name;
-            let is_own = self.site.application.topics().any(|topic| *topic == *name.topic);
+            let is_own = self.site.uses_topic(&name.topic);
             if !is_own && !topic_names::is_internal(&name.topic) {
                 continue;
             }
@@ -382,14 +505,17 @@ impl ApplicationRun {
         if !self.is_done() || log.read_back.is_none() {
             return Some(format!("{name} was not evaluated because of an earlier failure"));
         }
-        if deployment.feeder.is_some() && self.offered == self.offered_before_last {
+        if deployment.feeder.is_some() && self.offered == 0 {
             return Some("the final input records could not be produced".to_owned());
+        }
+        let load = self.site.http_load.borrow();
+        if application.http_input.is_some() && load.accepted.is_empty() {
+            let response = load.last_error.as_deref().unwrap_or("none");
+            return Some(format!("{name} accepted no request. Its last response: {response}"));
         }
         let partitions =
             deployment.history.kafka.partitions.iter().map(|partition| &partition.name);
-        for partition in
-            partitions.filter(|name| application.topics().any(|own| *own == *name.topic))
-        {
+        for partition in partitions.filter(|name| self.site.uses_topic(&name.topic)) {
             let Some(read) = log.application_logs.get(partition) else {
                 return Some(format!("{partition} could not be read back"));
             };
@@ -403,44 +529,129 @@ impl ApplicationRun {
         None
     }
 
-    fn evaluate(&self, log: &RunLog, deployment: &Deployment) -> OutputVerdict {
-        let logs = self.inconclusive_reason(log, deployment).map_or(Ok(&log.application_logs), Err);
-        let ending = RunEnd { logs, has_stalled: self.has_stalled, blocker: self.blocker.clone() };
-        let mut output_verdict =
-            verdict::evaluate(&self.site.application, &self.site.journal.borrow(), &ending);
-        if self.has_stalled
-            && output_verdict.violations.is_empty()
-            && output_verdict.inconclusive.is_empty()
-        {
-            let why = "the application produced no results for the final records until it received \
-                 SIGTERM. It may be waiting for a full batch or a lock, or buffering its output";
-            output_verdict.inconclusive.push(why.to_owned());
+    /// Collects the results after the application's topics have been read back.
+    pub fn observe(&self, log: &RunLog, deployment: &Deployment) -> Result<Observation, String> {
+        match self.inconclusive_reason(log, deployment) {
+            Some(reason) => Err(reason),
+            None => Observation::read(&self.site, &log.application_logs),
         }
-        output_verdict
     }
-}
 
-/// Adds the application's violations after its topics have been read back. `started` is `None` if
-/// the run ended before the application started.
-pub(crate) fn finish(
-    started: Option<Box<ApplicationRun>>,
-    end: Instant,
-    deployment: &Deployment,
-    log: &mut RunLog,
-    inconclusive: &mut Vec<InconclusiveReason>,
-) -> Option<Box<ApplicationReport>> {
-    let site = deployment.site.clone()?;
-    let application = started.unwrap_or_else(|| ApplicationRun::new(site, end).into());
-    let output_verdict = application.evaluate(log, deployment);
-    for (invariant, message) in output_verdict.violations {
-        let message = Message::Verbatim(message);
-        log.add_violation(
-            InvariantFailure::new(invariant, FailureReason::default(), message),
-            end,
-            false,
-        );
+    fn missing_topics(&self) -> Vec<String> {
+        let client = &self.site.journal.borrow().client;
+        let is_legal = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+        let missing = client.topics.difference(&client.created_topics).filter(|name| {
+            !name.is_empty()
+                && name.chars().all(is_legal)
+                && !topic_names::is_internal(name)
+                && self.cluster.topics.iter().all(|topic| topic.name != **name)
+        });
+        missing.cloned().collect()
     }
-    let messages = output_verdict.inconclusive.into_iter();
-    inconclusive.splice(0..0, messages.map(|message| InconclusiveKind::Application.with(message)));
-    Some(Box::new(output_verdict.report))
+
+    fn baseline_plan(&self, input: &BaselineInput) -> Plan {
+        let own = &self.site.application;
+        let records = input.ids.len() as u64;
+        let rate = own.records_per_second.min(BASELINE_RATE_MAX);
+        let rate = if input.is_varied { (rate * 2).div_ceil(3) } else { rate };
+        // Without a group, each instance may be responsible for its own partitions.
+        let has_group = self.site.journal.borrow().client.group.is_some();
+        let application = Application {
+            instances: if has_group { 1 } else { own.instances },
+            records: Some(records),
+            records_per_second: rate,
+            has_transactional_input: false,
+            first_effect_takes: None,
+            call_fault: None,
+            ..own.clone()
+        };
+        Plan {
+            seed: self.plan.seed.wrapping_add(input.is_varied.into()),
+            duration: Duration::from_secs(3_600 + records / rate),
+            application: Some(application),
+            steps: Vec::new(),
+            guests: Vec::new(),
+            expectations: Default::default(),
+            ..self.plan.clone()
+        }
+    }
+
+    fn expected_for(
+        &self,
+        observation: &Observation,
+        run_baseline: &BaselineRunner,
+    ) -> Result<Arc<Expected>, String> {
+        let site = &self.site;
+        let key = (site.application.keys, Expected::inputs_for(site, &observation.input_ids()));
+        if key.1.is_empty() {
+            return Err("no input record could be produced".to_owned());
+        }
+        if let Some(expected) = self.options.baselines.get(&key) {
+            return Ok(expected);
+        }
+        let run = |input: BaselineInput| {
+            let plan = self.baseline_plan(&input);
+            let options = ApplicationOptions {
+                processes: self.options.processes.clone(),
+                inputs: Some(input.ids.into()),
+                ..ApplicationOptions::default()
+            };
+            run_baseline(&plan, &self.cluster, options)
+                .map_err(|why| format!("in a fault-free baseline run, {why}"))
+        };
+        // HTTP requests with different keys may be reordered too.
+        let partitions =
+            if site.application.input.is_some() { self.initial_partitions.max(1) } else { 3 };
+        let expected = Arc::new(Expected::learn(site, &key.1, partitions, &run)?);
+        self.options.baselines.insert(key, expected.clone());
+        Ok(expected)
+    }
+
+    /// Adds the application's violations after its topics have been read back.
+    pub fn finish(
+        self,
+        end: Instant,
+        deployment: &Deployment,
+        log: &mut RunLog,
+        inconclusive: &mut Vec<InconclusiveReason>,
+        run_baseline: &BaselineRunner,
+    ) -> Box<ApplicationReport> {
+        let missing_topics = self.missing_topics();
+        let mut expected = None;
+        let observation = self.observe(log, deployment).and_then(|observation| {
+            if self.options.needs_all_topics && !missing_topics.is_empty() {
+                return Err("the cluster lacks some topics".to_owned());
+            }
+            if self.site.application.has_input() {
+                expected = Some(self.expected_for(&observation, run_baseline)?);
+            }
+            Ok(observation)
+        });
+        let ending = RunEnd {
+            observation: observation.as_ref(),
+            expected: expected.as_deref(),
+            is_faulted: !log.steps.is_empty() || self.site.journal.borrow().injected.is_some(),
+            has_stalled: self.has_stalled,
+            blocker: self.blocker,
+        };
+        let mut output_verdict = verdict::evaluate(&self.site, &ending);
+        if let (Some(fault), None) =
+            (&self.site.application.call_fault, &output_verdict.report.call_fault)
+        {
+            output_verdict.inconclusive.push(format!("the call was never made: {fault}"));
+        }
+        for (invariant, message) in output_verdict.violations {
+            let message = Message::Verbatim(message);
+            log.add_violation(
+                InvariantFailure::new(invariant, FailureReason::default(), message),
+                end,
+                false,
+            );
+        }
+        let messages = output_verdict.inconclusive.into_iter();
+        inconclusive
+            .splice(0..0, messages.map(|message| InconclusiveKind::Application.with(message)));
+        output_verdict.report.client.missing_topics = missing_topics;
+        Box::new(output_verdict.report)
+    }
 }

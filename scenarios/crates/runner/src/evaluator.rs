@@ -386,7 +386,6 @@ impl Evaluator {
     /// evaluated. Afterwards, the simulated clock is ahead of the history.
     pub fn read_back(
         &mut self,
-        plan: &Plan,
         deployment: &mut Deployment,
         log: &mut RunLog,
         inconclusive: &mut Vec<InconclusiveReason>,
@@ -404,7 +403,7 @@ impl Evaluator {
         let history_at_end = deployment.history.clone();
         let Self { invariants, known, .. } = self;
         let client = deployment.add_final_read_back();
-        let failures = ReadBack { plan, deployment, invariants, known, log }.run(client);
+        let failures = ReadBack { deployment, invariants, known, log }.run(client);
         self.add_failures(failures, end, false, deployment, log);
         inconclusive.extend(read_back::unexplained_gap(client, deployment, &self.known, log));
         let exempt_periods = read_back::exempt_periods(log, deployment, end);

@@ -39,6 +39,7 @@ mod summary;
 mod traffic;
 mod verdict;
 
+pub use application_run::{ApplicationOptions, BaselineCache};
 pub use cluster_errors::add_cluster_errors;
 pub use cluster_view::SimWorldQuery;
 pub use engine::Engine;

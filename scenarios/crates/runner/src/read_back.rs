@@ -12,7 +12,6 @@ use kafka_client::event::KafkaClientEvent;
 use machine::{Duration, Instant};
 use report::run::{ExemptPeriod, InconclusiveKind, InconclusiveReason};
 use report::time::duration;
-use scenario::plan::Plan;
 use world::{Fault, NodeId, Output};
 
 use crate::cluster_view::SimWorldQuery;
@@ -26,7 +25,6 @@ const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(16 * 60);
 
 /// The state of the final read-back while it is in progress.
 pub(crate) struct ReadBack<'a> {
-    pub plan: &'a Plan,
     pub deployment: &'a mut Deployment,
     pub invariants: &'a mut InvariantSet,
     pub known: &'a mut KnownCauses,
@@ -131,7 +129,7 @@ impl ReadBack<'_> {
         until: Instant,
         client: Option<NodeId>,
     ) -> Vec<InvariantFailure> {
-        let Self { plan, deployment, invariants, known, log } = self;
+        let Self { deployment, invariants, known, log } = self;
         let world = &mut deployment.world;
         let history = &mut deployment.history;
         let mut failures = Vec::new();
@@ -154,10 +152,9 @@ impl ReadBack<'_> {
                 if let KafkaClientEvent::ReadBack(contents) = event {
                     failures.extend(found);
                     log.read_back = Some(contents.to_string());
-                    for topic in
-                        plan.application.iter().flat_map(|application| application.topics())
-                    {
-                        let own = contents.logs.iter().filter(|(name, _)| *name.topic == *topic);
+                    if let Some(site) = &deployment.site {
+                        let own =
+                            contents.logs.iter().filter(|(name, _)| site.uses_topic(&name.topic));
                         log.application_logs
                             .extend(own.map(|(name, fetched)| (name.clone(), fetched.clone())));
                     }

@@ -17,6 +17,7 @@ use scenario::action::ActionKind;
 use scenario::plan::Plan;
 use world::{Fault, NodeId, Trace, World};
 
+use crate::application_run::ApplicationOptions;
 use crate::cluster_view::ClusterView;
 use crate::deploy::{Deployment, Node};
 use crate::outages;
@@ -52,6 +53,8 @@ pub struct RunObserver<'a> {
     pub scrapes: Option<ScrapeOptions>,
     /// The requests to record for [`report::run_data::requests`].
     pub requests: Option<RequestFilter>,
+    /// What a run with an application may reuse from earlier runs.
+    pub application: ApplicationOptions,
 }
 
 /// A callback that receives the lines of a run's log.

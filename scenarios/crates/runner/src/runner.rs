@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use application::Bridge;
+use application::{Bridge, Observation};
 use cluster::Cluster;
 use history::{NodeEvent, RealEvent};
 use invariants::InvariantFailure;
@@ -27,7 +27,7 @@ use scenario::action::{Action, ActionKind};
 use scenario::plan::{Plan, Step};
 use world::{Fault, NodeId, Output};
 
-use crate::application_run::{self, ApplicationRun, TimelineProgress};
+use crate::application_run::{self, ApplicationOptions, ApplicationRun, TimelineProgress};
 use crate::cluster_view::{ClusterView, SimWorldQuery, StepFiring};
 use crate::deploy::{self, Deployment, Node, Processes};
 use crate::evaluator::{Evaluation, Evaluator};
@@ -133,6 +133,19 @@ pub(crate) fn run_to_end<'w>(
     runner
 }
 
+/// Runs an application without evaluating it, and returns its results.
+fn run_baseline(
+    plan: &Plan,
+    cluster: &Cluster,
+    application: ApplicationOptions,
+) -> Result<Observation, String> {
+    let mut observer = RunObserver { application, ..RunObserver::default() };
+    let mut runner = run_to_end(plan, cluster, &mut observer, Processes::Simulated);
+    let Runner { deployment, evaluator, log, application, .. } = &mut runner;
+    evaluator.read_back(deployment, log, &mut Vec::new());
+    application.as_ref().expect("the plan has an application").observe(log, deployment)
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FinalReadBack {
     Run,
@@ -157,7 +170,6 @@ pub(crate) struct Runner<'w> {
     restart_manager: RestartManager,
     pub(crate) log: RunLog,
     recorder: Recorder<'w>,
-    /// `None` until the application starts.
     application: Option<Box<ApplicationRun>>,
     rollers: Rollers,
     /// In a real run: the faults that are still to be applied to the real processes.
@@ -205,6 +217,9 @@ impl<'w> Runner<'w> {
             let message = Message::verbatim(format!("starts with seed {}", plan.seed));
             unlogged.push(TimelineEntry::new(0, TimelineKind::Event, &plan.scenario, message));
         }
+        let application = deployment.site.clone().map(|site| {
+            Box::new(ApplicationRun::new(site, &plan, cluster, observer.application.clone()))
+        });
         Self {
             schedule,
             setup: SetupPhase::new(&deployment),
@@ -216,7 +231,7 @@ impl<'w> Runner<'w> {
             ),
             log,
             recorder: Recorder::new(observer, &plan, cluster, &deployment),
-            application: None,
+            application,
             rollers: Rollers::default(),
             real_faults: is_real.then(Vec::new),
             plan,
@@ -492,8 +507,8 @@ impl<'w> Runner<'w> {
         for node in [&self.deployment.guests[..], &self.deployment.instances].concat() {
             self.schedule(at, ScheduledAction::StartClient(node));
         }
-        if let Some(site) = self.deployment.site.clone() {
-            self.application = Some(Box::new(ApplicationRun::new(site, at)));
+        if let Some(application) = &mut self.application {
+            application.start(at);
             self.schedule(at, ScheduledAction::PollApplication);
         }
     }
@@ -762,21 +777,20 @@ impl<'w> Runner<'w> {
         let final_state = summary::final_state(&self.plan, &self.deployment);
         let statistics = summary::statistics(end, self.deployment.world.step_count());
         let unread = match read_back {
-            FinalReadBack::Run => self.evaluator.read_back(
-                &self.plan,
-                &mut self.deployment,
-                &mut self.log,
-                &mut inconclusive,
-            ),
+            FinalReadBack::Run => {
+                self.evaluator.read_back(&mut self.deployment, &mut self.log, &mut inconclusive)
+            }
             FinalReadBack::Skip => Vec::new(),
         };
-        let application = application_run::finish(
-            self.application,
-            end,
-            &self.deployment,
-            &mut self.log,
-            &mut inconclusive,
-        );
+        let application = self.application.map(|application| {
+            application.finish(
+                end,
+                &self.deployment,
+                &mut self.log,
+                &mut inconclusive,
+                &run_baseline,
+            )
+        });
         let view = self.steps.view(&self.plan, &self.deployment);
         let recording = self.recorder.finish_recording(end, &view, &self.log.timeline);
         self.recorder.log_entries(&mut self.log);

@@ -8,15 +8,20 @@ use cluster::RestartPolicy;
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
+use crate::application_io::{
+    CALL_ACTIONS, CallFault, Dependency, HttpInput, InvalidSyntax, Sample,
+};
 use crate::file_context::{FileContext, Located, NOWHERE};
 use crate::limits;
-use crate::table_reader::TableReader;
+use crate::table_reader::{self, TableReader};
 
 /// The `[application]` table. The `read` function in this module describes each key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Application {
     pub name: String,
     pub command: Vec<String>,
+    /// Each entry is `NAME=VALUE`.
+    pub env: Vec<String>,
     pub reset: Option<String>,
     pub bootstrap_variable: Option<String>,
     pub instances: u32,
@@ -25,9 +30,26 @@ pub struct Application {
     pub session_timeout: Option<Duration>,
     pub first_effect_takes: Option<Duration>,
 
+    pub has_tls: bool,
+    /// Each entry is `NAME:PASSWORD`.
+    pub users: Vec<String>,
+    /// Each entry is `KEY=VALUE`.
+    pub security: Vec<String>,
+    /// Each entry is a [`Dependency`] once its `{env:NAME}` references are expanded.
+    pub dependencies: Vec<String>,
+    pub call_fault: Option<CallFault>,
+
     pub input: Option<String>,
-    /// Templates for the input values, in which `{id}` is replaced by the record number.
-    pub samples: Vec<String>,
+    /// An [`HttpInput`].
+    pub http_input: Option<String>,
+    pub samples: Vec<Sample>,
+    pub keys: Option<u64>,
+    pub schema: Option<String>,
+    pub key_schema: Option<String>,
+    pub schema_id: Option<u32>,
+    pub is_unframed: bool,
+    pub has_tombstones: bool,
+    pub has_malformed_record: bool,
     pub records: Option<u64>,
     pub records_per_second: u64,
     pub has_transactional_input: bool,
@@ -35,7 +57,10 @@ pub struct Application {
     pub output: Option<String>,
     pub dead_letters: Option<String>,
     pub other_topics: Option<Vec<String>>,
-    pub id_location: IdLocation,
+    pub results: Vec<String>,
+    pub ignore: Vec<String>,
+    pub id_location: Option<IdLocation>,
+    pub has_one_result_per_input: bool,
     pub is_exactly_once: bool,
     pub is_in_order: bool,
     pub allows_at_risk: bool,
@@ -56,28 +81,16 @@ pub enum IdLocation {
     JsonField(String),
 }
 
-/// The error for a string that is not a valid [`IdLocation`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct InvalidIdLocation;
-
-impl fmt::Display for InvalidIdLocation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("write `key`, `value`, `header:order-id` or `json:order.id`")
-    }
-}
-
-impl std::error::Error for InvalidIdLocation {}
-
 impl FromStr for IdLocation {
-    type Err = InvalidIdLocation;
+    type Err = InvalidSyntax;
 
-    fn from_str(text: &str) -> Result<Self, InvalidIdLocation> {
+    fn from_str(text: &str) -> Result<Self, InvalidSyntax> {
         match text.split_once(':') {
             None if text == "key" => Ok(Self::Key),
             None if text == "value" => Ok(Self::Value),
             Some(("header", name)) => Ok(Self::Header(name.to_owned())),
             Some(("json", path)) => Ok(Self::JsonField(format!("/{}", path.replace('.', "/")))),
-            _ => Err(InvalidIdLocation),
+            _ => Err(InvalidSyntax("write `key`, `value`, `header:order-id` or `json:order.id`")),
         }
     }
 }
@@ -108,6 +121,7 @@ impl Application {
         Self {
             name: name.to_owned(),
             command: Vec::new(),
+            env: Vec::new(),
             reset: None,
             bootstrap_variable: None,
             instances: 1,
@@ -115,15 +129,31 @@ impl Application {
             restart: RESTART_POLICIES[0].1,
             session_timeout: None,
             first_effect_takes: None,
+            has_tls: false,
+            users: Vec::new(),
+            security: Vec::new(),
+            dependencies: Vec::new(),
+            call_fault: None,
             input: None,
-            samples: vec![r#"{"id":{id}}"#.to_owned()],
+            http_input: None,
+            samples: vec![r#"{"id":{id}}"#.into()],
+            keys: None,
+            schema: None,
+            key_schema: None,
+            schema_id: None,
+            is_unframed: false,
+            has_tombstones: false,
+            has_malformed_record: false,
             records: None,
             records_per_second: 20,
             has_transactional_input: false,
             output: None,
             dead_letters: None,
             other_topics: None,
-            id_location: IdLocation::Key,
+            results: Vec::new(),
+            ignore: Vec::new(),
+            id_location: None,
+            has_one_result_per_input: false,
             is_exactly_once: false,
             is_in_order: false,
             allows_at_risk: false,
@@ -131,6 +161,22 @@ impl Application {
             recovers_within: Duration::from_secs(120),
         }
     }
+
+    /// Whether the simulator drives the application, with records or with HTTP requests.
+    pub fn has_input(&self) -> bool {
+        self.input.is_some() || self.http_input.is_some()
+    }
+
+    /// Whether the application uses state outside the sandbox, so that its runs must take turns.
+    pub fn has_outside_state(&self) -> bool {
+        self.reset.is_some() || self.has_real_dependency()
+    }
+
+    pub fn has_real_dependency(&self) -> bool {
+        let is_stub = |entry: &String| entry.ends_with("=stub") || entry.contains("=stub:");
+        !self.dependencies.iter().all(is_stub)
+    }
+
     /// The node names of the application's instances.
     pub fn nodes(&self) -> Vec<String> {
         (1..=self.instances).map(|copy| format!("{}-{copy}", self.name)).collect()
@@ -145,6 +191,7 @@ impl Application {
         self.input.as_deref() == Some(topic)
     }
 
+    /// Whether the topic is declared as `output` or `dead-letters`.
     pub fn has_results_in(&self, topic: &str) -> bool {
         !self.is_input(topic) && self.topics().any(|own| own == topic)
     }
@@ -193,6 +240,7 @@ pub(crate) fn read(
     );
     let mut application = Application {
         command: texts(fields, "command", "The program and its arguments"),
+        env: texts(fields, "env", "Environment variables for all commands, each as NAME=VALUE"),
         reset: text(fields, "reset", "A shell command to execute before each run"),
         bootstrap_variable: text(
             fields,
@@ -220,6 +268,43 @@ pub(crate) fn read(
                 "Delay the application's first `done` report, to simulate a slow side effect",
             )
             .map(|delay| delay.value),
+        has_tls: fields.flag("tls", "Accept TLS connections to the brokers"),
+        users: texts(fields, "users", "The SASL users, each as NAME:PASSWORD"),
+        security: texts(
+            fields,
+            "security",
+            "Broker `ssl.` and `sasl.` settings, each as KEY=VALUE",
+        ),
+        dependencies: texts(
+            fields,
+            "dependencies",
+            "The services that the application may reach, such as postgres://db:5432",
+        ),
+        call_fault: fields.table(
+            "call-fault",
+            "A fault in one call to a dependency, or in one change to a file",
+            read_call_fault,
+        ),
+        http_input: text(
+            fields,
+            "http-input",
+            "Send the samples as HTTP requests, such as `POST :8080/orders`",
+        ),
+        keys: fields.number(
+            "keys",
+            "The number of distinct input keys (default: no key repeats)",
+            limits::INPUT_RECORDS,
+        ),
+        schema: text(fields, "schema", "An .avsc, .proto or .json schema for the input values"),
+        key_schema: text(fields, "key-schema", "A schema file for the input keys"),
+        schema_id: fields.number(
+            "schema-id",
+            "The id of `schema` in your own schema registry",
+            0..=u32::MAX.into(),
+        ),
+        is_unframed: fields.flag("unframed", "Encode the input without Schema Registry framing"),
+        has_tombstones: fields.flag("tombstones", "Make some input records tombstones"),
+        has_malformed_record: fields.flag("malformed", "Make one input record malformed"),
         input: topic(
             fields,
             "input",
@@ -245,7 +330,13 @@ pub(crate) fn read(
             "A dead-letter topic. A record in this topic also counts as a result",
         ),
         other_topics: fields.has("other-topics").then_some(other_topics),
-        id_location: read_id_location(fields).unwrap_or(default.id_location),
+        results: texts(fields, "results", "Shell commands that print one result per line"),
+        ignore: texts(fields, "ignore", "The outputs and fields that are not verified"),
+        id_location: read_id_location(fields),
+        has_one_result_per_input: fields.flag(
+            "one-result-per-input",
+            "Fail if an input has no result, even in a fault-free run",
+        ),
         is_exactly_once: fields
             .word(
                 "guarantee",
@@ -291,7 +382,7 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
             .report_missing("command")
             .help("add the program to run, such as `command = [\"python\", \"shop.py\"]`");
     }
-    if application.input.is_none() && application.output.is_none() {
+    if !application.has_input() && application.output.is_none() {
         fields.report_missing("input").help(
             "add an `input` topic, an `output` topic or both, so that results can be verified",
         );
@@ -305,24 +396,74 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
         );
     }
     let has_samples = fields.has("samples") || application.samples != Application::new("").samples;
-    for (key, is_set) in
-        [("samples", has_samples), ("transactional-input", application.has_transactional_input)]
-    {
-        if is_set && application.input.is_none() {
+    let input = ("input", application.input.is_some());
+    let any_input = ("input", application.has_input());
+    let schema = ("schema", application.schema.is_some());
+    for (key, is_set, (required, is_present)) in [
+        ("samples", has_samples, any_input),
+        ("keys", application.keys.is_some(), any_input),
+        ("schema", application.schema.is_some(), any_input),
+        ("malformed", application.has_malformed_record, any_input),
+        ("results", !application.results.is_empty(), any_input),
+        ("one-result-per-input", application.has_one_result_per_input, any_input),
+        ("transactional-input", application.has_transactional_input, input),
+        ("tombstones", application.has_tombstones, input),
+        ("key-schema", application.key_schema.is_some(), input),
+        ("schema-id", application.schema_id.is_some(), schema),
+        ("unframed", application.is_unframed, schema),
+    ] {
+        if is_set && !is_present {
             fields
                 .cx
-                .error("E0101", &fields.key_span(key), format!("`{key}` requires `input`"))
-                .help(format!("add an `input` topic, or remove `{key}`"));
+                .error("E0101", &fields.key_span(key), format!("`{key}` requires `{required}`"))
+                .help(format!("add `{required}`, or remove `{key}`"));
         }
     }
-    fields.not_both_set(
-        ("input", application.input.is_some()),
-        ("sends", application.sends.is_some()),
-    );
+    fields.check_range("keys", application.keys, limits::INPUT_RECORDS);
+    check_syntax(application, fields);
+    let http_input = ("http-input", application.http_input.is_some());
+    let real_clock = ("clock", application.has_real_clock);
+    fields.not_both_set(input, http_input);
+    fields.not_both_set(http_input, ("in-order", application.is_in_order));
+    fields.not_both_set(real_clock, http_input);
+    fields.not_both_set(real_clock, ("dependencies", !application.dependencies.is_empty()));
+    fields.not_both_set(any_input, ("sends", application.sends.is_some()));
     fields.not_both_set(
         ("output", application.output.is_some()),
         ("first-effect-takes", application.first_effect_takes.is_some()),
     );
+}
+
+fn check_syntax(application: &Application, fields: &TableReader<'_>) {
+    // The message omits the value, which may contain a password.
+    let report = |key: &str, error: Option<InvalidSyntax>| {
+        if let Some(InvalidSyntax(help)) = error {
+            let message = format!("invalid value for `{key}`");
+            fields.cx.error("E0106", &fields.value_span(key), message).help(help);
+        }
+    };
+    let http_input = application.http_input.as_ref();
+    report("http-input", http_input.and_then(|text| text.parse::<HttpInput>().err()));
+    let mut literal = application.dependencies.iter().filter(|text| !text.contains("{env:"));
+    report("dependencies", literal.find_map(|text| text.parse::<Dependency>().err()));
+    let headers = application.samples.iter().flat_map(|sample| sample.headers.clone()).collect();
+    for (key, entries, separator, help) in [
+        ("env", &application.env, '=', "write each entry as NAME=VALUE"),
+        ("security", &application.security, '=', "write each entry as KEY=VALUE"),
+        ("users", &application.users, ':', "write each entry as NAME:PASSWORD"),
+        ("samples", &headers, '=', "write each header as NAME=VALUE"),
+    ] {
+        let is_invalid = entries.iter().any(|entry| entry.find(separator).unwrap_or(0) == 0);
+        report(key, is_invalid.then_some(InvalidSyntax(help)));
+    }
+}
+
+fn read_call_fault(fields: &mut TableReader<'_>) -> Option<CallFault> {
+    let call = fields.required_text("call", "The name of the call, such as `postgres: COMMIT`");
+    let nth = fields.number("nth", "Which of these calls is affected (default: 1)", 0..=u64::MAX);
+    fields.require("do", "add the fault, such as `do = \"kill-after\"`");
+    let action = fields.word("do", "The fault", &CALL_ACTIONS);
+    Some(CallFault { call: call?.value, nth: nth.unwrap_or(1), action: action? })
 }
 
 fn text(fields: &mut TableReader<'_>, key: &'static str, description: &str) -> Option<String> {
@@ -339,12 +480,25 @@ fn topic(fields: &mut TableReader<'_>, key: &'static str, description: &str) -> 
     Some(name.value)
 }
 
-fn read_samples(fields: &mut TableReader<'_>) -> Option<Vec<String>> {
-    let samples = texts(
-        fields,
+fn read_sample(fields: &mut TableReader<'_>) -> Option<Sample> {
+    let key = text(fields, "key", "The record key (default: `{key}`)");
+    let headers = texts(fields, "headers", "The headers, each as NAME=VALUE");
+    Some(Sample { value: fields.required_text("value", "The record value")?.value, key, headers })
+}
+
+fn read_samples(fields: &mut TableReader<'_>) -> Option<Vec<Sample>> {
+    let cx = fields.cx;
+    let forms = || [table_reader::string(), table_reader::describe("", read_sample)];
+    let samples = fields.list(
         "samples",
-        "Templates for the input values, used in rotation. `{id}` is replaced by the record number",
+        "Templates for the input, used in rotation. `{id}` is replaced by the record's id",
+        || serde_json::json!({ "anyOf": forms() }),
+        |value| match value.get_ref().as_str() {
+            Some(text) => Some(text.into()),
+            None => TableReader::read(value, "this sample", cx, read_sample),
+        },
     );
+    let samples: Vec<_> = samples.into_iter().flatten().collect();
     (!samples.is_empty()).then_some(samples)
 }
 
@@ -352,7 +506,7 @@ fn read_id_location(fields: &mut TableReader<'_>) -> Option<IdLocation> {
     let description = "Where an output record holds the id of its input record: key, value, \
          header:NAME or json:FIELD";
     let text = fields.text("match", description)?;
-    let report = |error: InvalidIdLocation| {
+    let report = |error: InvalidSyntax| {
         let message = format!("invalid value `{}` for `match`", text.value);
         fields.cx.error("E0106", &text.span, message).help(error.to_string());
     };

@@ -39,14 +39,14 @@ pub struct Secrets {
     variables: Vec<(String, String)>,
 }
 
-/// An application's `command` and `reset`, with secrets replaced by references.
-#[derive(Debug, PartialEq, Eq)]
-pub struct RedactedCommands {
-    pub command: Vec<String>,
-    pub reset: Option<String>,
-    /// The environment variables that the redacted commands refer to in place of secrets. Empty if
-    /// there were no secrets.
-    pub variables: Vec<String>,
+/// The settings besides `command` that may contain a secret. Each comes with the option that would
+/// precede it on a command line, which determines how its secrets are recognised.
+fn other_settings(application: &mut Application) -> Vec<(&'static str, &mut String)> {
+    let Application { reset, results, env, security, users, samples, .. } = application;
+    let scripts = reset.iter_mut().chain(results).map(|script| ("-c", script));
+    let headers = samples.iter_mut().flat_map(|sample| &mut sample.headers);
+    let assignments = env.iter_mut().chain(security).chain(headers).map(|entry| ("--env", entry));
+    scripts.chain(assignments).chain(users.iter_mut().map(|user| ("--user", user))).collect()
 }
 
 impl Secrets {
@@ -55,9 +55,11 @@ impl Secrets {
         let variables = std::env::vars_os().filter_map(|(name, value)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         });
-        let reset = application.reset.iter().flat_map(|reset| shell_words(reset));
-        let words = application.command.iter().cloned().chain(reset);
-        let words = words.map(|word| expand_variables(&word).unwrap_or(word));
+        let mut words = application.command.clone();
+        for (option, setting) in other_settings(&mut application.clone()) {
+            words.extend([option.to_owned(), setting.clone()]);
+        }
+        let words = words.into_iter().map(|word| expand_variables(&word).unwrap_or(word));
         Self::new(&words.collect::<Vec<_>>(), variables)
     }
 
@@ -100,12 +102,13 @@ impl Secrets {
 
     /// Replaces each secret with a reference to the environment variable that currently holds it,
     /// or else to a new `REHEARSAL_SECRET_n`.
-    pub fn redact(&self, command: &[String], reset: Option<&String>) -> RedactedCommands {
-        let words = || command.iter().chain(reset);
+    /// Returns the names of the variables.
+    pub fn redact(&self, application: &mut Application) -> Vec<String> {
+        let original = format!("{application:?}");
         let mut known = self.variables.clone();
         let mut new_names = (1..)
             .map(|number| format!("REHEARSAL_SECRET_{number}"))
-            .filter(|name| !words().any(|word| word.contains(name)))
+            .filter(|name| !original.contains(name))
             .filter(|name| self.variables.iter().all(|(taken, _)| taken != name));
         let mut variables = Vec::new();
         let mut refer = |secret: &str| {
@@ -122,9 +125,11 @@ impl Secrets {
             }
             format!("{REFERENCE_START}{name}}}")
         };
-        let command = self.replace(command, &mut refer);
-        let reset = reset.and_then(|reset| self.replace(&shell_words(reset), &mut refer).pop());
-        RedactedCommands { command, reset, variables }
+        application.command = self.replace(&application.command, &mut refer);
+        for (option, setting) in other_settings(application) {
+            *setting = self.replace(&[option.to_owned(), setting.clone()], &mut refer).remove(1);
+        }
+        variables
     }
 
     fn replace(&self, words: &[String], with: &mut dyn FnMut(&str) -> String) -> Vec<String> {
@@ -152,23 +157,19 @@ impl Secrets {
     }
 }
 
-/// The arguments with which a shell runs a script.
-fn shell_words(script: &str) -> [String; 2] {
-    ["-c".to_owned(), script.to_owned()]
-}
-
 /// The parts of a word that are recognisable as secrets, from the word itself or from the preceding
 /// option.
 fn declared_secrets(words_before: &[String], word: &str) -> Vec<Range<usize>> {
     let option = words_before.last().filter(|last| last.starts_with('-') && !last.contains('='));
     let option = option.map_or("", String::as_str);
-    let is_script = matches!(option, "-c" | "-ec" | "-euc" | "-exc" | "-lc" | "-xc");
+    let is_script =
+        matches!(option, "-c" | "-ec" | "-euc" | "-exc" | "-lc" | "-xc" | "--reset" | "--results");
     let mut ranges = if is_script { find_secrets_in_script(word) } else { find_secrets(word) };
     if is_secret(option) && !word.starts_with("--") {
         ranges.clear();
         ranges.push(0..word.len());
     } else if let Some((name, _)) = word.split_once('=')
-        && name.starts_with('-')
+        && (name.starts_with('-') || option == "--env")
         && !name.contains(' ')
         && is_secret(name)
     {
@@ -223,7 +224,9 @@ mod tests {
             ),
         ] {
             let secrets = Secrets::new(&words(line), environment.clone());
-            assert_eq!(secrets.redact(&words(line), None).command.join(" "), expected);
+            let mut application = Application { command: words(line), ..Application::new("") };
+            secrets.redact(&mut application);
+            assert_eq!(application.command.join(" "), expected);
             assert_eq!(secrets.mask("key=17 letmein hunter2".to_owned()), "key=17 ****** ******");
         }
     }
@@ -238,7 +241,16 @@ mod tests {
     fn redacting_a_script_preserves_the_command_after_a_password() {
         let command = ["sh", "-c", "DB_PASSWORD=a,b ./shop --verbose"].map(str::to_owned);
         let reset = "export PGPASSWORD=hunter2; psql -f empty.sql".to_owned();
-        let redacted = Secrets::new(&command, []).redact(&command, Some(&reset));
+        let mut redacted = Application {
+            command: command.to_vec(),
+            reset: Some(reset),
+            env: words("TOKEN=abc A=b"),
+            users: words("me:pw"),
+            ..Application::new("")
+        };
+        Secrets::new(&command, []).redact(&mut redacted);
+        assert_eq!(redacted.env, ["TOKEN={env:REHEARSAL_SECRET_3}", "A=b"]);
+        assert_eq!(redacted.users, ["me:{env:REHEARSAL_SECRET_4}"]);
         assert_eq!(redacted.command[2], "DB_PASSWORD={env:REHEARSAL_SECRET_1} ./shop --verbose");
         let expected = "export PGPASSWORD={env:REHEARSAL_SECRET_2}; psql -f empty.sql";
         assert_eq!(redacted.reset.as_deref(), Some(expected));

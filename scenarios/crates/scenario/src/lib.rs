@@ -36,6 +36,7 @@
 pub mod action;
 pub mod admin;
 pub mod application;
+pub mod application_io;
 pub mod application_secrets;
 pub mod build;
 pub mod chaos;
@@ -89,7 +90,9 @@ pub use file_context::{Located, Source, Span, render};
 pub use formatter::format_source;
 pub use model::Scenario;
 pub use names::ScenarioNames;
-pub use parser::{parse, parse_with_application, parse_with_patches, read_cluster};
+pub use parser::{
+    parse, parse_application_options, parse_with_application, parse_with_patches, read_cluster,
+};
 pub use scenario_error::{ScenarioError, render_diagnostics};
 pub use seeds::parse_seeds;
 pub use table_reader::toml_string;

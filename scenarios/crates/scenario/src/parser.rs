@@ -41,6 +41,24 @@ pub fn parse_with_application(
     parse_changed(source, file, &[], Some(overrides))
 }
 
+/// Parses an options file for `rehearsal test`, which has only an `[application]` table. Returns
+/// `None` for any other file.
+pub fn parse_application_options(
+    source: &str,
+    file: &str,
+    overrides: ApplicationOverrides<'_>,
+) -> Option<Result<application::Application, Vec<Diagnostic>>> {
+    let cx = FileContext::new(file, source);
+    let document = cx.parse_toml(source);
+    if document.get_ref().keys().map(|key| key.get_ref().as_ref()).ne(["application"]) {
+        return None;
+    }
+    let application = TableReader::read_document(&cx, &document, "the file", |fields| {
+        fields.table("application", "", |fields| application::read(fields, Some(overrides)))
+    });
+    Some(cx.finish(application.map(|application| application.value)))
+}
+
 fn parse_changed(
     source: &str,
     file: &str,

@@ -6,7 +6,7 @@ use cluster::Cluster;
 use cluster::setting_origins::modelled_keys;
 use report::run::Run;
 
-use crate::application_secrets::{RedactedCommands, Secrets};
+use crate::application_secrets::Secrets;
 use crate::cluster_section::{ServerLists, ServerSource};
 use crate::file_context::Located;
 use crate::kafka_variant::KafkaVariant;
@@ -27,7 +27,7 @@ pub fn record(scenario: &Scenario, cluster: &Cluster, run: &Run, imported: &[Pat
     }
 }
 
-/// The text to write when a scenario is saved. Secrets in the application's `command` and `reset`
+/// The text to write when a scenario is saved. Secrets in the application's settings
 /// are replaced by references to environment variables. Settings that the saved scenario omits
 /// because they are not simulated are listed in comments.
 pub fn saved_text(scenario: &Scenario) -> String {
@@ -42,13 +42,10 @@ fn redacted_text(scenario: &Scenario) -> String {
     let Some(Located { value: application, .. }) = &mut scenario.application else {
         return scenario.to_toml();
     };
-    let RedactedCommands { command, reset, variables } =
-        Secrets::of(application).redact(&application.command, application.reset.as_ref());
+    let variables = Secrets::of(application).redact(application);
     if variables.is_empty() {
         return scenario.to_toml();
     }
-    application.command = command;
-    application.reset = reset;
     format!(
         "# Secrets were removed from [application]. To replay this run, supply them in these\n\
          # environment variables: {}\n{}",

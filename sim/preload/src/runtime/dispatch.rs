@@ -5,7 +5,9 @@ use super::memory::{UserBytes, UserPtr};
 use super::scheduler::{self, CALL_WORK};
 use super::supervisor::escape;
 use super::threads::with_signal_mask;
-use super::{clock, files, host, hosted, io, network, processes, random, signals, threads};
+use super::{
+    clock, datagrams, files, host, hosted, io, network, paths, processes, random, signals, threads,
+};
 use crate::linux::*;
 use crate::protocol::NEVER;
 
@@ -28,8 +30,11 @@ pub unsafe extern "C" fn handle_sigsys(_signal: i32, _info: i64, context: &mut S
     scheduler::current().mask.set(context.mask);
     let result = hosted::emulate(call).unwrap_or_else(|| emulate(call, context));
     // In a hosted process, only the threads that wait for a shared futex poll.
-    let may_end_poll =
-        if number == SYS_FUTEX { rsi & FUTEX_PRIVATE_FLAG == 0 } else { !hosted::IS_HOSTED.get() };
+    let may_end_poll = match number {
+        SYS_FUTEX => rsi & FUTEX_PRIVATE_FLAG == 0,
+        SYS_CLOCK_GETTIME | SYS_NANOSLEEP | SYS_SCHED_YIELD => false,
+        _ => !hosted::IS_HOSTED.get(),
+    };
     if may_end_poll {
         scheduler::notify();
     }
@@ -69,6 +74,10 @@ fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
 
             // Threads
             SYS_CLONE if a & CLONE_THREAD != 0 => threads::clone(call, context),
+            SYS_ARCH_PRCTL if int(a) == ARCH_SET_FS => {
+                scheduler::current().thread_pointer.set(b);
+                call.run()
+            }
             SYS_EXIT => threads::exit(call),
             SYS_FUTEX => threads::futex(call),
             SYS_GETTID => threads::id(scheduler::current()),
@@ -90,9 +99,13 @@ fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
             SYS_GETPPID | SYS_GETPGRP => processes::related_id(call),
             SYS_GETPID | SYS_GETPGID | SYS_GETSID | SYS_SETSID => processes::id(),
             SYS_SETPGID => 0,
+            // A snapshot needs all of the memory.
+            SYS_MADVISE if int(c) == MADV_DONTFORK => 0,
+            SYS_MADVISE if int(c) == MADV_WIPEONFORK => -EINVAL,
 
             // Signals
             SYS_KILL => processes::kill(int(a), int(b)),
+            SYS_TKILL => threads::kill(int(a), int(b)),
             SYS_TGKILL => threads::kill(int(b), int(c)),
             SYS_RT_SIGACTION => signals::sigaction(call),
             SYS_RT_SIGPROCMASK => signals::sigprocmask(a, read(b), UserPtr::new(c), context),
@@ -103,8 +116,9 @@ fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
 
             // Input and output
             SYS_READ | SYS_READV => io::read(call, 0),
-            SYS_RECVFROM => io::read(call, d),
-            SYS_RECVMSG => io::read(call, c),
+            SYS_RECVFROM => datagrams::receive(a, e, f, || io::read(call, d)),
+            SYS_RECVMSG => datagrams::receive(a, read(b).unwrap_or(0), b + 8, || io::read(call, c)),
+            SYS_PWRITE64 | SYS_PWRITEV | SYS_PWRITEV2 | SYS_FTRUNCATE => paths::write(call, a),
             SYS_WRITE | SYS_WRITEV | SYS_SENDFILE => io::write(call, 0),
             SYS_SENDTO | SYS_SENDMMSG => io::write(call, d),
             SYS_SENDMSG => io::write(call, c),
@@ -124,9 +138,11 @@ fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
 
             // Sockets and files
             SYS_SOCKET => network::socket(call),
+            SYS_SOCKETPAIR => network::socket_pair(call, UserPtr::new(d)),
+            SYS_BIND => network::bind(call),
             SYS_CONNECT => network::connect(call),
             SYS_ACCEPT | SYS_ACCEPT4 => network::accept(call, |call| io::read(call, 0)),
-            SYS_BIND | SYS_GETSOCKNAME | SYS_GETPEERNAME => network::configure(call),
+            SYS_LISTEN | SYS_GETSOCKNAME | SYS_GETPEERNAME => network::configure(call),
             SYS_GETSOCKOPT | SYS_SETSOCKOPT => network::configure(call),
             SYS_OPEN => files::open(call, 0),
             SYS_OPENAT => files::open(call, 1),
@@ -145,10 +161,10 @@ fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
 
             // Programs fall back to other calls when these are missing, as on older kernels.
             SYS_CLONE3 | SYS_EXECVEAT | SYS_PIDFD_OPEN | SYS_FUTEX_WAITV => -ENOSYS,
-            SYS_IO_URING_SETUP | SYS_IO_SETUP | SYS_SPLICE => -ENOSYS,
+            SYS_IO_URING_SETUP | SYS_IO_SETUP | SYS_SPLICE | SYS_OPENAT2 => -ENOSYS,
 
             // If any other call blocks, the supervisor reports it by name.
-            _ => call.run(),
+            _ => paths::run(call),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::call::{SystemCall, int};
 use super::memory::{format, string};
-use super::{host, supervisor};
+use super::{host, paths, supervisor};
 use crate::linux::*;
 use crate::protocol::{CONTROL_FD, LAST_FD, RequestKind, host_file};
 use crate::syscall::{input, memfd_create, syscall};
@@ -15,7 +15,7 @@ pub unsafe fn open(call: SystemCall, path_index: usize) -> i64 {
     if host::is_hidden(path) {
         return -ENOENT;
     }
-    if let Some(content) = host_file(path) {
+    if let Some(content) = host_file(path).or(host::resolver_file(path)) {
         let fd = memfd_create(c"host");
         // SAFETY: The kernel reads `content`.
         unsafe { syscall(SYS_PWRITE64, [fd, input(content), content.len() as i64, 0]) };
@@ -29,7 +29,7 @@ pub unsafe fn open(call: SystemCall, path_index: usize) -> i64 {
         // SAFETY: The new path is a C string that outlives the call.
         return unsafe { call.with(path_index, input(&path)) }.run();
     }
-    call.run()
+    paths::run(call)
 }
 
 /// Whether `fd` is reserved for the runtime. Programs often close every descriptor before starting

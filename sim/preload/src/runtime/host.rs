@@ -14,6 +14,16 @@ pub fn is_hidden(path: &str) -> bool {
         .any(|prefix| path.starts_with(prefix))
 }
 
+/// The files that make every resolver send its queries to the supervisor.
+pub fn resolver_file(path: &str) -> Option<&'static str> {
+    Some(match path {
+        "/etc/hosts" => "127.0.0.1 localhost\n",
+        "/etc/resolv.conf" => "nameserver 127.0.0.1\n",
+        "/etc/nsswitch.conf" => "passwd: files\ngroup: files\nhosts: files dns\n",
+        _ => return None,
+    })
+}
+
 pub fn sched_getaffinity(result: UserPtr<u64>) -> i64 {
     result.write(0b11);
     8

@@ -47,13 +47,13 @@ fn forward(number: i64, arguments: [i64; 6]) -> i64 {
         arguments,
         ..Request::new(RequestKind::Call, number)
     };
-    let reply = supervisor::exchange(request, "");
+    let reply = supervisor::exchange(request, &[]);
     if reply.kind != ReplyKind::Blocked {
         return reply.value;
     }
     scheduler::wait(Wait { deadline: NEVER, futex: None, polls: false });
     thread.call_result.take().unwrap_or_else(|| {
-        supervisor::exchange(Request { kind: RequestKind::Cancel, ..request }, "");
+        supervisor::exchange(Request { kind: RequestKind::Cancel, ..request }, &[]);
         -EINTR
     })
 }

@@ -3,7 +3,7 @@
 use super::call::{SystemCall, int};
 use super::memory::{UserBytes, output};
 use super::supervisor::escape;
-use super::{clock, network, random, reports, scheduler};
+use super::{clock, datagrams, network, paths, random, reports, scheduler};
 use crate::linux::*;
 use crate::protocol::NEVER;
 use crate::syscall::{integer_syscall, syscall};
@@ -35,8 +35,14 @@ pub fn read(call: SystemCall, flags: i64) -> i64 {
 
 /// Handles any call that writes to the descriptor in its first argument. `flags` are `send` flags.
 pub fn write(call: SystemCall, flags: i64) -> i64 {
-    network::check_send(call);
+    if let Some(result) = datagrams::send(call) {
+        return result;
+    }
     reports::before_write(call);
+    let fd = call.arguments()[0];
+    if is_regular_file(fd) {
+        return paths::write(call, fd);
+    }
     match call.number() {
         // SAFETY: The call is a `write` or `sendto`.
         SYS_WRITE | SYS_SENDTO => unsafe { transfer_all(call, flags, SO_SNDTIMEO) },

@@ -96,11 +96,25 @@ impl UserBytes {
 /// # Safety
 /// `address` is null, or a C string that stays unchanged for `'a`.
 pub unsafe fn string<'a>(address: i64) -> &'a str {
+    // SAFETY: The caller guarantees that the address is valid.
+    str::from_utf8(unsafe { c_bytes(address) }).unwrap_or_default()
+}
+
+/// Like [`string`], for any bytes.
+///
+/// # Safety
+/// See [`string`].
+pub unsafe fn c_bytes<'a>(address: i64) -> &'a [u8] {
     if address == 0 {
-        return "";
+        return &[];
     }
     // SAFETY: The caller guarantees that the address is valid.
-    unsafe { CStr::from_ptr(address as *const _) }.to_str().unwrap_or_default()
+    unsafe { CStr::from_ptr(address as *const _) }.to_bytes()
+}
+
+/// The bytes before the first zero.
+pub fn until_zero(bytes: &[u8]) -> &[u8] {
+    bytes.split(|byte| *byte == 0).next().unwrap_or_default()
 }
 
 /// The address of an output argument, which the kernel writes to.

@@ -1,45 +1,45 @@
 //! Emulates TCP sockets with Unix sockets, which deliver immediately and have no timers.
 //!
 //! A connection goes either to the supervisor or to one of the program's own ports (Tomcat connects
-//! to itself to shut down). No other process can reach those ports.
+//! to itself to shut down). No socket ever reaches the real network, or a real Unix socket.
 
 use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use super::call::{SystemCall, int};
-use super::memory::{Global, UserBytes, UserPtr, output, string};
-use super::supervisor::{self, AddressCall, escape};
+use super::memory::{Global, UserBytes, UserPtr, format, output, until_zero};
+use super::supervisor::{self, AddressCall};
 use crate::linux::*;
-use crate::protocol::RequestKind;
+use crate::protocol::{OwnAddress, RequestKind};
 use crate::syscall::{input, integer_syscall, syscall};
 
-/// Room for a `sockaddr_in` or `sockaddr_in6`.
-type AddressBytes = [u8; 28];
-
-const DNS_HEADER_BYTES: usize = 12;
-/// The size of a DNS header plus the longest possible name.
-const DNS_QUERY_BYTES: usize = DNS_HEADER_BYTES + 256;
-
+static PAIRS_CREATED: Global<i64> = Global::new(0);
 static PORTS_ASSIGNED: Global<u16> = Global::new(0);
 
-/// The state of an emulated TCP socket. It is stored in a socket option that Unix sockets ignore,
+/// The state of an emulated socket. It is stored in a socket option that Unix sockets ignore,
 /// so it survives `dup` and `execve`.
 #[derive(Clone, Copy)]
 #[repr(C)]
-struct TcpSocket {
-    family: u32,
+pub struct InternetSocket {
+    family: u16,
+    kind: u16,
     local_port: u16,
-    peer_port: u16,
+    pub peer_port: u16,
 }
 
-impl TcpSocket {
-    fn of(fd: i64) -> Option<Self> {
+impl InternetSocket {
+    pub fn of(fd: i64) -> Option<Self> {
         let [bits] = option(fd, SO_MAX_PACING_RATE);
         let socket = Self {
-            family: bits as u32,
+            family: bits as u16,
+            kind: (bits >> 16) as u16,
             local_port: (bits >> 32) as u16,
             peer_port: (bits >> 48) as u16,
         };
         is_internet(socket.family.into()).then_some(socket)
+    }
+
+    pub fn is_udp(self) -> bool {
+        i64::from(self.kind) == SOCK_DGRAM
     }
 
     fn save(self, fd: i64) {
@@ -48,7 +48,7 @@ impl TcpSocket {
     }
 
     /// Writes the `sockaddr_in` or `sockaddr_in6` for `port` on 127.0.0.1 to `result`.
-    fn store_address(self, port: u16, result: SizedResult) -> i64 {
+    pub fn store_address(self, port: u16, result: SizedResult) -> i64 {
         let mut address = [0; 28];
         address[0] = self.family as u8;
         address[2..4].copy_from_slice(&port.to_be_bytes());
@@ -64,7 +64,7 @@ impl TcpSocket {
 /// An output buffer and its value-result length, which holds the capacity on input and the full
 /// length on output.
 #[derive(Clone, Copy)]
-struct SizedResult {
+pub struct SizedResult {
     buffer: UserBytes,
     length: UserPtr<u32>,
 }
@@ -72,7 +72,7 @@ struct SizedResult {
 impl SizedResult {
     /// # Safety
     /// `length` is null or points to a `socklen_t`, and `buffer` is null or has that many bytes.
-    unsafe fn new(buffer: i64, length: i64) -> Self {
+    pub unsafe fn new(buffer: i64, length: i64) -> Self {
         // SAFETY: The caller guarantees that both addresses are valid.
         unsafe {
             let length = UserPtr::<u32>::new(length);
@@ -99,13 +99,54 @@ pub fn option<const N: usize>(fd: i64, name: i64) -> [i64; N] {
 }
 
 pub fn socket(call: SystemCall) -> i64 {
-    let [family, kind, ..] = call.arguments().map(int);
-    if !is_internet(family) || kind & 0xf != SOCK_STREAM {
+    let [family, kind_and_flags, ..] = call.arguments().map(int);
+    let kind = kind_and_flags & 0xf;
+    if family == AF_UNIX || family == AF_NETLINK {
         return call.run();
     }
-    let fd = integer_syscall(SYS_SOCKET, [AF_UNIX, kind]);
-    TcpSocket { family: family as u32, local_port: ephemeral_port(), peer_port: 0 }.save(fd);
+    if !is_internet(family) || kind != SOCK_STREAM && kind != SOCK_DGRAM {
+        return -EAFNOSUPPORT;
+    }
+    let fd = integer_syscall(SYS_SOCKET, [AF_UNIX, kind_and_flags]);
+    let local_port = ephemeral_port();
+    InternetSocket { family: family as u16, kind: kind as u16, local_port, peer_port: 0 }.save(fd);
+    if kind == SOCK_DGRAM {
+        let name = (integer_syscall(SYS_GETPID, []) as u64) << 16 | u64::from(local_port);
+        with_own_address(AddressCall::Bind, fd, 0, name);
+        with_own_address(AddressCall::Connect, fd, 0, name);
+    }
     fd
+}
+
+/// Gives both sockets the same number, from which a snapshot can tell that they are connected.
+pub fn socket_pair(call: SystemCall, sockets: UserPtr<[i32; 2]>) -> i64 {
+    let result = call.run();
+    PAIRS_CREATED.update(|count| count + 1);
+    let tag = PAIRS_CREATED.get() << 16 | AF_UNIX;
+    for fd in sockets.read().filter(|_| result == 0).into_iter().flatten().map(i64::from) {
+        // SAFETY: The kernel reads the 8 bytes of `tag`.
+        unsafe { syscall(SYS_SETSOCKOPT, [fd, SOL_SOCKET, SO_MAX_PACING_RATE, input(&tag), 8]) };
+    }
+    result
+}
+
+/// # Safety
+/// `call` is a `bind`.
+pub unsafe fn bind(call: SystemCall) -> i64 {
+    let [fd, address, length, ..] = call.arguments();
+    // SAFETY: `bind` takes an address and its length.
+    let address = unsafe { UserBytes::new(address, int(length)) };
+    if let Some(path) = read_path(address, &mut [0; _]) {
+        return with_own_address(AddressCall::Bind, fd, AF_UNIX, hash(path));
+    }
+    let Some(socket) = InternetSocket::of(fd) else { return call.run() };
+    let port = read_address(address).map(|address| address.port()).filter(|&port| port != 0);
+    let local_port = port.unwrap_or(socket.local_port);
+    InternetSocket { local_port, ..socket }.save(fd);
+    if socket.is_udp() {
+        return 0;
+    }
+    with_own_address(AddressCall::Bind, fd, socket.family.into(), local_port.into())
 }
 
 /// # Safety
@@ -113,35 +154,43 @@ pub fn socket(call: SystemCall) -> i64 {
 pub unsafe fn connect(call: SystemCall) -> i64 {
     let [fd, address, length, ..] = call.arguments();
     // SAFETY: `connect` takes an address and its length.
-    let bytes = read_address(unsafe { UserBytes::new(address, int(length)) });
-    if family(&bytes) == AF_UNIX {
-        // SAFETY: The path of a `sockaddr_un` follows its family, and is a C string.
-        return connect_unix(call, unsafe { string(address + 2) });
+    let address = unsafe { UserBytes::new(address, int(length)) };
+    if let Some(path) = read_path(address, &mut [0; _]) {
+        return connect_unix(fd, path);
     }
-    let (Some(socket), Some(peer)) = (TcpSocket::of(fd), parse_address(&bytes)) else {
-        return call.run();
-    };
-    if !peer.ip().is_loopback() && !peer.ip().is_unspecified() {
-        escape!("connects to {peer}");
+    let Some(socket) = InternetSocket::of(fd) else { return call.run() };
+    let Some(peer) = read_address(address) else { return 0 };
+    InternetSocket { peer_port: peer.port(), ..socket }.save(fd);
+    if socket.is_udp() {
+        return 0;
     }
-    TcpSocket { peer_port: peer.port(), ..socket }.save(fd);
-    for family in [AF_INET, AF_INET6] {
-        let result = with_own_port(AddressCall::Connect, fd, family, peer.port());
-        if result != -ECONNREFUSED {
-            return result;
+    if peer.ip().is_loopback() || peer.ip().is_unspecified() {
+        for family in [AF_INET, AF_INET6] {
+            let result = with_own_address(AddressCall::Connect, fd, family, peer.port().into());
+            if result != -ECONNREFUSED {
+                return result;
+            }
         }
     }
+    connect_to_supervisor(fd, until_zero(&format::<64>(format_args!("{peer}"))))
+}
+
+fn connect_to_supervisor(fd: i64, destination: &[u8]) -> i64 {
     let result = supervisor::connect(fd);
     if result == 0 {
-        supervisor::request(RequestKind::Connect, peer.port().into());
+        supervisor::request_with_text(RequestKind::Connect, int(fd), destination);
     }
     result
 }
 
 /// Calls `connect` or `bind` with an abstract name that only this process group uses.
-fn with_own_port(call: AddressCall, fd: i64, family: i64, port: u16) -> i64 {
-    let group = integer_syscall(SYS_GETPGRP, []);
-    supervisor::with_unix_address(call, fd, format_args!("\0rehearsal-{group}-{family}-{port}"))
+fn with_own_address(call: AddressCall, fd: i64, family: i64, port: u64) -> i64 {
+    let address = OwnAddress { group: integer_syscall(SYS_GETPGRP, []), family, port };
+    supervisor::with_unix_address(call, fd, format_args!("\0{address}"))
+}
+
+fn hash(path: &[u8]) -> u64 {
+    path.iter().fold(0, |hash, byte| hash.wrapping_mul(257).wrapping_add((*byte).into()))
 }
 
 /// Accepts a connection. `wait` executes the call once a connection is pending.
@@ -150,13 +199,13 @@ fn with_own_port(call: AddressCall, fd: i64, family: i64, port: u16) -> i64 {
 /// `call` is an `accept` or `accept4`.
 pub unsafe fn accept(call: SystemCall, wait: impl Fn(SystemCall) -> i64) -> i64 {
     let [listener, address, length, ..] = call.arguments();
-    let Some(listener) = TcpSocket::of(listener) else {
+    let Some(listener) = InternetSocket::of(listener) else {
         return wait(call);
     };
     // SAFETY: `accept` allows a null address.
     let fd = wait(unsafe { call.with(1, 0) });
     if fd >= 0 {
-        let socket = TcpSocket { peer_port: ephemeral_port(), ..listener };
+        let socket = InternetSocket { peer_port: ephemeral_port(), ..listener };
         socket.save(fd);
         if address != 0 {
             // SAFETY: `accept` takes a buffer and a pointer to its length.
@@ -171,78 +220,30 @@ fn ephemeral_port() -> u16 {
     40_000 + PORTS_ASSIGNED.get()
 }
 
-fn connect_unix(call: SystemCall, path: &str) -> i64 {
+fn connect_unix(fd: i64, path: &[u8]) -> i64 {
     // libc queries these services for users and hosts, and falls back to files if they are absent.
-    if ["/nscd/", "/run/systemd/", "/sss/"].iter().any(|service| path.contains(service)) {
+    let name = str::from_utf8(path).unwrap_or_default();
+    if ["/nscd/", "/run/systemd/", "/sss/"].iter().any(|service| name.contains(service)) {
         return -ENOENT;
     }
-    match call.run() {
-        0 => escape!("connects to the Unix socket `{path}`"),
-        error => error,
+    if with_own_address(AddressCall::Connect, fd, AF_UNIX, hash(path)) == 0 {
+        return 0;
     }
-}
-
-/// Aborts the program if it sends UDP. UDP sockets are real, because `getaddrinfo` connects some.
-pub fn check_send(call: SystemCall) {
-    let fd = call.arguments()[0];
-    if !is_internet(option::<1>(fd, SO_DOMAIN)[0]) {
-        return;
-    }
-    let mut peer = [0_u8; 28];
-    // SAFETY: The kernel writes at most the 28 bytes of `peer`.
-    unsafe { syscall(SYS_GETPEERNAME, [fd, output(&mut peer), output(&mut 28)]) };
-    match parse_address(&peer) {
-        Some(peer) if peer.port() == 53 => match queried_name(call, &mut [0; DNS_QUERY_BYTES]) {
-            Some(name) => escape!("looks up `{name}` in the DNS"),
-            None => escape!("looks up a host name in the DNS"),
-        },
-        Some(peer) => escape!("sends UDP to {peer}"),
-        None => escape!("sends UDP"),
-    }
-}
-
-/// The host name in the DNS query that `call` sends (RFC 1035, section 4.1).
-fn queried_name(call: SystemCall, query: &mut [u8; DNS_QUERY_BYTES]) -> Option<&str> {
-    let [_, address, length, ..] = call.arguments();
-    // SAFETY: These calls take a buffer and its length, or else a `msghdr`, whose third word points
-    // to pairs of a buffer and its length.
-    let message = unsafe {
-        let [buffer, length] = match call.number() {
-            SYS_WRITE | SYS_SENDTO => [address, length],
-            SYS_SENDMSG | SYS_SENDMMSG => {
-                let [_, _, parts] = UserPtr::<[i64; 3]>::new(address).read()?;
-                UserPtr::new(parts).read()?
-            }
-            _ => return None,
-        };
-        UserBytes::new(buffer, length)
-    };
-    message.read(query);
-    // Each label is preceded by its length. Replace the length with a dot.
-    let name = &mut query[DNS_HEADER_BYTES..];
-    let mut end = 0;
-    while let label_length @ 1.. = *name.get(end)? {
-        name[end] = b'.';
-        end += 1 + usize::from(label_length);
-    }
-    str::from_utf8(name.get(1..end)?).ok()
+    connect_to_supervisor(fd, path)
 }
 
 /// Handles the calls that get or set a socket's addresses and options.
 pub fn configure(call: SystemCall) -> i64 {
     let [fd, b, c, d, e, _] = call.arguments();
-    let Some(socket) = TcpSocket::of(fd) else {
+    let Some(socket) = InternetSocket::of(fd) else {
         return call.run();
     };
     match call.number() {
-        SYS_BIND => {
-            // SAFETY: `bind` takes an address and its length.
-            let bytes = read_address(unsafe { UserBytes::new(b, int(c)) });
-            let port =
-                parse_address(&bytes).map(|address| address.port()).filter(|&port| port != 0);
-            let local_port = port.unwrap_or(socket.local_port);
-            TcpSocket { local_port, ..socket }.save(fd);
-            with_own_port(AddressCall::Bind, fd, socket.family.into(), local_port)
+        SYS_LISTEN => {
+            supervisor::request(RequestKind::Listen, socket.local_port.into());
+            // A full backlog would block the supervisor.
+            // SAFETY: The backlog is an integer.
+            unsafe { call.with(1, SOMAXCONN) }.run()
         }
         SYS_GETSOCKNAME => {
             // SAFETY: `getsockname` takes a buffer and a pointer to its length.
@@ -255,7 +256,7 @@ pub fn configure(call: SystemCall) -> i64 {
         }
         SYS_SETSOCKOPT if int(b) != SOL_SOCKET || int(c) == SO_REUSEPORT => 0,
         SYS_GETSOCKOPT if int(b) != SOL_SOCKET || int(c) == SO_DOMAIN => {
-            let value = if int(b) == SOL_SOCKET { socket.family } else { 0 };
+            let value = if int(b) == SOL_SOCKET { u32::from(socket.family) } else { 0 };
             // SAFETY: `getsockopt` takes a buffer and a pointer to its length.
             unsafe { SizedResult::new(d, e) }.store(&value.to_ne_bytes())
         }
@@ -267,18 +268,22 @@ fn is_internet(family: i64) -> bool {
     family == AF_INET || family == AF_INET6
 }
 
-fn read_address(address: UserBytes) -> AddressBytes {
-    let mut bytes = [0; 28];
-    address.read(&mut bytes);
-    bytes
+/// The path or abstract name in a `sockaddr_un`.
+fn read_path(address: UserBytes, bytes: &mut [u8; 110]) -> Option<&[u8]> {
+    address.read(bytes);
+    let start = if bytes[2] == 0 { 3 } else { 2 };
+    (family(bytes) == AF_UNIX).then(|| until_zero(&bytes[start..]))
 }
 
-fn family(address: &AddressBytes) -> i64 {
+fn family(address: &[u8]) -> i64 {
     u16::from_ne_bytes([address[0], address[1]]).into()
 }
 
-fn parse_address(address: &AddressBytes) -> Option<SocketAddr> {
-    let ip = match family(address) {
+/// Reads a `sockaddr_in` or `sockaddr_in6`.
+pub fn read_address(bytes: UserBytes) -> Option<SocketAddr> {
+    let mut address = [0; 28];
+    bytes.read(&mut address);
+    let ip = match family(&address) {
         AF_INET => IpAddr::from(*address[4..].first_chunk::<4>()?),
         AF_INET6 => IpAddr::from(*address[8..].first_chunk::<16>()?),
         _ => return None,

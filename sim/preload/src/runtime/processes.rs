@@ -1,16 +1,18 @@
 //! Child processes. Each has its own runtime, and the supervisor runs one process at a time.
 
 use super::call::{self, SystemCall, int};
-use super::memory::{Global, UserPtr, format, output, string};
+use super::memory::{Global, UserPtr, c_bytes, format, output, string};
 use super::supervisor::{self, escape, request};
 use super::{hosted, random, scheduler, signals};
 use crate::linux::*;
-use crate::protocol::{LIBRARY_PATH, NEVER, ReplyKind, Request, RequestKind};
+use crate::protocol::{LIBRARY_PATH, NEVER, Reply, ReplyKind, Request, RequestKind};
 use crate::syscall::{input, integer_syscall, syscall};
 
 const MAX_VARIABLES: usize = 2_048;
 
 static ID: Global<i64> = Global::new(0);
+/// The real process id at startup. A process that was restored from a snapshot has another one.
+pub static INITIAL_REAL_ID: Global<i64> = Global::new(0);
 
 /// The simulated id of this process.
 pub fn id() -> i64 {
@@ -25,15 +27,17 @@ pub fn related_id(call: SystemCall) -> i64 {
 }
 
 /// Takes control of a new process once the supervisor schedules it.
-pub fn start() {
-    let reply = supervisor::exchange(Request::new(RequestKind::Start, 0), "");
+pub fn start() -> Reply {
+    let reply = supervisor::exchange(Request::new(RequestKind::Start, 0), &[]);
     random::set_seed(reply.value);
     hosted::IS_HOSTED.set(reply.kind == ReplyKind::Hosted);
-    ID.set(request(RequestKind::SimulatedPid, integer_syscall(SYS_GETPID, [])));
+    INITIAL_REAL_ID.set(integer_syscall(SYS_GETPID, []));
+    ID.set(request(RequestKind::SimulatedPid, INITIAL_REAL_ID.get()));
     scheduler::start();
     if !call::intercept() {
         escape!("needs syscall user dispatch (Linux 5.11), which this system does not support");
     }
+    reply
 }
 
 /// The child always gets a copy of the memory, even with `vfork`, because it has its own threads.
@@ -66,11 +70,6 @@ pub unsafe fn fork(
 #[inline(never)]
 pub unsafe fn execve(call: SystemCall, context: &SignalContext) -> i64 {
     let [path, _, environment, ..] = call.arguments();
-    // SAFETY: The path is a C string.
-    let access = unsafe { syscall(SYS_ACCESS, [path, X_OK]) };
-    if access < 0 {
-        return access;
-    }
     // The runtime has to be loaded again, even if the program has cleared its environment.
     let mut variables = [0; MAX_VARIABLES + 2];
     let mut count = 0;
@@ -92,15 +91,18 @@ pub unsafe fn execve(call: SystemCall, context: &SignalContext) -> i64 {
     variables[count] = input(&preload);
 
     // SAFETY: The path is a C string.
-    let program = unsafe { string(path) };
+    let answer = supervisor::request_with_text(RequestKind::Execute, 0, unsafe { c_bytes(path) });
+    if answer < 0 {
+        return answer;
+    }
     // Nothing reads the output of a helper that runs without the runtime until it exits, so enlarge
     // the pipe.
-    if supervisor::request_with_text(RequestKind::Execute, 0, program) != 0 {
+    if answer != 0 {
         integer_syscall(SYS_FCNTL, [1, F_SETPIPE_SZ, 1 << 20]);
     }
-    // SAFETY: `variables` is a null-terminated array of C strings that outlive the call.
-    let error =
-        signals::with_mask(context.mask, || unsafe { call.with(2, input(&variables)) }.run());
+    // SAFETY: The reply text is a C string, and `variables` is a null-terminated array of them.
+    let call = unsafe { call.with(0, supervisor::TEXT.address()).with(2, input(&variables)) };
+    let error = signals::with_mask(context.mask, || call.run());
     request(RequestKind::Start, 0);
     error
 }

@@ -59,7 +59,7 @@ pub struct Thread {
     pub call_result: Global<Option<i64>>,
     is_interrupted: Global<bool>,
     stack_pointer: Global<i64>,
-    thread_pointer: Global<i64>,
+    pub thread_pointer: Global<i64>,
     /// The work done since the thread last waited for time to pass.
     work: Global<i64>,
     /// The value of `TICKETS` when the thread started waiting.
@@ -283,7 +283,7 @@ fn choose() -> &'static Thread {
         let kind = if HAS_NOTIFIED.take() { RequestKind::Wait } else { RequestKind::WaitAgain };
         let deadline = waiting().map(|(_, wait)| wait.deadline).fold(NEVER, i64::min);
         let request = Request::new(kind, deadline.saturating_add(TIMER_SLACK_US));
-        let reply = supervisor::exchange(request, "");
+        let reply = supervisor::wait(request);
         if reply.kind == ReplyKind::Duplicate {
             duplicate();
             continue;
@@ -309,10 +309,14 @@ fn choose() -> &'static Thread {
     }
 }
 
-/// Copies the process. The copy is a child of the supervisor, and has a new seed.
+/// Copies the process. The copy is a child of the supervisor, and has a new seed unless the
+/// supervisor sends 0.
 fn duplicate() {
     if supervisor::fork(CLONE_PARENT).is_none() {
-        random::set_seed(supervisor::request(RequestKind::Start, 0));
+        let seed = supervisor::request(RequestKind::Start, 0);
+        if seed != 0 {
+            random::set_seed(seed);
+        }
         assert!(call::intercept());
     }
 }

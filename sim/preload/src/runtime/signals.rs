@@ -55,11 +55,23 @@ pub fn sigprocmask(
     0
 }
 
-pub fn sigaltstack(call: SystemCall, context: &mut SignalContext) -> i64 {
-    let result = call.run();
-    // SAFETY: The kernel writes a `stack_t`, which has three words.
-    unsafe { syscall(SYS_SIGALTSTACK, [0, output(&mut context.alternate_stack)]) };
-    result
+unsafe extern "C" {
+    /// `sigaltstack` with a null stack pointer, because the handler may be running on the alternate
+    /// stack, which the kernel would then refuse to change.
+    fn rehearsal_sigaltstack(new: i64, old: i64) -> i64;
+}
+
+/// # Safety
+/// `call` is a `sigaltstack`.
+pub unsafe fn sigaltstack(call: SystemCall, context: &mut SignalContext) -> i64 {
+    let [new, old, ..] = call.arguments();
+    // SAFETY: Each pointer is null or points to a `stack_t`, which has three words. Signals are
+    // blocked, so nothing uses the stack pointer.
+    unsafe {
+        let result = rehearsal_sigaltstack(new, old);
+        rehearsal_sigaltstack(0, output(&mut context.alternate_stack));
+        result
+    }
 }
 
 /// Runs `work` with only `mask` blocked. The handlers of other pending signals run first.

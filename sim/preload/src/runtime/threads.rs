@@ -7,7 +7,7 @@ use super::scheduler::{self, Thread, Wait};
 use super::supervisor::{escape, now_us};
 use super::{clock, processes, signals};
 use crate::linux::*;
-use crate::syscall::{input, integer_syscall};
+use crate::syscall::input;
 
 /// Sleeps up to this length only yield. The JVM sleeps briefly in many garbage collections, so the
 /// number of collections would otherwise shift all later times.
@@ -106,7 +106,7 @@ pub fn sleep(deadline: i64, remaining: UserPtr<Time>) -> i64 {
 
 pub fn kill(thread_id: i64, signal: i64) -> i64 {
     // libc cached the real id of the main thread before the runtime started.
-    let is_main = thread_id == integer_syscall(SYS_GETPID, []);
+    let is_main = thread_id == processes::INITIAL_REAL_ID.get();
     let thread_id = if is_main { processes::id() } else { thread_id };
     let Some(thread) = scheduler::threads().find(|thread| id(thread) == thread_id) else {
         return -ESRCH;

@@ -3,9 +3,7 @@
 use std::os::unix::net::UnixListener;
 use std::process::Command;
 
-use nix::sys::wait::waitpid;
-use nix::unistd::Pid;
-use preload::protocol::{LIBRARY_PATH, Reply, ReplyKind, Request, RequestKind};
+use preload::protocol::{LIBRARY_PATH, Request, RequestKind};
 
 use crate::driver::Escape;
 use crate::process_group::ProcessGroup;
@@ -23,27 +21,21 @@ pub struct Child {
 impl Child {
     pub fn spawn(mut command: Command, sandbox: &Sandbox) -> Result<Self, Escape> {
         command.env_clear().env("LD_PRELOAD", LIBRARY_PATH).current_dir(sandbox.dir());
-        let (group, control, listener) = simulated_clock::start(command, sandbox)?;
+        let (group, control, listener) = simulated_clock::start(command, sandbox.process_dir()?)?;
         Ok(Self { control, group: Some((group, listener)) })
     }
 
     /// Copies a process whose threads are all blocked.
     pub fn duplicate(&mut self) -> Result<Self, Escape> {
-        self.control.reply(Reply { kind: ReplyKind::Duplicate, ..Reply::at(0, 0) });
-        let fork = self.receive()?;
-        let (Some((_, listener)), RequestKind::Fork) = (&self.group, fork.kind) else {
-            return Err(Escape("cannot be copied".to_owned()));
-        };
-        let control = Control::new(fork.value as u32, listener.accept()?.0)?;
-        let copy = Self { control, group: None };
-        self.control.reply(Reply::at(0, 0));
-        self.receive()?;
-        Ok(copy)
+        let (_, listener) = self.group.as_ref().expect("only an original is copied");
+        Ok(Self { control: self.control.duplicate(listener)?, group: None })
     }
 
     pub fn receive(&mut self) -> Result<Request, Escape> {
         match self.control.receive()? {
-            Some((Request { kind: RequestKind::Escape, .. }, reason)) => Err(Escape(reason)),
+            Some((Request { kind: RequestKind::Escape, .. }, reason)) => {
+                Err(Escape(String::from_utf8_lossy(&reason).into_owned()))
+            }
             Some((request, _)) => Ok(request),
             // A regular exit is a system call, which the supervisor handles.
             None => Err(Escape("crashed or was killed from outside the simulation".to_owned())),
@@ -54,9 +46,7 @@ impl Child {
 impl Drop for Child {
     fn drop(&mut self) {
         if self.group.is_none() {
-            os::signal(self.control.pid, os::KILL);
-            // If this fails, nothing else can be done.
-            let _ = waitpid(Pid::from_raw(self.control.pid.cast_signed()), None);
+            os::kill_child(self.control.pid);
         }
     }
 }

@@ -9,7 +9,6 @@ use machine::{Context, DiskContents, Input, Instant, Ticket};
 use nix::errno::Errno;
 use preload::protocol::{NEVER, Reply, ReplyKind, Request, RequestKind};
 
-use super::affinity::Affinity;
 use super::child::Child;
 use super::host::Host;
 use super::kernel::{CallError, Kernel, KernelState, Wait};
@@ -18,6 +17,7 @@ use super::trace::describe;
 use crate::activity::Activity;
 use crate::driver::Escape;
 use crate::sandbox::Sandbox;
+use crate::simulated_clock::affinity::Affinity;
 use crate::{os, procfs};
 
 /// Higher than any id that Linux assigns.

@@ -12,7 +12,6 @@
 //!                            Kernel ─► Context (TCP, disk) and the caller's observer (Activity)
 //! ```
 
-mod affinity;
 mod child;
 mod descriptors;
 mod dispatch;

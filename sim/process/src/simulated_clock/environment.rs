@@ -1,21 +1,20 @@
 //! Builds the command and environment for a program on the simulated clock.
 
 use std::env;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
-use preload::protocol::{LIBRARY_PATH, SANDBOX_PATH};
+use preload::protocol::LIBRARY_PATH;
 
+use super::file_view::TEMP_DIRECTORY;
 use crate::launch::Launch;
-
-/// The sandbox subdirectory for temporary files. It is private because runs with the same seed
-/// choose the same "random" names.
-pub const TEMP_DIRECTORY: &str = ".tmp";
 
 /// A single processor selects the serial collector without conflicting with the user's choice of
 /// collector. The C2 compiler does not pay off in a short run. Performance data is disabled because
-/// its file is named after the pid.
-const JAVA_OPTIONS: &str = "-XX:ActiveProcessorCount=1 -XX:TieredStopAtLevel=1 -XX:-UsePerfData";
+/// its file is named after the pid. Netty's native transport would use a kernel timer.
+const JAVA_OPTIONS: &str = "-XX:ActiveProcessorCount=1 -XX:TieredStopAtLevel=1 -XX:-UsePerfData \
+     -Dio.netty.transport.noNative=true";
 
 /// The user's value for an environment variable, or an empty string if it is unset.
 pub fn variable(launch: &Launch, name: &str) -> String {
@@ -25,20 +24,17 @@ pub fn variable(launch: &Launch, name: &str) -> String {
     }
 }
 
-/// Builds the command, replacing sandbox paths with paths that are identical in every run.
-pub fn command(launch: &Launch, sandbox: &Path) -> Command {
-    let stable = |text: &String| text.replace(&*sandbox.to_string_lossy(), SANDBOX_PATH);
-    let mut command = Command::new(&launch.command[0]);
-    command.args(launch.command[1..].iter().map(stable));
-    command.envs(launch.variables.iter().map(|(name, value)| (name, stable(value))));
+/// `file` is the file to execute, which differs from the program if that is a static executable.
+pub fn command(launch: &Launch, file: &Path) -> Command {
+    let mut command = Command::new(file);
+    command.arg0(&launch.command[0]).args(&launch.command[1..]).envs(launch.variables.clone());
 
-    let temp = format!("{SANDBOX_PATH}/{TEMP_DIRECTORY}");
-    let java_options = format!("{JAVA_OPTIONS} -Djava.io.tmpdir={temp}");
+    let java_options = format!("{JAVA_OPTIONS} -Djava.io.tmpdir={TEMP_DIRECTORY}");
     // Our values come first, so that the user's options override them.
     for (name, ours) in [("LD_PRELOAD", LIBRARY_PATH), ("JAVA_TOOL_OPTIONS", &java_options)] {
-        command.env(name, format!("{ours} {}", stable(&variable(launch, name))).trim_end());
+        command.env(name, format!("{ours} {}", variable(launch, name)).trim_end());
     }
-    command.env("TMPDIR", temp);
+    command.env("TMPDIR", TEMP_DIRECTORY);
     // Otherwise the first run would compile modules and the second would load them from the cache.
     command.env("PYTHONDONTWRITEBYTECODE", "1");
     command

@@ -1,4 +1,4 @@
-//! Locates an executable and inspects it to determine whether the library can be preloaded.
+//! Locates an executable and inspects it to determine how to load the runtime into it.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -43,21 +43,52 @@ fn gains_privileges(program: &Path) -> bool {
         || rustix::fs::getxattr(program, "security.capability", &mut [0_u8; 64]).is_ok()
 }
 
-/// Describes the kind of program if it is known to be unsupported. For a script, the interpreter is
-/// inspected. Checking up front matters because a program that is rejected only after it starts has
-/// already run outside the simulation.
-///
-/// `locate` turns a path as the program sees it into a path that this process can open.
-pub fn obstacle(path: &Path, locate: &dyn Fn(&str) -> PathBuf) -> Option<&'static str> {
-    let next = |script: &PathBuf| interpreter(script).map(|program| locate(&program));
-    let programs = std::iter::successors(Some(path.to_owned()), next);
-    let program = programs.take(1 + INTERPRETERS_MAX).last()?;
-    if gains_privileges(&program) {
-        return Some("a program with setuid, setgid or file capabilities");
+/// A dynamically linked program that exists on every system. None of its code runs.
+const PLACEHOLDER: &str = "/bin/sh";
+
+/// How the runtime starts a program.
+#[derive(Clone, Default)]
+pub struct Executable {
+    /// The path of a static executable, which the runtime loads itself.
+    pub static_path: Option<PathBuf>,
+    pub is_go: bool,
+}
+
+impl Executable {
+    /// The file to pass to `execve` for the program at `path`.
+    pub fn file<'a>(&self, path: &'a Path) -> &'a Path {
+        if self.static_path.is_some() { PLACEHOLDER.as_ref() } else { path }
     }
-    let Ok(file) = File::open(&program) else {
-        return access(&program, AccessFlags::X_OK).is_ok().then_some("an unreadable program");
+}
+
+/// Inspects a program, or the interpreter of a script. The error describes a kind of program that
+/// is not supported. Checking up front matters because a program that is rejected only after it
+/// starts has already run outside the simulation.
+///
+/// `directory` is the working directory of the process that executes the program.
+pub fn inspect(path: &Path, directory: &Path) -> Result<Executable, &'static str> {
+    let path = directory.join(path);
+    let next = |script: &PathBuf| interpreter(script).map(|program| directory.join(program));
+    let programs = std::iter::successors(Some(path.clone()), next);
+    let program = programs.take(1 + INTERPRETERS_MAX).last().expect("the list starts with `path`");
+    if gains_privileges(&program) {
+        return Err("a program with setuid, setgid or file capabilities");
+    }
+    let found = match File::open(&program) {
+        Ok(file) => inspect_elf(&file, &program).transpose()?.unwrap_or_default(),
+        Err(_) if access(&program, AccessFlags::X_OK).is_ok() => {
+            return Err("an unreadable program");
+        }
+        Err(_) => Executable::default(),
     };
+    if found.static_path.is_some() && program != path {
+        return Err("a script with a statically linked interpreter");
+    }
+    Ok(found)
+}
+
+/// Returns `None` if the file is not a valid ELF file.
+fn inspect_elf(file: &File, path: &Path) -> Option<Result<Executable, &'static str>> {
     let number = |offset: u64, length: usize| {
         let mut bytes = [0; 8];
         file.read_exact_at(&mut bytes[..length], offset).ok().map(|()| u64::from_le_bytes(bytes))
@@ -68,20 +99,21 @@ pub fn obstacle(path: &Path, locate: &dyn Fn(&str) -> PathBuf) -> Option<&'stati
         Some(String::from_utf8_lossy(&bytes).into_owned())
     };
     match text(0, 5)?.as_str() {
-        "\x7fELF\x01" => return Some("a 32-bit program"),
+        "\x7fELF\x01" => return Some(Err("a 32-bit program")),
         "\x7fELF\x02" => {}
         _ => return None,
     }
     // The offsets are those of `Elf64_Ehdr`, `Elf64_Shdr` and `Elf64_Phdr`.
     let section_names = number(40, 6)? + 64 * number(62, 2)?;
     let names = text(number(section_names + 24, 8)?, number(section_names + 32, 8)?);
-    if names.is_some_and(|names| names.contains(".go.buildinfo")) {
-        return Some("a Go program, which does not use libc");
-    }
+    let is_go = names.is_some_and(|names| names.contains(".go.buildinfo"));
     let mut segments = (number(32, 6)?..).step_by(56).take(number(56, 2)? as usize);
     let Some(loader) = segments.find(|&segment| number(segment, 4) == Some(PT_INTERP)) else {
-        return Some("a statically linked program");
+        return Some(Ok(Executable { static_path: Some(path.canonicalize().ok()?), is_go }));
     };
     let loader = text(number(loader + 8, 8)?, number(loader + 32, 8)?)?;
-    loader.contains("musl").then_some("a program that uses musl instead of glibc")
+    if loader.contains("musl") {
+        return Some(Err("a program that is dynamically linked with musl"));
+    }
+    Some(Ok(Executable { static_path: None, is_go }))
 }

@@ -6,11 +6,13 @@ mod harness;
 mod hosted;
 #[cfg(all(feature = "simulated-clock", target_arch = "x86_64"))]
 mod simulated_clock;
+#[cfg(all(feature = "simulated-clock", target_arch = "x86_64"))]
+mod snapshots;
 
 use std::process::Command;
 
 use self::harness::{CLOCKS, Harness, compile, launch, sandbox};
-use crate::{Effect, Process, Socket};
+use crate::{Effect, Process};
 
 #[test]
 fn large_transfers_complete_in_both_directions_before_the_close() {
@@ -21,7 +23,7 @@ fn large_transfers_complete_in_both_directions_before_the_close() {
         assert_eq!(harness.finish(), Ok(0));
         assert_eq!(harness.lines(), ["sending", "3000000", "!"]);
         let start = &harness.effects[..2];
-        assert!(start.contains(&Effect::Connected { socket: Socket(1), port_index: 1 }));
+        assert!(start.iter().any(|effect| matches!(effect, Effect::Connected { .. })));
         assert!(start.contains(&Effect::Printed("sending".to_owned())));
     }
 }
@@ -45,17 +47,20 @@ fn a_crash_is_reported_after_the_last_output() {
 }
 
 #[test]
-fn sigterm_reaches_the_program_behind_a_shell() {
+fn sigterm_reaches_only_the_first_process() {
     let sandbox = sandbox();
-    let script = format!("{} graceful; echo $?", compile(&sandbox, &[]));
+    let program = compile(&sandbox, &[]);
     for &clock in CLOCKS {
-        let mut harness = Harness::script(&sandbox, clock, &script);
-        harness.run_until_printed("ready");
-        harness.process.pause();
-        harness.process.resume();
-        harness.process.terminate();
-        assert_eq!(harness.finish(), Ok(0));
-        assert_eq!(harness.lines(), ["ready", "15"]);
+        for (prefix, code) in [("exec", 15), ("", 143)] {
+            let script = format!("{prefix} {program} graceful; true");
+            let mut harness = Harness::script(&sandbox, clock, &script);
+            harness.run_until_printed("ready");
+            harness.process.pause();
+            harness.process.resume();
+            harness.process.terminate();
+            assert_eq!(harness.finish(), Ok(code));
+            assert_eq!(harness.effects.contains(&Effect::SignalNotForwarded), prefix.is_empty());
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 // The program under test. The first argument says what it does, and $PORT where it connects.
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <netdb.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
@@ -9,7 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/file.h>
+#include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -86,6 +89,34 @@ static void graceful(void) {
     pause();
 }
 
+// Responds to each byte with a line that depends on every kind of descriptor.
+static void stateful(const char *marker) {
+    int fd = connect_to(SOCK_STREAM, "127.0.0.1", port()), queue[2], pair[2];
+    int epoll = epoll_create(1), counter = eventfd(1, 0), server = socket(AF_INET, SOCK_STREAM, 0);
+    int file = open("/rehearsal/tmp/file", O_RDWR | O_CREAT, 0600);
+    int has_marker = access(marker, F_OK) == 0;
+    struct epoll_event event = {EPOLLIN | EPOLLOUT | EPOLLET};
+    bind(server, (void *)&(struct sockaddr_in){AF_INET, htons(80)}, sizeof(struct sockaddr_in));
+    listen(server, 1);
+    pipe(queue);
+    write(queue[1], "-", 1);
+    socketpair(AF_UNIX, SOCK_STREAM, 0, pair);
+    epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event);
+    for (int wakes = 0; epoll_wait(epoll, &event, 1, -1) == 1; wakes++) {
+        char byte, previous, history[16] = "";
+        eventfd_t sum, random;
+        if (recv(fd, &byte, 1, MSG_DONTWAIT) != 1) continue;
+        write(pair[0], &byte, 1), read(pair[1], &byte, 1);
+        write(queue[1], &byte, 1), read(queue[0], &previous, 1);
+        write(file, &byte, 1), pread(file, history, 15, 0);
+        eventfd_read(counter, &sum), eventfd_write(counter, sum + byte);
+        close(connect_to(SOCK_STREAM, "127.0.0.1", 80)), close(accept(server, NULL, NULL));
+        getentropy(&random, 8);
+        printf("%d %c %s %lu %lu %d %d\n", wakes, previous, history, sum, random, getpid(),
+            has_marker);
+    }
+}
+
 int main(int argc, char **argv) {
     setlinebuf(stdout);
 #define ON(name) if (strcmp(argv[1], name) == 0)
@@ -99,7 +130,14 @@ int main(int argc, char **argv) {
     ON("database") connect_to(SOCK_STREAM, "127.0.0.1", 5432);
     ON("remote") connect_to(SOCK_STREAM, "192.0.2.1", 443);
     ON("udp") write(connect_to(SOCK_DGRAM, "127.0.0.1", 8125), "?", 1);
-    ON("dns") write(connect_to(SOCK_DGRAM, "127.0.0.1", 53), "twelve bytes\5kafka\4test", 24);
+#ifndef STATIC
+    ON("dns") connect_to(SOCK_STREAM, inet_ntoa(*(struct in_addr *)
+        gethostbyname("Kafka.test")->h_addr), 9092);
+#endif
+    ON("unix") connect(socket(AF_UNIX, SOCK_STREAM, 0),
+        (void *)&(struct sockaddr_un){AF_UNIX, "/run/docker.sock"}, sizeof(struct sockaddr_un));
+    ON("time") sleep(100), printf("%ld %s\n", time(NULL), realpath("/proc/self/exe", NULL));
+    ON("stateful") stateful(argv[2]);
     ON("alarm") alarm(1);
     ON("flock") for (;;) flock(open(argv[0], O_RDONLY), LOCK_EX);
     ON("spin") for (;;) {}

@@ -8,6 +8,7 @@ use rustix::fs::{XattrFlags, setxattr};
 
 use super::harness::{Harness, compile, launch, sandbox};
 use crate::Clock::Simulated;
+use crate::{Effect, FileFault, Socket};
 
 #[test]
 fn the_seed_determines_thread_order_and_all_random_values() {
@@ -59,10 +60,6 @@ fn a_program_works_or_its_unsupported_behaviour_is_reported() {
     for (behaviour, end) in [
         ("busy", Ok(0)),
         ("like-java", Ok(0)),
-        ("database", Err("connects to 127.0.0.1:5432")),
-        ("remote", Err("connects to 192.0.2.1:443")),
-        ("udp", Err("sends UDP to 127.0.0.1:8125")),
-        ("dns", Err("looks up `kafka.test` in the DNS")),
         ("alarm", Err("calls `alarm`, which is not simulated")),
         ("flock", Err("blocks in `flock`, which is not simulated")),
         ("spin", Err("spins: it computes for 1 s without waiting or reading the clock")),
@@ -73,24 +70,88 @@ fn a_program_works_or_its_unsupported_behaviour_is_reported() {
 }
 
 #[test]
-fn a_program_without_libc_is_detected_even_behind_a_shell() {
-    let like_go = r#"-Dmain=__attribute__((section(".go.buildinfo"))) main"#;
-    for (option, kind) in [
-        ("-static", "a statically linked program"),
-        (like_go, "a Go program, which does not use libc"),
+fn every_destination_leads_to_the_supervisor() {
+    let sandbox = sandbox();
+    let program = compile(&sandbox, &[]);
+    let connected =
+        |address: &str| Effect::Connected { socket: Socket(1), address: address.into() };
+    for (behaviour, effect) in [
+        ("database", connected("localhost:5432")),
+        ("remote", connected("192.0.2.1:443")),
+        ("dns", connected("kafka.test:9092")),
+        ("unix", connected("/run/docker.sock")),
+        ("udp", Effect::DroppedDatagram { port: 8125 }),
+    ] {
+        let mut harness = Harness::script(&sandbox, Simulated, &format!("{program} {behaviour}"));
+        assert_eq!(harness.finish(), Ok(0));
+        assert_eq!(harness.effects[0], effect);
+    }
+}
+
+#[test]
+fn a_static_program_runs_on_the_simulated_clock() {
+    for option in ["-static", "-static-pie"] {
+        let sandbox = sandbox();
+        let program = compile(&sandbox, &[option, "-DSTATIC"]);
+        let mut direct = Harness::new(&sandbox, launch(Simulated, 1, &[&program, "time"]));
+        assert_eq!(direct.finish(), Ok(0));
+        assert_eq!(direct.lines(), [format!("100 {program}")]);
+        let script = format!("cd {}; ./program threads; ./program random", sandbox.dir().display());
+        let effects = |seed| {
+            let mut harness =
+                Harness::new(&sandbox, launch(Simulated, seed, &["sh", "-c", &script]));
+            assert_eq!(harness.finish(), Ok(0));
+            harness.effects
+        };
+        assert_eq!(effects(1), effects(1));
+        assert_ne!(effects(1), effects(2));
+    }
+}
+
+/// The oracle is the same script on the real file system.
+#[test]
+fn a_program_sees_its_own_file_changes_and_nobody_else_does() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let in_directory = |script| format!("cd {}; {script}", directory.path().display());
+    let real = |script| {
+        let output = std::process::Command::new("sh").args(["-ec", &in_directory(script)]).output();
+        String::from_utf8(output.expect("a shell is installed").stdout).expect("the output is text")
+    };
+    real("mkdir -p a/b c; echo 1 > a/b/f; echo 2 > g; echo 3 > c/h; echo 4 > k; ln -s a/b link");
+    let list = "find . | sort; grep -r . | sort";
+    let changes = "echo 5 >> link/f; rm g; ls; echo 6 > c/i; mv c d; mkdir -p a/new/x; \
+        ln -s $PWD/k d/k; echo 7 >> d/k; (cd a/new; echo 8 > ../b/j; cat ../../k); rm -r a/new; \
+        printf '#!/bin/sh\\necho 9' > s; chmod +x s; ./s";
+    let before = real(list);
+    let simulated = |sandbox, script| {
+        let mut harness = Harness::script(sandbox, Simulated, &in_directory(script));
+        assert_eq!(harness.finish(), Ok(0));
+        harness.lines().join("\n") + "\n"
+    };
+    let runs = [sandbox(), sandbox()];
+    let changed = simulated(&runs[0], changes) + &simulated(&runs[0], list);
+    assert_eq!(simulated(&runs[1], list), before);
+    assert_eq!(real(list), before);
+    assert_eq!(changed, real(changes) + &real(list));
+}
+
+#[test]
+fn a_change_to_a_file_can_fail_or_crash_the_program() {
+    let hang = FileFault::Hang(machine::Duration::from_secs(5));
+    for (fault, code, contents) in [
+        (FileFault::CrashBefore, 137, ""),
+        (FileFault::CrashAfter, 137, "1\n"),
+        (hang, 137, ""),
+        (FileFault::Fail, 1, ""),
     ] {
         let sandbox = sandbox();
-        let program = compile(&sandbox, &[option]);
-        let mut direct = Harness::new(&sandbox, launch(Simulated, 1, &[&program]));
-        assert_eq!(direct.finish(), Err(format!("is {kind}")));
-        let script = format!("cd {}; ./program", sandbox.dir().display());
-        let end = Harness::script(&sandbox, Simulated, &script).finish();
-        assert_eq!(end, Err(format!("runs `./program`, {kind}")));
-        let script = format!("{script}.sh");
-        let script =
-            format!("echo '#!{program} abort' > {program}.sh; chmod +x {program}.sh; {script}");
-        let end = Harness::script(&sandbox, Simulated, &script).finish();
-        assert_eq!(end, Err(format!("runs `./program.sh`, {kind}")));
+        let mut launch = launch(Simulated, 1, &["sh", "-c", "echo 1 > /rehearsal/f"]);
+        launch.on_file_change = Box::new(move |verb, _| (verb == "write").then_some(fault));
+        let mut harness = Harness::new(&sandbox, launch);
+        assert_eq!(harness.finish(), Ok(code));
+        assert_eq!(harness.now.as_micros() > 5_000_000, fault == hang);
+        let file = sandbox.private_files().run_directory().join("f");
+        assert_eq!(std::fs::read_to_string(file).expect("the file exists"), contents);
     }
 }
 

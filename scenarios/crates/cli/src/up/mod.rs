@@ -38,6 +38,7 @@ use metrics::MetricsArgs;
 use nodes::{AddressArgs, Node, Nodes, local};
 use ready::Expected;
 use security::SecurityArgs;
+pub use security::security_for_application;
 use settings::{ClusterSettings, SettingsArgs};
 
 const EXAMPLES: &str = "\

@@ -1,14 +1,19 @@
-//! TLS and SASL for `up`: generates the certificates and the client config files.
+//! TLS and SASL for `up` and `test`: generates the certificates and the client config files.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use application::security::{CA_FILE, TlsAcceptor, TlsServer};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use broker::sasl::SaslProvider;
+use bytes::Bytes;
 use clap::Args;
 use kafka_wire::release::KafkaRelease;
+use live::TlsSession;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyPair, KeyUsagePurpose,
@@ -17,6 +22,8 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::server::{WantsServerCert, WebPkiClientVerifier};
 use rustls::{ConfigBuilder, RootCertStore, ServerConfig};
+use scenario::application::Application;
+use scenario::application_secrets::expand_variables;
 use snapshot::KeyStore;
 
 use super::error::UpError;
@@ -43,7 +50,6 @@ fn parse_user(text: &str) -> Result<(String, String), String> {
     Ok((name.to_owned(), password.to_owned()))
 }
 
-const CA_FILE: &str = "ca.pem";
 const CA_KEY_FILE: &str = "ca.key";
 /// All files that this module writes to the data directory.
 pub const FILES: [&str; 4] = [CA_FILE, CA_KEY_FILE, "java.properties", "librdkafka.properties"];
@@ -174,6 +180,51 @@ impl Security {
         }
         Ok(files)
     }
+}
+
+struct ApplicationTls(TlsSession);
+
+impl TlsServer for ApplicationTls {
+    fn decrypt(&mut self, received: &[u8]) -> io::Result<Bytes> {
+        self.0.decrypt(received)
+    }
+
+    fn encrypt(&mut self, plaintext: &[u8]) -> Bytes {
+        self.0.encrypt(plaintext);
+        self.0.take_output()
+    }
+}
+
+/// See [`application::security::SecurityFactory`].
+pub fn security_for_application(
+    application: &Application,
+    release: &KafkaRelease,
+    directory: &Path,
+) -> Result<application::security::Security, String> {
+    let pairs = |entries: &[String], separator| {
+        let split = |entry: &String| {
+            let entry = expand_variables(entry).map_err(|name| format!("{name} is not set"))?;
+            let (name, value) = entry.split_once(separator).unwrap_or_default();
+            Ok((name.to_owned(), value.to_owned()))
+        };
+        entries.iter().map(split).collect::<Result<Vec<_>, String>>()
+    };
+    let args = SecurityArgs { tls: application.has_tls, users: pairs(&application.users, ':')? };
+    let security = args.resolve(&pairs(&application.security, '=')?).map_err(|error| {
+        error.help.iter().fold(error.message, |message, help| format!("{message}; {help}"))
+    })?;
+    let sasl = security.sasl_provider(release);
+    let directory = directory.to_owned();
+    let tls = security.tls_config(Vec::new(), &directory)?.map(|config| -> TlsAcceptor {
+        let by_host = RefCell::new(BTreeMap::from([("localhost".to_owned(), Some(config))]));
+        Box::new(move |host| {
+            let generate = || security.tls_config(vec![host.to_owned()], &directory).ok()?;
+            let config =
+                by_host.borrow_mut().entry(host.to_owned()).or_insert_with(generate).clone()?;
+            Some(Box::new(ApplicationTls(TlsSession::new(config))))
+        })
+    });
+    Ok(application::security::Security { tls, sasl })
 }
 
 fn jaas_value(text: &str) -> String {

@@ -52,10 +52,11 @@ fn a_program_reaches_external_addresses_only_with_the_real_clock() {
         let stopped = run_in(directory.path(), &[subcommand, &file], &[]);
         assert_eq!(listener.accept().err().map(|error| error.kind()), Some(ErrorKind::WouldBlock));
         assert_eq!(stopped.code, Some(2), "{}{}", stopped.out, stopped.err);
-        let connects = format!("connects to {address}");
-        assert_has(&stopped.out, &[&connects, "--bootstrap-variable", "--clock real"]);
+        let refused = format!("connections to localhost:{} were refused", address.port());
+        assert_has(&stopped.out, &[&refused, "--dependency"]);
     }
-    run_in(directory.path(), &["test", &file, "--clock", "real"], &[]);
+    let real = run_in(directory.path(), &["test", &file, "--clock", "real"], &[]);
+    assert_has(&real.err, &["not contained"]);
     listener.accept().expect("the program connects without the sandbox");
 }
 
@@ -97,4 +98,33 @@ fn secrets_stay_out_of_all_files_and_a_failure_can_still_be_replayed() {
     let replayed = run_in(directory, &replay, &variables);
     assert_eq!(replayed.code, Some(1), "{}", replayed.out);
     assert_has(&replayed.err, &["matches the saved run"]);
+}
+
+/// `rehearsal snapshot` serves as the Kafka client.
+#[test]
+fn an_options_file_enables_tls_and_sasl_for_a_hard_coded_address() {
+    let options = "[application]\noutput = \"o\"\ntls = true\nusers = [\"alice:wonderland\"]\n";
+    let (directory, file) = scenario(options);
+    for (password, expected) in [("wonderland", "has a snapshot"), ("x", "authentication failed")] {
+        let config = format!(
+            "security.protocol=SASL_SSL\nssl.truststore.type=PEM\n\
+             ssl.truststore.location=/rehearsal/ca.pem\nsasl.mechanism=PLAIN\n\
+             sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
+             username=\"alice\" password=\"{password}\";\n"
+        );
+        std::fs::write(directory.path().join("client"), config).expect("the file is writable");
+        let script = "\"$0\" snapshot --bootstrap-server kafka.example.com:9093 \
+            --command-config client >/dev/null && echo has a snapshot";
+        let args = ["test", &file, "--", "sh", "-c", script, env!("CARGO_BIN_EXE_rehearsal")];
+        assert_has(&run_in(directory.path(), &args, &[]).out, &[expected]);
+    }
+}
+
+#[test]
+fn a_sample_that_does_not_match_its_schema_is_invalid_input() {
+    let (directory, file) = scenario("[application]\ninput = \"i\"\nschema = \"a.proto\"\n");
+    let schema = "message Order { optional int64 order_id = 1; }";
+    std::fs::write(directory.path().join("a.proto"), schema).expect("the file is writable");
+    let rejected = run_in(directory.path(), &["test", &file, "--", "true"], &[]);
+    assert_has(&rejected.err, &["sample 1", "$.id: unknown field", "order_id"]);
 }

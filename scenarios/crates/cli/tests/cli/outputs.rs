@@ -59,7 +59,9 @@ const INPUTS: [(&str, &str); 7] = [
 ];
 
 /// Path arguments that commands only read. Every other path argument needs a row in [`ROWS`].
-const INPUT_ARGUMENTS: [&str; 10] = [
+const INPUT_ARGUMENTS: [&str; 12] = [
+    "--schema",
+    "--key-schema",
     "--alerts",
     "--before",
     "--cluster",

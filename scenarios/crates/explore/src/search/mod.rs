@@ -5,18 +5,20 @@
 mod points;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-use application::verdict::{AT_RISK, REAL_CLOCK_HINT, RECOVERS};
+use application::verdict::{AT_RISK, RECOVERS};
 use cluster::Cluster;
 use kafka_wire::Api;
+use process::ProcessCache;
 use render::search::{PointOutcome, Search, TriedPoint};
 use report::application::{ApplicationReport, ClientProfile};
-use report::run::{InconclusiveKind, Run, Verdict};
+use report::run::{Run, Verdict};
 use runner::interactive::InteractiveRun;
-use runner::{RunObserver, add_cluster_errors};
+use runner::{ApplicationOptions, RunObserver, add_cluster_errors};
 use scenario::application::Application;
 use scenario::build::{self, Builder};
 use scenario::expect::Expectations;
@@ -24,7 +26,7 @@ use scenario::known_issue::KnownIssue;
 use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 
 use crate::parallel::{self, STACK_SIZE};
-use points::{Point, Points, application_of};
+use points::{Point, Points, REPEATED_KEYS, application_of};
 
 /// 12 s of input at the default rate, which is long enough for two auto-commits.
 const RECORDS: u64 = 240;
@@ -49,6 +51,8 @@ pub struct SearchOptions<'a> {
     pub skip: &'a [String],
     /// Whether known Kafka issues and known client library bugs also count as failures.
     pub denies_known: bool,
+    /// Whether each process starts from scratch, instead of from a snapshot of an earlier run.
+    pub is_cold_start: bool,
     /// The number of parallel runs; by default, as many as the cores allow.
     pub jobs: Option<usize>,
     /// Returns `true` to end the search early, as the time limit does.
@@ -65,11 +69,16 @@ impl Default for SearchOptions<'_> {
             points_max: None,
             skip: &[],
             denies_known: false,
+            is_cold_start: false,
             jobs: None,
             is_cancelled: &|| false,
             on_progress: &|_, _| {},
         }
     }
+}
+
+fn default_topic(name: &str, replicas: i16) -> build::Topic {
+    build::topic(name).partitions(3).replication_factor(replicas)
 }
 
 /// Builds a scenario for the application, on the cluster described by `files` or, by default, on
@@ -89,13 +98,15 @@ pub fn default_scenario(
             .brokers(3)
             .kafka_config("default.replication.factor", 3)
             .kafka_config("min.insync.replicas", 2)
+            // The application may give its records old timestamps.
+            .kafka_config("log.retention.ms", -1)
             .kafka_config("offsets.topic.num.partitions", 3)
             .kafka_config("transaction.state.log.num.partitions", 3),
     };
     let replicas = imported.map_or(3, |imported| imported.brokers.len().clamp(1, 3) as i16);
     for name in application.topics() {
         if imported.is_none_or(|imported| imported.topics.iter().all(|topic| topic.name != name)) {
-            cluster = cluster.topic(build::topic(name).partitions(3).replication_factor(replicas));
+            cluster = cluster.topic(default_topic(name, replicas));
         }
     }
     let scenario = Builder::new(&application.name).duration(DURATION).cluster(cluster);
@@ -135,9 +146,10 @@ pub fn search(
         application_of(&mut base).records.get_or_insert(RECORDS);
     }
     let cores = parallel::cores();
-    let jobs = options.jobs.unwrap_or(if application.reset.is_some() { 1 } else { cores });
+    let jobs = if application.has_outside_state() { 1 } else { options.jobs.unwrap_or(cores) };
     let notes = Vec::new();
-    let searcher = Searcher { target, cluster, options, base, application, jobs, notes };
+    let shortcuts = ApplicationOptions::default();
+    let searcher = Searcher { target, cluster, options, base, application, jobs, notes, shortcuts };
     Ok(std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().stack_size(STACK_SIZE);
         let thread = thread.spawn_scoped(scope, || searcher.search());
@@ -151,6 +163,8 @@ pub fn search(
 struct Trial {
     run: Run,
     scenario: Scenario,
+    /// Whether the run may have used snapshots or ended early, unlike a replay.
+    has_shortcuts: bool,
 }
 
 impl Trial {
@@ -169,8 +183,11 @@ impl Trial {
         let report = self.report();
         let has_only_stalled =
             self.run.violations.iter().all(|violation| violation.invariant == RECOVERS.name);
-        let text =
-            format!("{}. Workaround: {}", report.reason.as_ref()?, report.mitigation.as_ref()?);
+        let text = format!(
+            "{}. Workaround: {}. To fail on this, use --deny known-issues",
+            report.reason.as_ref()?,
+            report.mitigation.as_ref()?
+        );
         (report.is_stalled_by_library && has_only_stalled).then_some(text)
     }
 
@@ -180,9 +197,15 @@ impl Trial {
 
     fn outcome(&self, point: &Point) -> PointOutcome {
         let was_evaluated = !self.report().summary.is_empty();
+        let has_fault = !point.scenario.steps.is_empty()
+            || point.scenario.application.as_ref().is_some_and(|own| own.call_fault.is_some());
         match self.run.verdict {
             Verdict::Fail => PointOutcome::Failed,
-            _ if was_evaluated && self.run.steps.is_empty() && !point.scenario.steps.is_empty() => {
+            _ if was_evaluated
+                && has_fault
+                && self.run.steps.is_empty()
+                && self.report().call_fault.is_none() =>
+            {
                 PointOutcome::NotReached
             }
             Verdict::Inconclusive => PointOutcome::Inconclusive,
@@ -206,17 +229,20 @@ struct Searcher<'a> {
     application: Application,
     jobs: usize,
     notes: Vec<String>,
+    shortcuts: ApplicationOptions,
 }
 
 impl Searcher<'_> {
     fn search(mut self) -> Search {
         let started = Instant::now();
         let cpu_before = process::cpu_time_of_children();
-        let first = self.run(&self.base);
-        if let Some(how) = first.report().escape.clone() {
-            return self.give_up_on_simulated_clock(&how, first);
+        let is_search = self.base.steps.is_empty() && self.application.call_fault.is_none();
+        let adds_topics = is_search && self.application.other_topics.is_none();
+        let mut first = self.run_first(adds_topics);
+        if adds_topics && self.add_topics(&first.report().client.missing_topics) {
+            first = self.run_first(false);
         }
-        if !first.has_worked() || !self.base.steps.is_empty() {
+        if !first.has_worked() || !is_search {
             return self.finish(first, Vec::new());
         }
         if self.application.has_real_clock
@@ -235,11 +261,10 @@ impl Searcher<'_> {
             self.notes.push(note.to_owned());
             return self.finish(second, Vec::new());
         }
-        if first.run.is_reproducible() && first.run.fingerprint != second.run.fingerprint {
-            return self.give_up_on_simulated_clock(
-                "behaved differently in two runs with the same seed",
-                second,
-            );
+        if !self.application.has_real_clock && first.run.fingerprint != second.run.fingerprint {
+            let note = "two runs with the same seed differed, so a replay repeats the faults but \
+                 not the exact run";
+            self.notes.push(note.to_owned());
         }
         let mut has_rebalances = first.report().client.group.is_some();
         match with_two_instances {
@@ -262,14 +287,26 @@ impl Searcher<'_> {
         self.try_points(first, has_rebalances)
     }
 
-    fn give_up_on_simulated_clock(self, why: &str, mut trial: Trial) -> Search {
-        let reason = format!("{} {why}. {REAL_CLOCK_HINT}", self.application.name);
-        let reason = InconclusiveKind::Application.with(reason);
-        if !trial.run.inconclusive_reasons.contains(&reason) {
-            trial.run.inconclusive_reasons.push(reason);
+    /// Runs the base scenario with an empty process cache, which offers no shortcut yet.
+    fn run_first(&mut self, needs_all_topics: bool) -> Trial {
+        let cache = (!self.options.is_cold_start).then(ProcessCache::new);
+        self.shortcuts.processes = cache.and_then(Result::ok).map(Arc::new);
+        let options = ApplicationOptions { needs_all_topics, ..self.shortcuts.clone() };
+        let trial = self.run_with_fallback(&self.base, options, &|| false);
+        Trial { has_shortcuts: false, ..trial.expect("the run is never cancelled") }
+    }
+
+    /// Adds the topics that the application expects to exist. Returns whether there are any.
+    fn add_topics(&mut self, missing: &[String]) -> bool {
+        if missing.is_empty() {
+            return false;
         }
-        trial.run.conclude();
-        self.finish(trial, Vec::new())
+        let replicas = self.cluster.brokers.len().clamp(1, 3) as i16;
+        let topics =
+            missing.iter().map(|name| cluster::Topic::from(default_topic(name, replicas)).into());
+        self.base.cluster_section.topics.extend(topics);
+        self.notes.push(format!("added to the cluster: {}", missing.join(", ")));
+        true
     }
 
     /// Repeats the baseline run in parallel with a second run. For a consumer group member, the
@@ -281,7 +318,9 @@ impl Searcher<'_> {
         if needs_two_instances {
             application_of(&mut scenarios[1]).instances = 2;
         }
-        let trials = parallel::map(self.jobs, 2, |index| self.run(&scenarios[index]));
+        let trials = parallel::map(self.jobs, 2, |index| {
+            if index == 0 { self.run_exactly(&self.base) } else { self.run(&scenarios[1]) }
+        });
         let is_as_first =
             |trial: &Trial| trial.has_worked() && trial.report().crashes <= first.report().crashes;
         // If two instances cannot even start together, they need exclusive access to a port or a
@@ -292,20 +331,23 @@ impl Searcher<'_> {
             } else {
                 !is_as_first(&trials[1])
             };
-        if has_conflict && self.jobs > 1 {
+        if has_conflict && self.application.has_real_clock && self.jobs > 1 {
             self.jobs = 1;
             self.notes.push(
                 "parallel runs interfered with each other, so they were executed sequentially"
                     .to_owned(),
             );
-            return (self.run(&self.base), needs_two_instances.then(|| self.run(&scenarios[1])));
+            return (
+                self.run_exactly(&self.base),
+                needs_two_instances.then(|| self.run(&scenarios[1])),
+            );
         }
         (trials[0].clone(), needs_two_instances.then(|| trials[1].clone()))
     }
 
     fn apply_baseline(&mut self, report: &ApplicationReport) {
         let application = &self.application;
-        if application.input.is_none() && application.sends.is_none() {
+        if !application.has_input() && application.sends.is_none() {
             application_of(&mut self.base).sends = Some(report.records);
         }
         let partitions: i32 = self.cluster.topics.iter().map(|topic| topic.partitions).sum();
@@ -317,17 +359,27 @@ impl Searcher<'_> {
 
     /// Returns all injection points, and how many of them come from `add_worst_crashes`. Those are
     /// listed first.
-    fn list_points(&mut self, client: &ClientProfile, has_rebalances: bool) -> (Vec<Point>, usize) {
+    fn list_points(
+        &mut self,
+        report: &ApplicationReport,
+        has_rebalances: bool,
+    ) -> (Vec<Point>, usize) {
+        let client = &report.client;
         let application = &self.application;
         let mut points = Points::new(&self.base, application, client);
         points.add_worst_crashes();
         let worst_crashes = points.all.len();
+        points.add_call_faults(&report.calls);
         points.add_inputs();
-        if application.output.is_some() {
-            points.add_overtaken_batches();
-        } else if !application.has_real_clock || client.reports_by_http {
+        points.add_overtaken_batches();
+        if client.has_reports && !report.calls.is_empty() {
+            let note = "a crash between a call and its `done` report was not tested. To test it, \
+                 replace the reports with --results";
+            self.notes.push(note.to_owned());
+        }
+        if client.has_reports && (!application.has_real_clock || client.reports_by_http) {
             points.add_slow_effect();
-        } else {
+        } else if application.has_real_clock && application.output.is_none() {
             let note = "committing before a slow side effect finishes was not tested: on the real \
                  clock, only reports to REHEARSAL_URL can be delayed";
             self.notes.push(note.to_owned());
@@ -339,11 +391,13 @@ impl Searcher<'_> {
         points.add_stalled_backlogs(has_rebalances);
         Api::ALL.iter().for_each(|api| points.add_request_faults(*api));
         points.add_lost_nodes();
+        points.add_long_outage();
+        points.add_other_outputs();
         (points.all, worst_crashes)
     }
 
     fn try_points(mut self, first: Trial, has_rebalances: bool) -> Search {
-        let (points, worst_crashes) = self.list_points(&first.report().client, has_rebalances);
+        let (points, worst_crashes) = self.list_points(first.report(), has_rebalances);
         let deadline = Instant::now() + self.options.time_limit;
         let wanted = self.options.points_max.unwrap_or(usize::MAX).min(points.len());
         // Injection points from this index onwards are no longer needed.
@@ -380,7 +434,8 @@ impl Searcher<'_> {
             let outcome = trial.outcome(&points[index]);
             (
                 outcome,
-                matches!(outcome, PointOutcome::Failed | PointOutcome::Inconclusive)
+                (matches!(outcome, PointOutcome::Failed | PointOutcome::Inconclusive)
+                    || points[index].title == REPEATED_KEYS)
                     .then_some(trial),
             )
         });
@@ -396,11 +451,22 @@ impl Searcher<'_> {
         results: Vec<(PointOutcome, Option<Trial>)>,
     ) -> Search {
         let mut tried = Vec::new();
+        let filtered = first.report().inputs_without_result;
         let mut candidates = vec![(first, None)];
-        for (Point { title, .. }, (outcome, trial)) in points.into_iter().zip(results) {
+        for (Point { title, .. }, (mut outcome, trial)) in points.into_iter().zip(results) {
             if outcome == PointOutcome::StalledByLibrary {
                 let bug = trial.and_then(|trial| trial.library_bug());
                 self.notes.extend(bug.filter(|note| !self.notes.contains(note)));
+            } else if title == REPEATED_KEYS && outcome != PointOutcome::Failed {
+                // Keeping one result per key is correct for some applications, and a bug in others.
+                if outcome == PointOutcome::Inconclusive
+                    || trial.is_some_and(|trial| trial.report().inputs_without_result > filtered)
+                {
+                    outcome = PointOutcome::NotComparable;
+                    let note = "if keys repeat, not every input has a result of its own. Unless \
+                         that is intended, test with --keys 12 --one-result-per-input";
+                    self.notes.push(note.to_owned());
+                }
             } else {
                 candidates.extend(trial.map(|trial| (trial, Some(title.clone()))));
             }
@@ -411,15 +477,32 @@ impl Searcher<'_> {
             .rev()
             .max_by_key(|(trial, _)| (trial.run.verdict, !trial.is_only_at_risk()));
         let (worst, title) = worst.expect("the baseline run is always a candidate");
-        if let Some(how) = worst.report().escape.clone() {
-            return self.give_up_on_simulated_clock(&how, worst);
-        }
         let mut search = self.finish(worst, tried);
         search.point = title;
         search
     }
 
+    /// Repeats a run that did not pass without shortcuts, so that its scenario replays it.
+    fn confirm(&mut self, mut trial: Trial) -> Trial {
+        if trial.run.verdict == Verdict::Pass
+            || !trial.has_shortcuts
+            || self.application.has_real_clock
+        {
+            return trial;
+        }
+        let replay = self.run_exactly(&trial.scenario);
+        if replay.run.verdict >= trial.run.verdict {
+            return replay;
+        }
+        let note = "a replay from a cold start did not reproduce this result. If the application \
+             compares timestamps across restarts, test it with --cold-start";
+        self.notes.push(note.to_owned());
+        trial.scenario.fingerprint = None;
+        trial
+    }
+
     fn finish(mut self, trial: Trial, points: Vec<TriedPoint>) -> Search {
+        let trial = self.confirm(trial);
         let application = &self.application;
         let name = &application.name;
         let mut verdict = trial.run.verdict;
@@ -438,34 +521,23 @@ impl Searcher<'_> {
             let once = if application.is_exactly_once { "exactly once" } else { "at least once" };
             let order = if application.is_in_order { ", in order" } else { "" };
             let has = |outcome| points.iter().any(|point| point.outcome == outcome);
-            let caveat = if has(PointOutcome::StalledByLibrary) {
-                ". However, a known client library bug can stall it; use `--deny known-issues` \
-                 to fail on that"
-            } else {
-                ""
-            };
             let scope = if has(PointOutcome::Skipped) {
                 " at all injection points that were not skipped"
             } else {
                 ""
             };
-            format!("{name} met its guarantee{scope}: {once}{order}{caveat}")
+            format!("{name} met its guarantee{scope}: {once}{order}")
         };
         if verdict == Verdict::Pass {
             self.note_limits_of_pass(&trial.report().client, !points.is_empty());
         }
-        if verdict == Verdict::Fail
-            && trial.run.is_reproducible()
-            && self.run(&trial.scenario).run.fingerprint != trial.run.fingerprint
-        {
-            self.notes.push(
-                "a replay of this run differed, so the saved scenario may not reproduce the \
-                     failure"
-                    .to_owned(),
-            );
-        }
         let mut search =
             Search::new(verdict, headline, trial.run, record::saved_text(&trial.scenario));
+        if self.shortcuts.processes.is_some_and(|cache| cache.is_disabled()) {
+            let note =
+                "the application did not repeat its steps exactly, so snapshots were disabled";
+            self.notes.push(note.to_owned());
+        }
         search.points = points;
         search.notes = self.notes;
         search
@@ -497,7 +569,37 @@ impl Searcher<'_> {
         self.run_unless(scenario, &|| false).expect("the run is never cancelled")
     }
 
+    /// Runs a scenario as `rehearsal run` does.
+    fn run_exactly(&self, scenario: &Scenario) -> Trial {
+        let options = ApplicationOptions { is_exact: true, ..self.shortcuts.clone() };
+        self.run_with_fallback(scenario, options, &|| false).expect("the run is never cancelled")
+    }
+
     fn run_unless(&self, scenario: &Scenario, is_cancelled: &dyn Fn() -> bool) -> Option<Trial> {
+        self.run_with_fallback(scenario, self.shortcuts.clone(), is_cancelled)
+    }
+
+    /// Repeats the run if it finds that the application cannot be restored from snapshots.
+    fn run_with_fallback(
+        &self,
+        scenario: &Scenario,
+        options: ApplicationOptions,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Option<Trial> {
+        let cache = options.processes.clone().filter(|cache| !cache.is_disabled());
+        let trial = self.run_once(scenario, options.clone(), is_cancelled)?;
+        if cache.is_some_and(|cache| cache.is_disabled()) {
+            return self.run_once(scenario, options, is_cancelled);
+        }
+        Some(trial)
+    }
+
+    fn run_once(
+        &self,
+        scenario: &Scenario,
+        application: ApplicationOptions,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Option<Trial> {
         if is_cancelled() {
             return None;
         }
@@ -505,13 +607,14 @@ impl Searcher<'_> {
         let cluster =
             self.target.resolve(scenario).expect("an injection point is valid for any cluster");
         let plan = plan::make_plan(scenario, &cluster, self.options.seed);
-        let observer = RunObserver::default().with_report(&plan);
+        let has_shortcuts = !application.is_exact;
+        let observer = RunObserver { application, ..RunObserver::default() }.with_report(&plan);
         let mut running = InteractiveRun::new(plan, &cluster, observer);
         if running.run_until(machine::Instant::NEVER, &mut |_| is_cancelled()) {
             return None;
         }
         let mut run = running.finish();
         add_cluster_errors(&mut run, &cluster);
-        Some(Trial { scenario: record::record(scenario, &cluster, &run, &[]), run })
+        Some(Trial { scenario: record::record(scenario, &cluster, &run, &[]), run, has_shortcuts })
     }
 }

@@ -1,13 +1,16 @@
 //! Generates the injection points from the requests of the baseline run. The faults that most often
 //! expose bugs come first.
 
+use std::collections::BTreeSet;
+
 use cluster::RestartPolicy;
 use kafka_proxy::{RequestFault, errors};
 use kafka_wire::{Api, error};
 use machine::Duration;
-use report::application::ClientProfile;
+use report::application::{CallSite, ClientProfile};
 use scenario::Scenario;
 use scenario::application::Application;
+use scenario::application_io::{CallAction, CallFault};
 use scenario::build::{
     Builder, Request, Step, delay_response, drop_request, drop_response, isolate, kill, millis,
     partition, pause, request, return_error, secs, stop, time_of,
@@ -24,6 +27,9 @@ const BROKER_DOWNTIME: Duration = Duration::from_secs(25);
 const STALL: Duration = Duration::from_secs(12);
 /// More than two full polls of the Java consumer.
 const BACKLOG: u64 = 1_200;
+/// The number of keys at the injection point that repeats them.
+const KEYS: u64 = 12;
+pub(super) const REPEATED_KEYS: &str = "repeat the input keys";
 /// The default `group.consumer.session.timeout.ms`, which does not appear in any request.
 const DEFAULT_SESSION_MS: i32 = 45_000;
 
@@ -48,6 +54,8 @@ pub(super) struct Points<'a> {
     base: &'a Scenario,
     application: &'a Application,
     client: &'a ClientProfile,
+    /// The topic whose Produce requests are faulted.
+    output: Option<&'a String>,
     pub all: Vec<Point>,
 }
 
@@ -57,7 +65,11 @@ impl<'a> Points<'a> {
         application: &'a Application,
         client: &'a ClientProfile,
     ) -> Self {
-        Self { base, application, client, all: Vec::new() }
+        let busiest = client.output_requests.iter().max_by_key(|(_, count)| **count);
+        let declared =
+            application.output.as_ref().filter(|topic| client.output_requests.contains_key(*topic));
+        let output = declared.or(busiest.map(|(topic, _)| topic));
+        Self { base, application, client, output, all: Vec::new() }
     }
 
     /// Adds an injection point, and returns its application for further configuration.
@@ -77,7 +89,7 @@ impl<'a> Points<'a> {
     }
 
     fn count(&self, api: Api) -> u64 {
-        self.client.requests.get(api.name()).copied().unwrap_or(0)
+        self.client.busy_requests.get(api.name()).copied().unwrap_or(0)
     }
 
     fn first_instance(&self) -> String {
@@ -93,11 +105,13 @@ impl<'a> Points<'a> {
     fn request_among(&self, api: Api, instances: u32) -> Request {
         let mut request = request(api).from(&self.first_instance());
         let mut count = self.count(api);
-        if let (Api::Produce, Some(topic)) = (api, &self.application.output) {
+        if let (Api::Produce, Some(topic)) = (api, self.output) {
             request = request.topic(topic.as_str());
-            count = self.client.output_requests;
+            count = self.client.output_requests[topic];
         }
-        request.nth(count.div_ceil(3 * u64::from(instances)).max(1))
+        // The bridge's own FindCoordinator request comes first.
+        let skipped = u64::from(api == Api::FindCoordinator && self.application.input.is_some());
+        request.nth(skipped + count.div_ceil(3 * u64::from(instances)).max(1))
     }
 
     fn request(&self, api: Api) -> Request {
@@ -106,7 +120,7 @@ impl<'a> Points<'a> {
 
     /// The API that the application calls continuously while it is working.
     fn steady_api(&self) -> Api {
-        if self.application.output.is_some() { Api::Produce } else { Api::Fetch }
+        if self.output.is_some() { Api::Produce } else { Api::Fetch }
     }
 
     /// A duration long enough for the consumer group to reassign the instance's partitions.
@@ -127,7 +141,72 @@ impl<'a> Points<'a> {
 
     /// Adds the crashes that are most likely to lose a record whose offset was committed too early.
     pub fn add_worst_crashes(&mut self) {
-        if self.application.output.is_some() {
+        self.add_crashes_during_outage();
+        for api in [Api::OffsetCommit, Api::EndTxn] {
+            if self.count(api) > 0 {
+                let title = format!("kill the application at the {} response", api.name());
+                self.add(title, [self.kill_program().response(self.request(api))]);
+            }
+        }
+    }
+
+    /// Repeats the faults in Produce requests for each further output topic, which may have its own
+    /// producer and error handling.
+    pub fn add_other_outputs(&mut self) {
+        let main = self.output;
+        for topic in self.client.output_requests.keys().filter(|topic| Some(*topic) != main) {
+            let first = self.all.len();
+            self.output = Some(topic);
+            self.add_crashes_during_outage();
+            self.add_overtaken_batches();
+            self.add_lost_leader();
+            self.add_request_faults(Api::Produce);
+            self.add_long_outage();
+            self.all[first..].iter_mut().for_each(|point| point.title += &format!(" ({topic})"));
+        }
+        self.output = main;
+    }
+
+    /// Adds the faults in calls to dependencies and in file changes.
+    pub fn add_call_faults(&mut self, sites: &[CallSite]) {
+        use CallAction::*;
+        let mut seen = BTreeSet::new();
+        for action in [KillBefore, Fail, Hang, KillAfter, LoseResponse, Outage] {
+            seen.clear();
+            for CallSite { name, nth, is_file, .. } in sites {
+                let is_useful = match action {
+                    KillBefore | Fail => true,
+                    Hang => seen.insert(name),
+                    // A `done` report cannot be atomic with the call that it reports.
+                    KillAfter => !self.client.has_reports,
+                    LoseResponse => !self.client.has_reports && !is_file,
+                    Outage => !is_file && seen.insert(name),
+                };
+                if !is_useful {
+                    continue;
+                }
+                let fault = CallFault { call: name.clone(), nth: *nth, action };
+                let point = self.add(fault.to_string(), []);
+                point.call_fault = Some(fault);
+                if point.restart == RestartPolicy::No
+                    && matches!(action, KillBefore | KillAfter | Hang)
+                {
+                    point.restart = RestartPolicy::OnFailure { max_retries: 0 };
+                }
+            }
+        }
+    }
+
+    /// `delivery.timeout.ms` defaults to 2 minutes in the Java client and 5 minutes in librdkafka.
+    pub fn add_long_outage(&mut self) {
+        if self.output.is_some() && !self.application.has_real_clock {
+            let outage = drop_request(self.request(Api::Produce)).lasting(secs(310));
+            self.add("make the output topic unavailable for five minutes", [outage]);
+        }
+    }
+
+    fn add_crashes_during_outage(&mut self) {
+        if self.output.is_some() {
             let produce = self.request(Api::Produce);
             let outage = if self.client.acks == Some(0) {
                 drop_request(produce)
@@ -142,12 +221,6 @@ impl<'a> Points<'a> {
             );
             let stopped = stop(self.first_node()).at(time_of(FIRST) + secs(8)).lasting(secs(6));
             self.add("make the output topic unavailable, then send SIGTERM", [outage, stopped]);
-        }
-        for api in [Api::OffsetCommit, Api::EndTxn] {
-            if self.count(api) > 0 {
-                let title = format!("kill the application at the {} response", api.name());
-                self.add(title, [self.kill_program().response(self.request(api))]);
-            }
         }
     }
 
@@ -183,6 +256,12 @@ impl<'a> Points<'a> {
             return;
         }
         self.add_backlog(&format!("process a backlog of {BACKLOG} records"), None);
+        let mut samples = self.application.samples.iter();
+        if self.application.keys.is_none()
+            && samples.any(|sample| sample.key.as_ref().is_none_or(|key| key.contains("{key}")))
+        {
+            self.add(REPEATED_KEYS, []).keys = Some(KEYS);
+        }
         if self.application.is_exactly_once && !self.application.has_transactional_input {
             self.add("abort transactions in the input topic", []).has_transactional_input = true;
         }
@@ -214,8 +293,9 @@ impl<'a> Points<'a> {
     /// offsets, the application may happen to rewrite the lost records. Without acks=all, the fault
     /// is therefore injected at several requests, which go to different brokers.
     pub fn add_lost_leader(&mut self) {
-        let Some(acks) = self.client.acks else { return };
-        let first = self.client.output_requests.div_ceil(3 * u64::from(self.application.instances));
+        let (Some(acks), Some(topic)) = (self.client.acks, self.output) else { return };
+        let first =
+            self.client.output_requests[topic].div_ceil(3 * u64::from(self.application.instances));
         let tries = if acks == -1 { 1 } else { 6 };
         for nth in first..first + tries {
             let produce = self.request(Api::Produce).nth(nth);
@@ -281,7 +361,7 @@ impl<'a> Points<'a> {
                 [delay_response(request.clone(), DELAY)],
             );
             let title = format!("kill the application at the {name} response");
-            if self.all.iter().all(|point| point.title != title) {
+            if api == Api::Produce || self.all.iter().all(|point| point.title != title) {
                 self.add(title, [self.kill_program().response(request.clone())]);
             }
         }
@@ -294,7 +374,7 @@ impl<'a> Points<'a> {
 
     pub fn add_lost_nodes(&mut self) {
         let downtime = self.beyond_session();
-        let mut steps = vec![
+        let steps = [
             ("kill the application while it is processing", self.kill_program()),
             ("restart the application (SIGTERM)", stop(self.first_node()).lasting(secs(2))),
             ("pause the application", pause(self.first_node()).lasting(downtime)),
@@ -304,12 +384,6 @@ impl<'a> Points<'a> {
             ("kill the controller", kill(Selector::role(Role::Controller)).lasting(secs(10))),
             ("kill all brokers", kill(Selector::Brokers).lasting(BROKER_DOWNTIME)),
         ];
-        if self.application.output.is_some() && !self.application.has_real_clock {
-            // `delivery.timeout.ms` defaults to 2 minutes in the Java client and 5 minutes in
-            // librdkafka.
-            let outage = drop_request(self.request(Api::Produce)).lasting(secs(310));
-            steps.push(("make the output topic unavailable for five minutes", outage));
-        }
         for (title, step) in steps {
             self.add(title, [step.request(self.request(self.steady_api()))]);
         }

@@ -12,7 +12,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use application::{Bridge, BridgeConfig};
+use application::{Bridge, InputSequence, RunSetup};
 use broker::config::ExistingData;
 use broker::defect::InjectedBug;
 use broker::mechanism::Mechanisms;
@@ -41,7 +41,6 @@ use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
 use crate::external::{ExternalRun, Program};
 use ensemble_choice::{ClusterRoot, EnsembleChoice};
 use ensemble_index::{EnsembleIndex, ListedServer};
-pub(crate) use feeder::Feed;
 use generated_ids::GeneratedIds;
 use kraft_nodes::{KRaftNodes, SharedFormat};
 use node::RealExit;
@@ -77,7 +76,7 @@ pub struct Deployment {
     /// processes share.
     pub(crate) instances: Vec<NodeId>,
     pub(crate) feeder: Option<NodeId>,
-    pub(crate) site: Option<Rc<BridgeConfig>>,
+    pub(crate) site: Option<Rc<RunSetup>>,
     request_rules: Rc<RefCell<Rules>>,
     /// Admin tools that create the scenario's topics, in the order of the topics.
     pub topic_creators: Vec<NodeId>,
@@ -898,7 +897,11 @@ impl Deployment {
     // -- the application
 
     fn add_application(&mut self, application: &Application) {
-        let site = Rc::new(BridgeConfig::new(application.clone(), self.broker_addresses.clone()));
+        let site = Rc::new(RunSetup::new(
+            application.clone(),
+            self.broker_addresses.clone(),
+            self.release,
+        ));
         for (instance, name) in (1..).zip(application.nodes()) {
             let host = self.add_external_host(&name);
             let site = site.clone();
@@ -913,7 +916,7 @@ impl Deployment {
             self.containers.insert(node, container);
             self.instances.push(node);
         }
-        if let Some(config) = feeder::config(application, Feed::Main, self.release) {
+        if let Some(config) = feeder::config(application, None, false, self.release) {
             self.feeder = Some(self.add_kafka_client(ClientConfig {
                 id: format!("input of {}", application.name),
                 bootstrap: self.broker_addresses.clone(),
@@ -928,9 +931,9 @@ impl Deployment {
     }
 
     /// Configures the input producer's next process, and returns the faults that start it.
-    pub(crate) fn feed(&self, feed: Feed) -> Vec<Fault> {
+    pub(crate) fn feed(&self, inputs: InputSequence, aborts: bool) -> Vec<Fault> {
         let (Some(node), Some(site)) = (self.feeder, &self.site) else { return Vec::new() };
-        let config = feeder::config(&site.application, feed, self.release)
+        let config = feeder::config(&site.application, Some(inputs), aborts, self.release)
             .expect("the application has an input");
         self.client_configs[&node].borrow_mut().kind = ClientKind::Producer(config);
         vec![Fault::Kill { node }, Fault::Restart { node }]

@@ -4,6 +4,7 @@ use cluster::RestartPolicy;
 
 use super::support::setters;
 use crate::application::{self, IdLocation};
+use crate::application_io::{CallFault, Sample};
 use crate::time::TimeSpan;
 
 /// `[application]`; see [`application()`].
@@ -76,9 +77,39 @@ impl Application {
         first_effect_takes(span: impl Into<TimeSpan>) => 0.first_effect_takes = Some(span.into().0);
         /// The input topic, to which the simulator produces numbered records.
         input(topic: &str) => 0.input = Some(topic.to_owned());
-        /// Templates for the input values, used in rotation. `{id}` is replaced by the record
-        /// number.
-        samples(values: impl IntoIterator<Item = impl Into<String>>) => 0.samples = strings(values);
+        /// Sends the samples as HTTP requests instead, such as `POST :8080/orders`.
+        http_input(request: &str) => 0.http_input = Some(request.to_owned());
+        /// Templates for the input, used in rotation. `{id}` is replaced by the record's id.
+        samples(samples: impl IntoIterator<Item = impl Into<Sample>>)
+            => 0.samples = samples.into_iter().map(Into::into).collect();
+        /// The number of distinct input keys. By default, no key repeats.
+        keys(count: u64) => 0.keys = Some(count);
+        /// An `.avsc`, `.proto` or `.json` schema file with which the JSON samples are encoded.
+        schema(file: &str) => 0.schema = Some(file.to_owned());
+        /// A schema file for the input keys.
+        key_schema(file: &str) => 0.key_schema = Some(file.to_owned());
+        /// The id of the value schema in your own schema registry.
+        schema_id(id: u32) => 0.schema_id = Some(id);
+        /// Whether the input is encoded without Schema Registry framing.
+        unframed(is_set: bool) => 0.is_unframed = is_set;
+        /// Whether some input records are tombstones.
+        tombstones(is_set: bool) => 0.has_tombstones = is_set;
+        /// Whether one input record is malformed.
+        malformed(is_set: bool) => 0.has_malformed_record = is_set;
+        /// Environment variables for all commands, each as `NAME=VALUE`.
+        env(entries: impl IntoIterator<Item = impl Into<String>>) => 0.env = strings(entries);
+        /// The services that the application may reach, such as `postgres://db:5432`.
+        dependencies(entries: impl IntoIterator<Item = impl Into<String>>)
+            => 0.dependencies = strings(entries);
+        /// A fault in one call to a dependency, or in one change to a file.
+        call_fault(fault: CallFault) => 0.call_fault = Some(fault);
+        /// Shell commands that print one result per line, such as the rows of a table.
+        results(commands: impl IntoIterator<Item = impl Into<String>>)
+            => 0.results = strings(commands);
+        /// The outputs and fields that are not verified.
+        ignore(names: impl IntoIterator<Item = impl Into<String>>) => 0.ignore = strings(names);
+        /// Whether an input without any result is a failure, even in a fault-free run.
+        one_result_per_input(is_set: bool) => 0.has_one_result_per_input = is_set;
         /// The number of input records. The run ends when all records and all steps are complete.
         records(count: u64) => 0.records = Some(count);
         /// The number of input records per second.
@@ -94,7 +125,7 @@ impl Application {
         other_topics(names: impl IntoIterator<Item = impl Into<String>>)
             => 0.other_topics = Some(strings(names));
         /// The part of a result that holds the id of its input record (`match`).
-        matching(location: IdLocation) => 0.id_location = location;
+        matching(location: IdLocation) => 0.id_location = Some(location);
         /// The processing guarantee to verify: at least once by default.
         guarantee(guarantee: Guarantee) => 0.is_exactly_once = guarantee == Guarantee::ExactlyOnce;
         /// Whether results must preserve the order of each input partition.

@@ -48,6 +48,7 @@ pub use steps::{Request, Step, kind, request};
 pub use verbs::*;
 
 pub use crate::application::IdLocation;
+pub use crate::application_io::{CallAction, CallFault, Sample};
 pub use crate::client::Acks;
 pub use crate::cluster_section::ServerLists;
 pub use crate::expect::LossCause;

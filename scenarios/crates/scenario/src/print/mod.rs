@@ -9,6 +9,7 @@ mod table;
 use std::fmt::Write;
 
 use crate::application::{Application, RESTART_POLICIES};
+use crate::application_io::{CALL_ACTIONS, CallFault, Sample};
 use crate::chaos::ChaosSection;
 use crate::expect::{
     ALL_KNOWN, Expectations, ExpectedOutage, ExpectedRecovery, LossCause, OutageEnd,
@@ -73,6 +74,7 @@ fn application(application: &Application) -> Table {
     let mut table = Table::default();
     table.set("name", &application.name);
     table.set("command", Value::texts(&application.command));
+    table.unless_empty("env", Value::texts(&application.env));
     table.optional("reset", application.reset.as_ref());
     table.optional("bootstrap-variable", application.bootstrap_variable.as_ref());
     table.unless_default("instances", application.instances, default.instances);
@@ -81,25 +83,57 @@ fn application(application: &Application) -> Table {
     table.unless_default("restart", restart(application), restart(&default));
     table.optional("session-timeout", application.session_timeout);
     table.optional("first-effect-takes", application.first_effect_takes);
+    table.flag("tls", application.has_tls);
+    table.unless_empty("users", Value::texts(&application.users));
+    table.unless_empty("security", Value::texts(&application.security));
+    table.unless_empty("dependencies", Value::texts(&application.dependencies));
+    table.optional("call-fault", application.call_fault.as_ref().map(call_fault));
+    table.optional("http-input", application.http_input.as_ref());
     table.optional("input", application.input.as_ref());
     if application.samples != default.samples {
-        table.set("samples", Value::texts(&application.samples));
+        table.set("samples", Value::list(application.samples.iter().map(sample)));
     }
+    table.optional("keys", application.keys);
+    table.optional("schema", application.schema.as_ref());
+    table.optional("key-schema", application.key_schema.as_ref());
+    table.optional("schema-id", application.schema_id);
+    table.flag("unframed", application.is_unframed);
+    table.flag("tombstones", application.has_tombstones);
+    table.flag("malformed", application.has_malformed_record);
     table.optional("records", application.records);
     table.unless_default("rate", application.records_per_second, default.records_per_second);
     table.flag("transactional-input", application.has_transactional_input);
     table.optional("output", application.output.as_ref());
     table.optional("dead-letters", application.dead_letters.as_ref());
     table.optional("other-topics", application.other_topics.as_ref().map(Value::texts));
-    if application.id_location != default.id_location {
-        table.set("match", Value::text(&application.id_location));
-    }
+    table.unless_empty("results", Value::texts(&application.results));
+    table.unless_empty("ignore", Value::texts(&application.ignore));
+    table.optional("match", application.id_location.as_ref().map(Value::text));
+    table.flag("one-result-per-input", application.has_one_result_per_input);
     table.optional("guarantee", application.is_exactly_once.then_some("exactly-once"));
     table.flag("in-order", application.is_in_order);
     table.flag("allow-at-risk", application.allows_at_risk);
     table.optional("sends", application.sends);
     table.unless_default("recovers-within", application.recovers_within, default.recovers_within);
     table
+}
+
+fn call_fault(fault: &CallFault) -> Table {
+    let mut table = Table::from_iter([("call", &fault.call)]);
+    table.set("nth", fault.nth);
+    table.set("do", keyword_of(&CALL_ACTIONS, &fault.action));
+    table
+}
+
+fn sample(sample: &Sample) -> Value {
+    let mut table = Table::default();
+    table.optional("key", sample.key.as_ref());
+    table.unless_empty("headers", Value::texts(&sample.headers));
+    if table.is_empty() {
+        return Value::text(&sample.value);
+    }
+    table.set("value", &sample.value);
+    table.into()
 }
 
 fn expectations(expect: &Expectations) -> Table {

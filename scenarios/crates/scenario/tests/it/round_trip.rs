@@ -322,6 +322,25 @@ const EXPECTATIONS: &[fn(u32) -> Expectation] = &[
 const APPLICATION_EDITS: &[Edit<Application>] = &[
     |program, n| program.instances(n).clock(Clock::Real).restart(Restart::Never),
     |program, n| program.records(n.into()).rate(n.into()).samples(["{id}"]),
+    |program, n| program.keys(n.into()).tombstones(true).malformed(true).env(["A=b"]),
+    |program, n| program.schema("a.avsc").key_schema("b.avsc").schema_id(n).unframed(true),
+    |program, _| program.results(["true"]).ignore(["key"]).one_result_per_input(true),
+    |program, n| program.dependencies([format!("tcp://db:{n}")]),
+    |program, _| program.http_input("POST :80/"),
+    |program, n| {
+        program.call_fault(CallFault {
+            call: "a: b".into(),
+            nth: n.into(),
+            action: CallAction::Hang,
+        })
+    },
+    |program, _| {
+        program.samples([Sample {
+            key: Some("k".into()),
+            headers: vec!["a=b".into()],
+            .."v".into()
+        }])
+    },
     |program, n| program.sends(n.into()),
     |program, n| program.first_effect_takes(seconds(n)).recovers_within(seconds(n)),
     |program, n| program.reset("true").bootstrap_variable("B").session_timeout(seconds(n)),

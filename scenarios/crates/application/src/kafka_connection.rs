@@ -1,0 +1,199 @@
+//! One connection from the application to a simulated broker. TLS and SASL end here, and broker
+//! addresses in responses are rewritten to the process's ports.
+
+use std::collections::VecDeque;
+
+use broker::{AuthenticationStep, Authenticator};
+use bytes::Bytes;
+use history::NodeEvent;
+use kafka_proxy::frames;
+use kafka_wire::messages::StrBytes;
+use kafka_wire::{Api, Request, Response};
+use machine::{Conn, Context, FrameDecoder, Instant};
+
+use crate::setup::RunSetup;
+use crate::wire::{InFlightRequest, WireReader};
+
+/// The default `socket.request.max.bytes`.
+const REQUEST_BYTES_MAX: usize = 100 << 20;
+
+pub struct KafkaConnection {
+    pub conn: Conn,
+    pub is_open: bool,
+    pub requests: FrameDecoder,
+    responses: FrameDecoder,
+    in_flight: VecDeque<InFlightRequest>,
+    authenticator: Option<Authenticator>,
+    /// The host name to advertise for all brokers.
+    host: String,
+}
+
+/// Whether a stream starts with a Kafka request; `None` if more bytes are needed.
+pub fn is_kafka(bytes: &[u8]) -> Option<bool> {
+    // The upper bytes of the size, the API key and the version are zero.
+    if [0, 4, 6].iter().any(|index| bytes.get(*index).is_some_and(|byte| *byte != 0)) {
+        return Some(false);
+    }
+    let (size, rest) = bytes.split_first_chunk()?;
+    let frame = Bytes::copy_from_slice(rest.get(..u32::from_be_bytes(*size) as usize)?);
+    // A new client may start with a version of ApiVersions that no release supports yet.
+    let is_handshake = api_of(&frame).is_some_and(|(api, _)| api == Api::ApiVersions);
+    Some(is_handshake || frames::decode_request(&frame).is_some())
+}
+
+fn api_of(frame: &[u8]) -> Option<(Api, i16)> {
+    let [a, b, c, d] = *frame.first_chunk()?;
+    Some((Api::of(i16::from_be_bytes([a, b]))?, i16::from_be_bytes([c, d])))
+}
+
+impl KafkaConnection {
+    pub fn new(conn: Conn, host: String, setup: &RunSetup) -> Self {
+        Self {
+            conn,
+            is_open: false,
+            requests: FrameDecoder::new(REQUEST_BYTES_MAX),
+            responses: FrameDecoder::new(i32::MAX as usize),
+            in_flight: VecDeque::new(),
+            authenticator: setup.resources().security.sasl.clone().map(Authenticator::new),
+            host,
+        }
+    }
+
+    /// Sends the complete requests to the broker, and returns the responses to SASL requests.
+    pub fn forward_requests(
+        &mut self,
+        setup: &RunSetup,
+        reader: &mut WireReader,
+        cx: &mut Context<'_, NodeEvent>,
+    ) -> Result<Vec<u8>, String> {
+        let mut responses = Vec::new();
+        while self.is_open
+            && let Some(frame) =
+                self.requests.next_frame().map_err(|_| "sent a request over 100 MiB")?
+        {
+            if let Some(authenticator) =
+                self.authenticator.as_mut().filter(|own| !own.is_complete())
+            {
+                match authenticator.authenticate(&frame, &setup.api_versions) {
+                    AuthenticationStep::Pass => {}
+                    AuthenticationStep::Respond(bytes) => {
+                        responses.extend(bytes);
+                        continue;
+                    }
+                    AuthenticationStep::Fail { reason, .. } => {
+                        return Err(format!("was rejected by the broker: {reason}"));
+                    }
+                }
+            }
+            let mut journal = setup.journal.borrow_mut();
+            match api_of(&frame) {
+                Some((Api::SaslHandshake, _)) => {
+                    return Err("uses SASL. Add its user with --user NAME:PASSWORD".to_owned());
+                }
+                Some((api, version))
+                    if api != Api::ApiVersions && !setup.api_versions.supports(api, version) =>
+                {
+                    let range = setup.api_versions.ranges.get(&api);
+                    let range =
+                        range.map_or("none".to_owned(), |(low, high)| format!("v{low} to v{high}"));
+                    journal
+                        .rejected_apis
+                        .insert(format!("{} v{version} (supported: {range})", api.name()));
+                }
+                _ => {}
+            }
+            let mut bytes = frames::with_length_prefix(&frame);
+            if let Some(mut request) = frames::decode_request(&frame) {
+                if let Request::JoinGroup(body) = &mut request.body
+                    && let Some(timeout) = setup.application.session_timeout
+                {
+                    body.session_timeout_ms = timeout.as_millis().try_into().unwrap_or(i32::MAX);
+                    let client = request.client_id.as_deref().unwrap_or_default();
+                    let id = request.correlation_id;
+                    bytes = kafka_wire::encode_request(&request.body, request.version, id, client);
+                }
+                let call = reader.request(request, &mut journal, cx.now());
+                if frames::expects_response(&call.request.body) {
+                    self.in_flight.push_back(call);
+                }
+            }
+            cx.send(self.conn, bytes);
+        }
+        Ok(responses)
+    }
+
+    /// Takes bytes from the broker, and returns the complete responses. `ports` has the port of
+    /// each broker.
+    pub fn forward_responses(
+        &mut self,
+        received: &Bytes,
+        ports: &[u16],
+        setup: &RunSetup,
+        reader: &mut WireReader,
+        now: Instant,
+    ) -> Vec<u8> {
+        self.responses.push(received);
+        let mut responses = Vec::new();
+        while let Ok(Some(frame)) = self.responses.next_frame() {
+            let id = kafka_wire::correlation_id(&frame);
+            let mut bytes = frames::with_length_prefix(&frame);
+            if let Some(call) =
+                self.in_flight.pop_front_if(|call| Some(call.request.correlation_id) == id)
+                && let Some(mut response) = frames::decode_response(&frame, &call.request)
+            {
+                if self.replace_addresses(&mut response, ports, setup) {
+                    bytes = frames::encode_response(&response, &call.request);
+                }
+                reader.response(call, &response, &mut setup.journal.borrow_mut(), now);
+            }
+            responses.extend_from_slice(&bytes);
+        }
+        responses
+    }
+
+    /// Rewrites broker addresses, and returns whether the response had any. An unknown address must
+    /// never be passed through: with imported production files, it could point at the real cluster.
+    fn replace_addresses(&self, response: &mut Response, ports: &[u16], setup: &RunSetup) -> bool {
+        let mut addresses = addresses_in(response);
+        addresses.retain(|(host, _)| !host.is_empty());
+        for (host, port) in &mut addresses {
+            let address = format!("{host}:{port}");
+            let broker = setup.brokers.iter().position(|known| *known == address);
+            if broker.is_none() {
+                setup.give_up(format!(
+                    "was directed to {address}, which is not the client address of any broker"
+                ));
+            }
+            **host = self.host.clone().into();
+            **port = ports[broker.unwrap_or(0)].into();
+        }
+        !addresses.is_empty()
+    }
+}
+
+fn addresses_in(response: &mut Response) -> Vec<(&mut StrBytes, &mut i32)> {
+    let endpoints = match response {
+        Response::Metadata(body) => {
+            return body
+                .brokers
+                .iter_mut()
+                .map(|broker| (&mut broker.host, &mut broker.port))
+                .collect();
+        }
+        Response::DescribeCluster(body) => {
+            return body
+                .brokers
+                .iter_mut()
+                .map(|broker| (&mut broker.host, &mut broker.port))
+                .collect();
+        }
+        Response::FindCoordinator(body) => {
+            let listed = body.coordinators.iter_mut().map(|node| (&mut node.host, &mut node.port));
+            return listed.chain([(&mut body.host, &mut body.port)]).collect();
+        }
+        Response::Produce(body) => &mut body.node_endpoints,
+        Response::Fetch(body) => &mut body.node_endpoints,
+        _ => return Vec::new(),
+    };
+    endpoints.iter_mut().map(|endpoint| (&mut endpoint.host, &mut endpoint.port)).collect()
+}
