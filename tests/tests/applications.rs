@@ -152,7 +152,11 @@ fn each_bug_is_diagnosed_and_reproduced_by_the_saved_scenario() {
         (toy("reuses-sequence"), "result-lost", "sequence number 14"),
         (toy("parses").malformed(true), "application-recovers", "exited with code 1"),
         (toy("parses").tombstones(true), "application-recovers", "exited with code 1"),
-        (payments("charges-carelessly"), "result-lost", "`payments: POST /charges/#` failed"),
+        (
+            payments("charges-carelessly").samples(["other", "important", "important"]),
+            "result-lost",
+            "`payments: POST /charges/#` failed",
+        ),
         (payments("charges").guarantee(Guarantee::ExactlyOnce), "result-duplicated", "repeated"),
         (ledger("appends-unseen"), "result-lost", "interrupted at `file: "),
         (endpoint("serves-early"), "result-lost", "NOT_LEADER_OR_FOLLOWER"),
@@ -236,7 +240,12 @@ fn a_failure_shrinks_to_the_step_that_causes_it() {
 #[test]
 fn a_run_that_cannot_be_evaluated_is_inconclusive() {
     let shell = |code: &str| scenario(toy("").command(["sh", "-c", code]).recovers_within(secs(5)));
+    let call = "payments: POST /charges/#";
+    let fault = CallFault { call: call.to_owned(), nth: 5, action: CallAction::Fail };
+    let failing = |mode| payments(mode).call_fault(fault.clone()).ignore([call]);
     for (scenario, why) in [
+        (scenario(failing("fails-open")), "reached invoices only in this run"),
+        (scenario(failing("rejects-forever").dead_letters("shipments")), "may never recover"),
         (shell("exit 3"), "exited with code 3"),
         (shell("trap '' TERM; sleep 600 & yes"), "never connected"),
         (scenario(toy("").command(["no-such-program"])), "cannot be started"),

@@ -120,19 +120,15 @@ impl Search {
         for violation in run.violations.iter().skip(1) {
             text += &labelled("also", &violation.message, style);
         }
-        let has_call_fault = run.application.as_ref().is_some_and(|own| own.call_fault.is_some());
-        text.extend(
-            self.point
-                .iter()
-                .filter(|_| !has_call_fault)
-                .map(|title| labelled("fault", title, style)),
-        );
+        let call_fault = run.application.as_ref().and_then(|own| own.call_fault.as_ref());
+        let is_new = |title: &&String| call_fault.is_none_or(|fault| !fault.starts_with(*title));
+        text.extend(self.point.iter().filter(is_new).map(|title| labelled("fault", title, style)));
         for (index, step) in run.steps.iter().enumerate() {
             let line = format!("{} at {}", step.action, format_length(step.at));
             text += &labelled(if index == 0 { "steps" } else { "" }, &line, style);
         }
         if run.steps.is_empty()
-            && !has_call_fault
+            && call_fault.is_none()
             && self.point.is_none()
             && run.verdict == Verdict::Fail
         {

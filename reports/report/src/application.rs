@@ -69,12 +69,14 @@ pub struct CallSite {
     pub nth: u64,
     /// Whether the call changes a file.
     pub is_file: bool,
+    /// Whether the call is a PostgreSQL statement that changes rows.
+    pub is_sql_write: bool,
 }
 
 impl CallSite {
     /// The `nth` call with this name.
-    pub fn new(name: String, nth: u64, is_file: bool) -> Self {
-        Self { name, nth, is_file }
+    pub fn new(name: String, nth: u64, is_file: bool, is_sql_write: bool) -> Self {
+        Self { name, nth, is_file, is_sql_write }
     }
 }
 
@@ -164,7 +166,7 @@ impl ApplicationReport {
     /// Labelled fields for the terminal and the HTML report.
     pub fn facts(&self) -> Vec<(&'static str, String)> {
         let mut facts = vec![
-            ("fault", self.call_fault.clone().unwrap_or_default()),
+            ("injected", self.call_fault.clone().unwrap_or_default()),
             ("cause", self.reason.clone().unwrap_or_default()),
             ("fix", self.mitigation.clone().unwrap_or_default()),
             ("results", self.summary.clone()),

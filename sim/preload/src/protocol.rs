@@ -50,14 +50,27 @@ pub enum PathAccess {
     /// Creates something other than a regular file, and fails if the path exists.
     Create,
     Remove,
-    /// Either path of `rename` or `link`.
+    /// The old path of `rename` or `link`.
     Rename,
+    /// The new path of `rename` or `link`.
+    Replace,
 }
 
 impl PathAccess {
     pub fn decode(number: i64) -> Option<Self> {
         use PathAccess::*;
-        let all = [Inspect, Open, Modify, Overwrite, InspectLink, OpenLink, Create, Remove, Rename];
+        let all = [
+            Inspect,
+            Open,
+            Modify,
+            Overwrite,
+            InspectLink,
+            OpenLink,
+            Create,
+            Remove,
+            Rename,
+            Replace,
+        ];
         all.into_iter().find(|access| *access as i64 == number)
     }
 }

@@ -56,13 +56,21 @@ impl PrivateFiles {
         self.below(directory).any(|path| path.parent() == Some(directory) && path != RUN_DIRECTORY)
     }
 
+    /// Whether the path is a real directory with an entry that the program has not changed.
+    pub fn has_real_entries(&self, path: &Path) -> bool {
+        let mut entries = fs::read_dir(path).into_iter().flatten().flatten();
+        !path.is_symlink() && entries.any(|entry| !self.redirected.contains(&entry.path()))
+    }
+
     /// Redirects a path that the program is about to change.
     pub fn redirect(&mut self, path: &Path) -> io::Result<()> {
         let parent = path.parent().ok_or(io::ErrorKind::PermissionDenied)?;
         parent.metadata()?;
         fs::create_dir_all(self.copy_of(parent))?;
         if path.symlink_metadata().is_ok() {
-            copy_tree(path, &self.copy_of(path), &|path| self.redirected.contains(path))?;
+            copy_tree(path, &self.copy_of(path), &|path| {
+                path == self.root || self.redirected.contains(path)
+            })?;
         }
         self.redirected.insert(path.to_owned());
         Ok(())
@@ -71,6 +79,7 @@ impl PrivateFiles {
     /// Makes the copy of a real directory list its unchanged entries too, by adding empty
     /// placeholders. A placeholder is never opened, because its path is not redirected.
     pub fn complete_listing(&self, directory: &Path) -> io::Result<()> {
+        fs::create_dir_all(self.copy_of(directory))?;
         for entry in fs::read_dir(directory)? {
             let path = entry?.path();
             if self.redirected.contains(&path) {

@@ -186,9 +186,24 @@ fn main() -> io::Result<()> {
             }
             "charges" | "charges-carelessly" => {
                 for record in std::mem::take(&mut records) {
-                    if !charge(&record)? && mode == "charges" {
+                    if !charge(&record)?
+                        && (mode == "charges" || text(&record.value) == "important")
+                    {
                         return Err(io::Error::other("a payment failed"));
                     }
+                }
+            }
+            "fails-open" => records.retain(|record| {
+                !charge(record).unwrap_or(false) || !text(&record.key).ends_with('5')
+            }),
+            "rejects-forever" => {
+                count +=
+                    records.iter().filter(|record| !charge(record).unwrap_or(false)).count() as i64;
+                if count > 0 {
+                    client.produce_batch(
+                        "shipments",
+                        record_batch::build_batch(&std::mem::take(&mut records)),
+                    )?;
                 }
             }
             "appends" | "appends-unseen" => {

@@ -11,22 +11,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use report::style::{first_names, pluralize};
 use scenario::application::Application;
 
+use crate::projection::{Multiset, Projection, field_names};
 use crate::results::{Fields, ResultItem, Sink, describe};
-
-type Multiset = BTreeMap<Fields, usize>;
-type FieldNames = BTreeSet<String>;
 
 /// The results of a sink that each contain the id of their input.
 struct Traced {
-    compared: FieldNames,
+    compared: Projection,
     by_input: BTreeMap<String, Multiset>,
+    /// Whether the fault-free runs also have results without an id.
+    has_others: bool,
     /// An id that occurs in the results of other inputs, because a sample contains it literally.
     constant: Option<String>,
 }
 
 /// Results that are only compared as a whole.
 struct Aggregate {
-    compared: FieldNames,
+    compared: Projection,
     /// Whether only the last result of each key counts.
     is_final_value: bool,
     expected: Multiset,
@@ -60,6 +60,8 @@ pub struct Differences {
     pub missing: BTreeMap<Sink, Vec<String>>,
     pub duplicated: BTreeMap<Sink, Vec<String>>,
     pub changed: Vec<Change>,
+    /// Describes results without an id, in sinks that have none without faults.
+    pub strays: Vec<String>,
     /// The inputs that have a result in a sink where the baseline has none.
     pub unexpected: BTreeMap<Sink, BTreeSet<String>>,
     /// For each traced sink, the inputs with at least one of their expected results.
@@ -78,16 +80,6 @@ fn by_input<'a>(items: &[&'a ResultItem]) -> BTreeMap<&'a String, Vec<&'a Result
     groups
 }
 
-fn project(items: &[&ResultItem], names: &FieldNames) -> Multiset {
-    let mut counts = Multiset::new();
-    for item in items {
-        let fields =
-            names.iter().filter_map(|name| Some((name.clone(), item.fields.get(name)?.clone())));
-        *counts.entry(fields.collect()).or_default() += 1;
-    }
-    counts
-}
-
 fn total(counts: &Multiset) -> usize {
     counts.values().sum()
 }
@@ -104,41 +96,6 @@ fn sum(counts: &Multiset, name: &str) -> f64 {
     numbers.sum()
 }
 
-/// Whether a value is a time of day or a Unix timestamp. A coarse one can be equal in both baseline
-/// runs by chance.
-fn is_time(value: &str) -> bool {
-    let is_clock = |part: &[u8]| {
-        part.iter()
-            .zip(b"00:00")
-            .all(|(byte, model)| byte == model || byte.is_ascii_digit() && *model == b'0')
-    };
-    let is_epoch = matches!(value.len(), 10 | 13)
-        && value.parse::<u64>().is_ok()
-        && ("17".."20").contains(&value);
-    is_epoch || value.len() <= 40 && value.as_bytes().windows(5).any(is_clock)
-}
-
-fn field_names(items: &[&ResultItem]) -> FieldNames {
-    let names: BTreeSet<_> = items.iter().flat_map(|item| item.fields.keys()).collect();
-    names.into_iter().cloned().collect()
-}
-
-/// The fields that are neither ignored nor times.
-fn comparable_fields(items: &[&ResultItem], application: &Application) -> FieldNames {
-    let mut names = field_names(items);
-    names.retain(|name| {
-        let qualified = format!("{}:{name}", items[0].sink);
-        let mut values = items.iter().filter_map(|item| item.fields.get(name));
-        !application.ignore.iter().any(|ignored| ignored == name || *ignored == qualified)
-            && !values.all(|value| is_time(value))
-    });
-    names
-}
-
-fn values<'a>(items: &[&'a ResultItem], name: &str) -> BTreeSet<Option<&'a String>> {
-    items.iter().map(|item| item.fields.get(name)).collect()
-}
-
 impl Traced {
     /// Returns `None` if the ids in the results do not show which inputs were processed. `middle`
     /// are the inputs around which faults are injected.
@@ -148,6 +105,7 @@ impl Traced {
         application: &Application,
     ) -> Option<Self> {
         let [first, second] = runs.map(by_input);
+        let has_others = runs.iter().copied().flatten().any(|item| item.ids.is_empty());
         let batches =
             |items: &[&ResultItem]| items.iter().filter(|item| item.ids.len() > 1).count();
         let mut repeated = first.iter().filter(|(_, items)| batches(items) > 2);
@@ -160,26 +118,33 @@ impl Traced {
         {
             return None;
         }
-        let mut compared = FieldNames::new();
-        if batches(runs[0]) + batches(runs[1]) == 0 {
-            compared = comparable_fields(runs[0], application);
-        }
         let pairs = || first.iter().zip(second.values());
-        compared.retain(|name| pairs().all(|((_, a), b)| values(a, name) == values(b, name)));
+        let mut compared = Projection::default();
+        if batches(runs[0]) + batches(runs[1]) == 0 {
+            compared = Projection::learn(
+                &Vec::from_iter(pairs().map(|((_, a), b)| [&a[..], b])),
+                application,
+            );
+        }
         let by_input = pairs().map(|((id, a), b)| {
-            ((*id).clone(), project(if a.len() <= b.len() { a } else { b }, &compared))
+            ((*id).clone(), compared.apply(if a.len() <= b.len() { a } else { b }))
         });
-        Some(Self { by_input: by_input.collect(), compared, constant })
+        Some(Self { by_input: by_input.collect(), compared, has_others, constant })
     }
 
     fn compare(&self, sink: &Sink, items: &[&ResultItem], differences: &mut Differences) {
+        if let Some(item) = items.iter().find(|item| item.ids.is_empty() && !self.has_others) {
+            let description =
+                format!("{sink} has a result that belongs to no input: {}", describe(&item.fields));
+            differences.strays.push(description);
+        }
         let found = by_input(items);
         for (id, expected) in &self.by_input {
             if self.constant.as_ref() == Some(id) {
                 continue;
             }
             let items = found.get(id).map_or(&[][..], Vec::as_slice);
-            let found = project(items, &self.compared);
+            let found = self.compared.apply(items);
             // The fields of a batch cannot be assigned to its inputs.
             let is_batched = items.iter().any(|item| item.ids.len() > 1);
             if expected.keys().any(|fields| found.contains_key(fields)) {
@@ -191,6 +156,18 @@ impl Traced {
                 differences.changed.push(change_of(sink, id, lacking, other));
             } else if lacking.is_some() || items.len() < total(expected) {
                 differences.missing.entry(sink.clone()).or_default().push(id.clone());
+            } else if let Some(other) = other.filter(|_| !is_batched) {
+                let description = format!(
+                    "record {id} has an additional, different result in {sink}: {}",
+                    describe(other)
+                );
+                let id = Some(id.clone());
+                differences.changed.push(Change {
+                    sink: sink.clone(),
+                    id,
+                    description,
+                    may_be_duplicate: true,
+                });
             } else if items.len() > total(expected) {
                 differences.duplicated.entry(sink.clone()).or_default().push(id.clone());
             }
@@ -237,18 +214,17 @@ impl Aggregate {
     ) -> Option<Self> {
         let [first, second, third] =
             runs.map(|items| if is_final_value { final_values(items) } else { items.to_vec() });
-        let mut compared = comparable_fields(&first, application);
-        compared.retain(|name| values(&first, name) == values(&second, name));
-        let expected = project(&first, &compared);
-        let after_loss = project(&third, &compared);
-        let is_stable = expected == project(&second, &compared);
+        let compared = Projection::learn(&[[&first, &second]], application);
+        let expected = compared.apply(&first);
+        let after_loss = compared.apply(&third);
+        let is_stable = expected == compared.apply(&second);
         is_stable.then_some(Self { compared, is_final_value, expected, after_loss })
     }
 
     fn compare(&self, sink: &Sink, items: &[&ResultItem], differences: &mut Differences) {
         let Self { compared, expected, after_loss, .. } = self;
         let items = if self.is_final_value { &final_values(items) } else { items };
-        let found = project(items, compared);
+        let found = compared.apply(items);
         let lacking = first_surplus(expected, &found);
         let other = found.keys().find(|fields| !expected.contains_key(*fields));
         let description = match (lacking, other) {
@@ -272,7 +248,7 @@ impl Aggregate {
                 lacking.map_or(String::new(), |old| format!(", and lacks {}", describe(old)))
             ),
         };
-        let resembles_loss = compared.iter().any(|name| {
+        let resembles_loss = compared.names().any(|name| {
             let normal = sum(expected, name);
             (sum(&found, name) - normal) * (sum(after_loss, name) - normal) > 0.0
         });
@@ -302,12 +278,14 @@ impl Baseline {
         let middle = &inputs[inputs.len() / 5..(inputs.len() * 3).div_ceil(5)];
         let sinks: BTreeSet<_> = runs.iter().copied().flatten().map(|item| &item.sink).collect();
         for &sink in &sinks {
-            let [first, second] = runs.map(|items| {
-                let mut own = of_sink(items, sink);
-                own.retain(|item| !item.ids.is_empty());
-                own
-            });
+            let [mut first, second] = runs.map(|items| of_sink(items, sink));
             if let Some(traced) = Traced::learn([&first, &second], middle, application) {
+                first.retain(|item| !item.ids.is_empty());
+                if traced.by_input.values().any(|own| own.len() < total(own)) {
+                    baseline.not_verified.push(format!(
+                        "which of an input's results in {sink} are present (they look alike)"
+                    ));
+                }
                 let count = pluralize(traced.by_input.len() as u64, "input", "inputs");
                 baseline.describe(sink, &format!("for {count}"), &first, &traced.compared);
                 baseline.traced.insert(sink.clone(), traced);
@@ -348,9 +326,11 @@ impl Baseline {
         own
     }
 
-    fn describe(&mut self, sink: &Sink, how: &str, items: &[&ResultItem], compared: &FieldNames) {
+    fn describe(&mut self, sink: &Sink, how: &str, items: &[&ResultItem], compared: &Projection) {
         self.verified.push(format!("{sink} ({how})"));
-        let others = Vec::from_iter(field_names(items).difference(compared).cloned());
+        let others = Vec::from_iter(
+            field_names(items).into_iter().filter(|name| !compared.is_exact(name)).cloned(),
+        );
         if !others.is_empty() {
             let names = first_names(&others, 8);
             self.not_verified.push(format!("{names} in {sink} (varying, batched or ignored)"));
@@ -388,8 +368,8 @@ impl Baseline {
         } else {
             self.problems.push(format!(
                 "{sink} is the same if some inputs are omitted, so a loss would not be noticed. \
-                 Put {{id}} in the part of the samples that identifies a result, or exclude it \
-                 with --ignore '{sink}'"
+                 If later inputs overwrite earlier ones, give each input its own key or entity \
+                 with {{id}}. Otherwise use --ignore '{sink}'"
             ));
         }
     }
@@ -458,6 +438,29 @@ mod tests {
             }
         };
         lines.iter().map(|line| ResultItem::of_line(Sink::Rows(0), line, id(&INPUTS))).collect()
+    }
+
+    #[test]
+    fn a_result_cannot_gain_or_lose_a_field_or_be_contradicted() {
+        let results = |lines: &[&str]| {
+            let line = |fields| format!(r#"{{"id": {}, {fields}}}"#, ids::FIRST);
+            let items =
+                lines.iter().map(|own| ResultItem::of_line(Sink::Rows(0), &line(own), ids::FIRST));
+            Vec::from_iter(items)
+        };
+        let normal = r#""list": [1], "text": "paid 1", "trace": 1"#;
+        let other = r#""list": [1], "text": "paid 2", "trace": 2"#;
+        let runs = [&results(&[normal])[..], &results(&[other])];
+        let baseline =
+            Baseline::learn(&Application::new(""), &[ids::FIRST.to_string()], runs, || Err(()));
+        let baseline = baseline.expect("no third run is needed");
+        assert!(baseline.compare(&results(&[&other.replace('2', "3")])).changed.is_empty());
+        for (old, new) in [("[1]", "[1, 1]"), ("paid", "open"), (": 1", ": null")] {
+            let wrong = normal.replace(old, new);
+            for lines in [&[&*wrong][..], &[normal, &wrong]] {
+                assert_eq!(baseline.compare(&results(lines)).changed.len(), 1, "{lines:?}");
+            }
+        }
     }
 
     proptest! {

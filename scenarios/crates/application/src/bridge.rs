@@ -199,7 +199,7 @@ impl Bridge {
                     CallAction::KillBefore => FileFault::CrashBefore,
                     CallAction::KillAfter | CallAction::LoseResponse => FileFault::CrashAfter,
                     CallAction::Hang => FileFault::Hang(HANG_TIME),
-                    CallAction::Fail | CallAction::Outage => FileFault::Fail,
+                    CallAction::Fail | CallAction::Deadlock | CallAction::Outage => FileFault::Fail,
                 },
             )
         })

@@ -12,6 +12,7 @@ use crate::setup::RunSetup;
 
 /// The limit on injection points at calls whose name occurs only once, as with random file names.
 const UNIQUE_CALLS_MAX: usize = 16;
+const SQL_WRITES: [&str; 6] = ["INSERT", "UPDATE", "DELETE", "MERGE", "WITH", "CALL"];
 const NAMES_MAX: usize = 8;
 /// The limit on consecutive calls with the same name that are injection points.
 const REPETITIONS_MAX: usize = 12;
@@ -38,8 +39,14 @@ pub fn obstacle(journal: &Journal) -> Option<String> {
 }
 
 /// Selects calls from about a third into the run. Calls with the same name are distinct sites if
-/// they follow different calls, or if they occur several times for each input.
-fn call_sites(journal: &Journal, inputs: usize, gaps: &mut Vec<String>) -> Vec<CallSite> {
+/// they follow different calls, if they are for different samples, or if they occur several times
+/// for each input.
+fn call_sites(
+    journal: &Journal,
+    inputs: usize,
+    samples: usize,
+    gaps: &mut Vec<String>,
+) -> Vec<CallSite> {
     let mut by_name = BTreeMap::<_, Vec<_>>::new();
     for (index, call) in journal.calls.iter().enumerate() {
         by_name.entry(&call.name).or_default().push(index);
@@ -62,16 +69,25 @@ fn call_sites(journal: &Journal, inputs: usize, gaps: &mut Vec<String>) -> Vec<C
             .count();
         let busy = busy.max(1);
         let repetitions = ((busy + inputs / 2) / inputs.max(1)).clamp(1, REPETITIONS_MAX);
+        let mut seen_samples = BTreeSet::new();
         let mut predecessors = BTreeSet::new();
         for (position, index) in indexes.iter().enumerate().take(busy).skip(busy / 3) {
             let predecessor = index.checked_sub(1).map(|index| &journal.calls[index].name);
             let is_new = predecessors.insert(predecessor) && predecessors.len() <= REPETITIONS_MAX;
-            if is_new || position < busy / 3 + repetitions {
+            // A call without any id is assumed to be made once for each input.
+            let sample = journal.calls[*index].input.map_or(position, |id| id as usize) % samples;
+            let is_new_sample =
+                seen_samples.insert(sample) && seen_samples.len() <= REPETITIONS_MAX;
+            if is_new || is_new_sample || position < busy / 3 + repetitions {
+                let is_sql_write = match Vec::from_iter(name.split(' '))[..] {
+                    [_, command, table] => SQL_WRITES.contains(&command) && !table.starts_with('/'),
+                    _ => false,
+                };
                 let is_file = name.starts_with(&format!("{FILES}: "));
                 // The calls for each input come before those of the initialisation.
                 sites.insert(
                     (busy < 3, *index),
-                    CallSite::new((*name).clone(), position as u64 + 1, is_file),
+                    CallSite::new((*name).clone(), position as u64 + 1, is_file, is_sql_write),
                 );
             }
         }
@@ -81,12 +97,15 @@ fn call_sites(journal: &Journal, inputs: usize, gaps: &mut Vec<String>) -> Vec<C
 
 /// The calls that may store something that no `results` command reads.
 fn unread_writes<'j>(journal: &'j Journal, commands: &[String]) -> BTreeSet<&'j str> {
-    let commands = commands.concat().to_lowercase();
+    let commands = commands.join(" ").to_lowercase();
+    let words = BTreeSet::from_iter(
+        commands.split(|letter: char| !letter.is_alphanumeric() && letter != '_'),
+    );
     let is_unread = |name: &&str| {
         let Some((_, call)) = name.split_once(": ") else { return false };
         match call.split_once(' ') {
             Some(("INSERT" | "UPDATE" | "MERGE" | "COPY" | "CALL", table)) => {
-                !commands.contains(&table.rsplit('.').next().unwrap_or(table).to_lowercase())
+                !words.contains(&*table.rsplit('.').next().unwrap_or(table).to_lowercase())
             }
             Some(("write" | "create", _)) => commands.is_empty(),
             Some(_) => false,
@@ -115,7 +134,7 @@ pub fn describe(setup: &RunSetup, expected: Option<&Expected>, report: &mut Appl
             gaps.push("record values".to_owned());
         }
     }
-    report.calls = call_sites(&journal, report.records as usize, gaps);
+    report.calls = call_sites(&journal, report.records as usize, application.samples.len(), gaps);
     gaps.extend(list(&journal.unverified_sinks));
     let unread = list(unread_writes(&journal, &application.results));
     gaps.extend(unread.map(|names| format!("the effects of {names}, unless --results reads them")));
@@ -127,6 +146,7 @@ pub fn describe(setup: &RunSetup, expected: Option<&Expected>, report: &mut Appl
     let has_topic = application.input.is_some();
     for (is_gap, text) in [
         (application.is_in_order && !application.results.is_empty(), "the order of rows"),
+        (application.samples.len() > REPETITIONS_MAX, "faults for more than 12 of the samples"),
         (!application.is_exactly_once, "duplicates (--guarantee)"),
         (has_topic && !application.has_tombstones, "tombstones (--tombstones)"),
         (application.has_input() && !application.has_malformed_record, "bad input (--malformed)"),

@@ -69,6 +69,10 @@ pub struct Journal {
     pub(crate) other_inputs: BTreeSet<String>,
     /// The topics and HTTP calls that the application wrote to, but that are not verified.
     pub(crate) unverified_sinks: BTreeSet<Sink>,
+    /// The HTTP calls that use PUT or DELETE, and may therefore be repeated.
+    pub(crate) idempotent_sinks: BTreeSet<Sink>,
+    /// The idempotency key with which each input was sent, if an earlier call had the same key.
+    pub(crate) repeated_keys: BTreeMap<String, String>,
     /// What the `results` commands printed before the application started.
     pub(crate) initial_rows: Vec<ResultItem>,
     /// The last body that was sent to each resource with PUT or DELETE, and the idempotency keys.
@@ -110,6 +114,8 @@ pub struct CallRecord {
     pub(crate) process: usize,
     pub at: Instant,
     pub(crate) fault: Option<CallAction>,
+    /// The input that this call, or the last one with an id, refers to.
+    pub(crate) input: Option<u64>,
 }
 
 pub struct InjectedFault {
@@ -233,12 +239,20 @@ impl Journal {
             self.injected =
                 Some(InjectedFault { fault, process, target: target.to_owned(), at: now, until });
         }
-        for id in ids::find(request, self.last_id) {
+        let ids = ids::find(request, self.last_id);
+        let input = ids.first().copied().or(self.calls.last().and_then(|call| call.input));
+        for id in ids {
             if self.last_calls.insert(id.to_string(), self.calls.len()).is_none() {
                 self.last_progress_at = now;
             }
         }
-        self.calls.push(CallRecord { name: name.to_owned(), process, at: now, fault: action });
+        self.calls.push(CallRecord {
+            name: name.to_owned(),
+            process,
+            at: now,
+            fault: action,
+            input,
+        });
         action
     }
 
@@ -268,12 +282,15 @@ impl Journal {
         let is_repetition = match idempotency_key {
             Some(key) => calls.insert(format!("{name} {key}"), Vec::new()).is_some(),
             None if method == "PUT" || method == "DELETE" => {
+                self.idempotent_sinks.insert(result.sink.clone());
                 calls.insert(format!("{name} {path}"), body.clone()).as_ref() == Some(body)
             }
             None => false,
         };
         if !is_repetition {
             self.complete(result, now);
+        } else if let Some(key) = idempotency_key {
+            self.repeated_keys.extend(result.ids.into_iter().map(|id| (id, key.clone())));
         }
     }
 

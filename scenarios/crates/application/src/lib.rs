@@ -29,6 +29,7 @@ mod journal;
 mod kafka_connection;
 mod observation;
 mod output_lines;
+mod projection;
 mod reasons;
 mod results;
 mod schemas;

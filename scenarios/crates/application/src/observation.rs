@@ -38,7 +38,7 @@ pub struct Observation {
     pub(crate) aborted: Vec<InputRecord>,
     pub(crate) results: Vec<ResultItem>,
     /// The inputs at the end of a partition that the application apparently never processed.
-    unprocessed: BTreeSet<String>,
+    pub(crate) unprocessed: BTreeSet<String>,
     has_results_after_stop: bool,
 }
 
@@ -243,7 +243,11 @@ impl Expected {
     pub fn is_met(&self, setup: &RunSetup) -> bool {
         let Ok(mut results) = setup.read_rows() else { return false };
         results.extend(setup.journal.borrow().acknowledged.iter().cloned());
-        let Differences { missing, changed, .. } = self.compare(setup, &results);
-        missing.is_empty() && changed.is_empty() && self.unprocessed.is_empty()
+        let Differences { missing, changed, unexpected, .. } = self.compare(setup, &results);
+        // An unexpected row may be about to be deleted.
+        !unexpected.keys().any(|sink| matches!(sink, Sink::Rows(_)))
+            && missing.is_empty()
+            && changed.is_empty()
+            && self.unprocessed.is_empty()
     }
 }

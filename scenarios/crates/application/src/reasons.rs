@@ -81,7 +81,7 @@ fn from_call_fault(id: &str, commit: Option<&Commit>, journal: &Journal) -> Opti
     let at = time(injected.at);
     let is_committed_by_victim = commit?.process == injected.process;
     Some(match injected.fault.action {
-        CallAction::Fail | CallAction::Outage | CallAction::LoseResponse
+        CallAction::Fail | CallAction::Deadlock | CallAction::Outage | CallAction::LoseResponse
             if is_committed_by_victim && commit?.sent_at >= injected.at =>
         {
             reason(
@@ -170,8 +170,8 @@ fn from_writes(id: &str, sink: Option<&Sink>, journal: &Journal) -> Option<Reaso
             "after an abort, seek back to the committed offsets",
         ),
         _ if has_failed(last) && has_continued => reason(
-            format!("{sent}, {}, and continued without retrying", response_to(last)),
-            "enable retries, and stop processing after a delivery error or a flush timeout",
+            format!("{sent}, {}, gave up, and continued", response_to(last)),
+            "retry for longer, and stop processing after a delivery error or a flush timeout",
         ),
         _ => return None,
     })
@@ -187,6 +187,10 @@ pub fn lost_result(
     let id = &first.id;
     if let Some(reason) = from_writes(id, sink, journal) {
         return reason;
+    }
+    if let (Some(Sink::Http(_)), Some(key)) = (sink, journal.repeated_keys.get(id)) {
+        let text = format!("record {id} was sent with the idempotency key of another call: {key}");
+        return reason(text, "derive the idempotency key from the record");
     }
     let readers = journal.readers.get(&(first.partition, first.batch)).cloned().unwrap_or_default();
     let commits = journal.commits.iter().chain(&journal.commits_in_doubt);
@@ -336,8 +340,7 @@ pub fn duplicate(
         return reason;
     }
     let [first, .., last] = writes_to(sink, id, journal)[..] else {
-        let text =
-            format!("the application processed record {id} again, and repeated its side effect");
+        let text = format!("the application repeated the side effect of record {id}");
         return reason(
             text,
             "store the id or offset atomically with the side effect, and skip duplicates",

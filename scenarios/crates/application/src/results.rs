@@ -168,6 +168,9 @@ impl ResultItem {
 
 /// Formats the first fields for a message.
 pub fn describe(fields: &Fields) -> String {
+    if fields.is_empty() {
+        return "no such field".to_owned();
+    }
     let parts = fields.iter().take(6).map(|(name, value)| format!("{name}={value:.60}"));
     format!("`{}`", Vec::from_iter(parts).join(", "))
 }

@@ -146,6 +146,9 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
         }
         match inconclusive.first_mut() {
             Some(first) => *first += &format!(". Note that {obstacle}"),
+            None if !violations.is_empty() && !journal.rejected_apis.is_empty() => {
+                report.mitigation = Some(obstacle);
+            }
             None => report.notes.push(obstacle),
         }
     }
@@ -314,16 +317,22 @@ impl ResultChecker<'_> {
             if baseline.is_traced(sink) && application.has_one_result_per_input {
                 duplicated = own.counts.keys().filter(|id| own.count(id) > 1).cloned().collect();
             }
-            self.check_duplicates(duplicated, Some(sink), inputs);
+            if !journal.idempotent_sinks.contains(sink) {
+                self.check_duplicates(duplicated, Some(sink), inputs);
+            }
             if baseline.is_traced(sink) && !matches!(sink, Sink::Rows(_)) {
                 self.check_order(&places, &own);
             }
         }
         self.check_aborted(&observation.aborted, &results);
-        for (sink, ids) in &differences.unexpected {
-            let regular =
-                |id: &&String| places.contains_key(id.as_str()) && self.irregularity(id).is_none();
-            self.check_unexpected(sink, ids.iter().filter(regular).cloned().collect());
+        if baseline.problems.is_empty() {
+            for (sink, ids) in &differences.unexpected {
+                self.check_unexpected(sink, ids, inputs, expected);
+            }
+        }
+        // An error report for a malformed input may have no id.
+        if !application.has_malformed_record && !application.has_tombstones {
+            self.output_verdict.inconclusive.extend(differences.strays);
         }
         if !self.output_verdict.violations.is_empty() {
             return;
@@ -374,7 +383,7 @@ impl ResultChecker<'_> {
         let mut ids = Vec::from_iter(observation.inputs.iter().map(|input| input.id.clone()));
         ids.retain(|id| self.irregularity(id).is_none());
         let regular = ids.len();
-        ids.retain(|id| results.count(id) == 0 && !baseline.expects_result_of(id));
+        ids.retain(|id| !baseline.expects_result_of(id));
         let mut is_required = self.application.has_one_result_per_input;
         if baseline.has_aggregates() && results.counts.is_empty() {
             let found = observation.results.len();
@@ -384,7 +393,11 @@ impl ResultChecker<'_> {
                 let message = format!("{regular} inputs produced only {found} results");
                 self.fail(&LOST, message, Reason { text, mitigation: None });
             }
-        } else if !ids.is_empty() && !is_required && !baseline.has_aggregates() {
+        } else if !ids.is_empty()
+            && !is_required
+            && !baseline.has_aggregates()
+            && baseline.problems.is_empty()
+        {
             self.output_verdict.report.inputs_without_result = ids.len() as u64;
             self.note(format!(
                 "{} of {regular} inputs have no result even without faults (ids: {}). If each \
@@ -393,6 +406,7 @@ impl ResultChecker<'_> {
                 first_names(&ids, IDS_MAX)
             ));
         }
+        ids.retain(|id| results.count(id) == 0);
         is_required &= !baseline.verified.is_empty();
         let was_acknowledged = |id: &String| self.journal.is_completed(id);
         let missing = ids
@@ -418,9 +432,8 @@ impl ResultChecker<'_> {
             } else if change.id.is_none() && has_other_inputs {
                 Some("That may be correct, because some inputs were rejected".to_owned())
             } else if change.may_be_duplicate && !application.is_exactly_once {
-                let why = "At-least-once delivery allows an input to count twice, but that could \
-                     hide a loss. Use --guarantee exactly-once to require equal values, or \
-                     --ignore FIELD";
+                let why = "Processing an input twice could explain that, but so could a bug. Use \
+                     --guarantee exactly-once to require equal values, or --ignore FIELD";
                 Some(why.to_owned())
             } else {
                 None
@@ -434,14 +447,18 @@ impl ResultChecker<'_> {
         if let Some(doubt) = doubt(change) {
             return self.output_verdict.inconclusive.push(format!("{description}. {doubt}"));
         }
-        if self.journal.client_bug().is_some() {
+        if self.journal.client_bug().is_some()
+            || id.is_none() && !observation.unprocessed.is_empty()
+        {
             return self.stall(description.clone());
         }
         if id.is_some() {
             let same_sink = differences.changed.iter().filter(|other| other.sink == *sink);
             let ids = same_sink.filter_map(|other| other.id.clone()).collect();
-            let mitigation =
-                Some("if faults may change this field, exclude it with --ignore FIELD");
+            let mitigation = Some(
+                "check for a fallback value, a skipped update or lost state. If faults may \
+                 change this field, exclude it with --ignore FIELD",
+            );
             let reason = Reason { text: self.setup.secrets.mask(description.clone()), mitigation };
             return self.fail_records(
                 &CHANGED,
@@ -460,15 +477,44 @@ impl ResultChecker<'_> {
         self.fail(&CHANGED, description.clone(), Reason { text: text.to_owned(), mitigation });
     }
 
-    fn check_unexpected(&mut self, sink: &Sink, ids: Vec<String>) {
+    /// Handles the inputs that have a result in `sink` only in this run.
+    fn check_unexpected(
+        &mut self,
+        sink: &Sink,
+        ids: &BTreeSet<String>,
+        inputs: &[InputRecord],
+        expected: &Expected,
+    ) {
+        let application = self.application;
+        let regular = inputs
+            .iter()
+            .map(|input| &input.id)
+            .filter(|id| self.irregularity(id).is_none() && !expected.unprocessed.contains(*id));
+        let last = regular.clone().rfind(|id| expected.baseline.expects_result_of(id));
+        let ids = Vec::from_iter(regular.filter(|id| ids.contains(*id)).cloned());
         let Some(first) = ids.first() else { return };
-        if self.application.is_exactly_once && sink.is_declared(self.application) {
+        let count = pluralize(ids.len() as u64, "record", "records");
+        let what = format!("{count} reached {sink} only in this run (first: {first})");
+        let is_retry_topic =
+            matches!(sink, Sink::Topic(name) if self.journal.other_inputs.contains(name));
+        if sink.is_dead_letters(application) && last.is_some_and(|id| ids.contains(id)) {
+            self.output_verdict.inconclusive.push(format!(
+                "{what}, including the last one, which was sent after the fault. The application \
+                 may never recover"
+            ));
+        } else if sink.is_dead_letters(application) || is_retry_topic {
+            self.note(what);
+        } else if application.is_exactly_once && sink.is_declared(application) {
             let text = format!("without faults, record {first} has no result in {sink}");
             let what = format!("have an unexpected result in {sink}");
             self.fail_records(&CHANGED, ids, &what, Reason { text, mitigation: None });
+        } else if expected.baseline.is_traced(sink) {
+            let hint = "Check for a filter that lets records through after an error, or a skipped \
+                 deletion. If that is intended, exclude the fault with --skip";
+            self.output_verdict.inconclusive.push(format!("{what}. {hint}"));
         } else {
-            let count = pluralize(ids.len() as u64, "record", "records");
-            self.note(format!("{count} reached {sink} only in this run"));
+            let hint = format!("If that is a correct reaction to a fault, use --ignore '{sink}'");
+            self.output_verdict.inconclusive.push(format!("{what}. {hint}"));
         }
     }
 
@@ -697,7 +743,12 @@ impl ResultChecker<'_> {
             .processes
             .last()
             .is_some_and(|process| !process.got_sigterm && process.exit.is_some());
-        if self.ending.has_stalled {
+        if self.ending.has_stalled && !self.ending.is_faulted {
+            let why = "the application stopped producing without any fault. Without an input, it \
+                 must keep producing or exit. A service that is driven by a database can be tested \
+                 together with the service that writes to it";
+            self.output_verdict.inconclusive.push(why.to_owned());
+        } else if self.ending.has_stalled {
             self.stall("no further records were acknowledged".to_owned());
         } else if let Some(expected) =
             application.sends.filter(|sends| has_finished && records < *sends)

@@ -363,6 +363,12 @@ pub(crate) fn read(
             .map_or(default.recovers_within, |limit| limit.value),
         name: name.as_ref()?.value.clone(),
     };
+    let key = text(fields, "key", "The record key of the samples that have none");
+    let headers = texts(fields, "headers", "Headers for all samples, each as NAME=VALUE");
+    for sample in &mut application.samples {
+        sample.key = sample.key.take().or(key.clone());
+        sample.headers.extend_from_slice(&headers);
+    }
     if let Some(overrides) = overrides {
         (overrides.apply)(&mut application);
     }

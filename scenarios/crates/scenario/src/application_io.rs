@@ -152,6 +152,9 @@ pub enum CallAction {
     Hang,
     /// The call has no effect, and fails with HTTP status 503, a closed connection or `ENOSPC`.
     Fail,
+    /// A PostgreSQL statement fails with a deadlock, and its connection stays open. For other
+    /// calls, this is the same as `Fail`.
+    Deadlock,
     /// The call takes effect, but its connection is closed instead of the response.
     LoseResponse,
     /// The call fails, and so do all calls to the same dependency for 60 s.
@@ -159,11 +162,12 @@ pub enum CallAction {
 }
 
 /// The values of `do` in a `call-fault`.
-pub const CALL_ACTIONS: [(&str, CallAction); 6] = [
+pub const CALL_ACTIONS: [(&str, CallAction); 7] = [
     ("kill-before", CallAction::KillBefore),
     ("kill-after", CallAction::KillAfter),
     ("hang", CallAction::Hang),
     ("fail", CallAction::Fail),
+    ("deadlock", CallAction::Deadlock),
     ("lose-response", CallAction::LoseResponse),
     ("outage", CallAction::Outage),
 ];
@@ -176,6 +180,7 @@ impl fmt::Display for CallFault {
             CallAction::KillAfter => write!(f, "kill the application after {call}"),
             CallAction::Hang => write!(f, "block {call}, then kill the application"),
             CallAction::Fail => write!(f, "fail {call}"),
+            CallAction::Deadlock => write!(f, "return a deadlock error for {call}"),
             CallAction::LoseResponse => write!(f, "lose the response to {call}"),
             CallAction::Outage => write!(f, "start a one-minute outage at {call}"),
         }

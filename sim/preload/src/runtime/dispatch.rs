@@ -147,6 +147,9 @@ fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
             SYS_OPEN => files::open(call, 0),
             SYS_OPENAT => files::open(call, 1),
             SYS_CLOSE | SYS_FCNTL | SYS_IOCTL if files::is_reserved(a) => 0,
+            SYS_FCHMOD | SYS_FCHOWN | SYS_FSETXATTR | SYS_FREMOVEXATTR | SYS_UTIMENSAT => {
+                paths::change_attributes(call)
+            }
             SYS_CLOSE_RANGE => files::close_range(call),
             // Syncing is unnecessary, because only the program can crash, never its host.
             SYS_FSYNC | SYS_FDATASYNC | SYS_SYNC_FILE_RANGE => 0,

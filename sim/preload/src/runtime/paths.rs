@@ -2,11 +2,12 @@
 //! change to a file.
 
 use super::call::{SystemCall, int};
-use super::memory::c_bytes;
+use super::memory::{c_bytes, format};
 use super::scheduler::{self, Wait};
 use super::supervisor::{self, Text, now_us};
 use crate::linux::*;
 use crate::protocol::{CRASH_AFTERWARDS, PathAccess, Request, RequestKind};
+use crate::syscall::input;
 
 /// The replacements for the first and second path of a call.
 static PATHS: [Text; 2] = [const { Text::new() }; 2];
@@ -64,7 +65,7 @@ fn paths_of(call: SystemCall) -> Option<(PathAccess, &'static [Position])> {
 
 /// Executes any call, with its paths redirected.
 pub fn run(mut call: SystemCall) -> i64 {
-    let Some((access, positions)) = paths_of(call) else { return call.run() };
+    let Some((mut access, positions)) = paths_of(call) else { return call.run() };
     let arguments = call.arguments();
     let mut decision = 0;
     for (position, replacement) in positions.iter().zip(&PATHS) {
@@ -78,7 +79,7 @@ pub fn run(mut call: SystemCall) -> i64 {
             continue;
         }
         let mut request = Request::new(RequestKind::Path, directory);
-        request.arguments[0] = access as i64;
+        request.arguments[0] = core::mem::replace(&mut access, PathAccess::Replace) as i64;
         let reply = supervisor::exchange_into(request, path, replacement);
         if reply.text_bytes > 0 {
             // SAFETY: The text is a C string, and no other thread runs before the call is made.
@@ -89,6 +90,23 @@ pub fn run(mut call: SystemCall) -> i64 {
         }
     }
     run_as_decided(call, decision)
+}
+
+/// Changes the attributes of a descriptor through its path, so that the change is redirected too.
+pub fn change_attributes(call: SystemCall) -> i64 {
+    let [fd, b, c, d, e, f] = call.arguments();
+    let text = format::<32>(format_args!("/proc/self/fd/{}", int(fd)));
+    let path = input(&text);
+    let (number, arguments) = match call.number() {
+        SYS_FCHMOD => (SYS_CHMOD, [path, b, c, d, e, f]),
+        SYS_FCHOWN => (SYS_CHOWN, [path, b, c, d, e, f]),
+        SYS_FSETXATTR => (SYS_SETXATTR, [path, b, c, d, e, f]),
+        SYS_FREMOVEXATTR => (SYS_REMOVEXATTR, [path, b, c, d, e, f]),
+        SYS_UTIMENSAT if b == 0 => (SYS_UTIMENSAT, [AT_FDCWD, path, c, 0, 0, 0]),
+        _ => return run(call),
+    };
+    // SAFETY: Each of these calls takes the same arguments as the original, except for the path.
+    run(unsafe { SystemCall::new(number, arguments) })
 }
 
 /// Executes a call that changes the regular file `fd`.

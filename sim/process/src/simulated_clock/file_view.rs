@@ -36,6 +36,8 @@ pub struct Resolved {
 
 fn is_kernel_path(path: &Path) -> bool {
     ["/proc", "/dev", "/sys"].iter().any(|directory| path.starts_with(directory))
+        && path != "/dev"
+        && !path.starts_with("/dev/shm")
 }
 
 impl FileView {
@@ -96,7 +98,14 @@ impl FileView {
                     std::fs::create_dir_all(&real)?;
                     return Ok(Resolved { real, path });
                 }
-                Modify | Overwrite | Create | Remove | Rename => self.private().redirect(&path)?,
+                // The call fails because the directory is not empty, so a listing is enough.
+                Remove | Replace if self.private().has_real_entries(&path) => {
+                    self.private().complete_listing(&path)?;
+                    return Ok(Resolved { real: self.private().copy_of(&path), path });
+                }
+                Modify | Overwrite | Create | Remove | Rename | Replace => {
+                    self.private().redirect(&path)?
+                }
             }
         }
         self.used.has_shared_files |= self.is_shared(&path);

@@ -400,6 +400,16 @@ impl SimulatedClock {
             std::os::unix::fs::symlink(program, &real)?;
             return Ok(Resolved { path: path.to_owned(), real });
         }
+        // A descriptor that was opened for reading refers to the real file.
+        if let PathAccess::Modify | PathAccess::Overwrite = access
+            && let Ok(fd) = path.strip_prefix("/proc/self/fd").or(path.strip_prefix("/dev/fd"))
+            && let Ok(fd) = fd.to_string_lossy().parse()
+            && let Ok(target) = control::link(member.control.pid, fd)
+            && target.is_absolute()
+            && target.exists()
+        {
+            return self.files.resolve(&target, access);
+        }
         if path.is_absolute() {
             return self.files.resolve(path, access);
         }
@@ -418,7 +428,7 @@ impl SimulatedClock {
             PathAccess::Overwrite | PathAccess::Create => self.before_change("create", &path),
             PathAccess::Modify if !real.exists() => self.before_change("create", &path),
             PathAccess::Remove => self.before_change("remove", &path),
-            PathAccess::Rename => self.before_change("rename", &path),
+            PathAccess::Replace => self.before_change("rename", &path),
             _ => 0,
         };
         if given.as_os_str().as_bytes().ends_with(b"/") {

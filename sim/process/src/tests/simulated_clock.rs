@@ -111,17 +111,19 @@ fn a_static_program_runs_on_the_simulated_clock() {
 /// The oracle is the same script on the real file system.
 #[test]
 fn a_program_sees_its_own_file_changes_and_nobody_else_does() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = tempfile::tempdir_in("/dev/shm").expect("a temporary directory");
     let in_directory = |script| format!("cd {}; {script}", directory.path().display());
     let real = |script| {
         let output = std::process::Command::new("sh").args(["-ec", &in_directory(script)]).output();
         String::from_utf8(output.expect("a shell is installed").stdout).expect("the output is text")
     };
     real("mkdir -p a/b c; echo 1 > a/b/f; echo 2 > g; echo 3 > c/h; echo 4 > k; ln -s a/b link");
-    let list = "find . | sort; grep -r . | sort";
+    real("touch m n");
+    let list = "find . ! -newermt @6; find . | sort; grep -r . | sort";
     let changes = "echo 5 >> link/f; rm g; ls; echo 6 > c/i; mv c d; mkdir -p a/new/x; \
         ln -s $PWD/k d/k; echo 7 >> d/k; (cd a/new; echo 8 > ../b/j; cat ../../k); rm -r a/new; \
-        printf '#!/bin/sh\\necho 9' > s; chmod +x s; ./s";
+        printf '#!/bin/sh\\necho 9' > s; chmod +x s; sh s; \
+        echo 1 3<m >/dev/fd/3; touch -d @5 - 1<n; rmdir a 2>&- || mv s a";
     let before = real(list);
     let simulated = |sandbox, script| {
         let mut harness = Harness::script(sandbox, Simulated, &in_directory(script));
@@ -132,6 +134,10 @@ fn a_program_sees_its_own_file_changes_and_nobody_else_does() {
     let changed = simulated(&runs[0], changes) + &simulated(&runs[0], list);
     assert_eq!(simulated(&runs[1], list), before);
     assert_eq!(real(list), before);
+    assert!(
+        !runs[0].private_files().is_redirected(&directory.path().join("a")),
+        "a tree is copied"
+    );
     assert_eq!(changed, real(changes) + &real(list));
 }
 

@@ -22,6 +22,8 @@ use crate::journal::HANG_TIME;
 use crate::setup::RunSetup;
 
 const CALL_TIME: Duration = Duration::from_millis(1);
+/// Limits the cost of an application that retries without a back-off.
+const FAILURE_TIME: Duration = Duration::from_millis(100);
 /// The interval at which late responses and notifications are read.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The real time to wait for a response: normally, and if there may be none for now.
@@ -161,7 +163,11 @@ impl DependencyConnection {
                 };
                 let request = request?;
                 let path = request.path.split('?').next().unwrap_or_default();
-                let name = format!("{} {}", request.method, ids::generalize(path));
+                let name = format!(
+                    "{} {}",
+                    request.method,
+                    ids::generalize(&self.setup.secrets.mask(path.to_owned()))
+                );
                 let bytes = self.sent.split_to(request.bytes).freeze();
                 Some(Call { http: Some(request), ..call(Some(name), bytes) })
             }
@@ -183,7 +189,10 @@ impl DependencyConnection {
         match call.fault {
             Some(CallAction::KillBefore) => return Some(now),
             Some(CallAction::Hang) => return Some(now + HANG_TIME),
-            Some(CallAction::Fail | CallAction::Outage) => {
+            Some(CallAction::Deadlock) if let Some(query) = self.postgres.deadlock_query() => {
+                call.bytes = query;
+            }
+            Some(CallAction::Fail | CallAction::Deadlock | CallAction::Outage) => {
                 if let Some(request) = &call.http {
                     let body = r#"{"error_code":503,"message":"Service Unavailable"}"#;
                     self.response = http::respond(request, 503, body);
@@ -191,6 +200,7 @@ impl DependencyConnection {
                     self.response.extend(postgres::shutdown_error());
                 }
                 self.respond(call.http.is_none_or(|request| request.closes), now);
+                self.next_at = now + FAILURE_TIME;
                 return None;
             }
             None | Some(CallAction::KillAfter | CallAction::LoseResponse) => {}

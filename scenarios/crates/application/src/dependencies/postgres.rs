@@ -64,7 +64,11 @@ fn summarize(sql: &str) -> String {
 }
 
 pub fn shutdown_error() -> Vec<u8> {
-    [b"E", &(4 + SHUTDOWN_FIELDS.len() as u32).to_be_bytes()[..], SHUTDOWN_FIELDS].concat()
+    encode_message(b'E', SHUTDOWN_FIELDS)
+}
+
+fn encode_message(kind: u8, body: &[u8]) -> Vec<u8> {
+    [&[kind], &(4 + body.len() as u32).to_be_bytes()[..], body].concat()
 }
 
 impl PostgresSession {
@@ -105,6 +109,14 @@ impl PostgresSession {
             }
         };
         Some(PostgresCall::Request { name, bytes: sent.split_to(length).freeze() })
+    }
+
+    /// A query that replaces the current call, if that is possible. The server responds as if the
+    /// call had failed, and aborts the transaction.
+    pub fn deadlock_query(&self) -> Option<Bytes> {
+        let sql = b"DO $$BEGIN RAISE 'deadlock detected' USING ERRCODE = '40P01'; END$$\0";
+        (self.has_started && matches!(self.end, ResponseEnd::Ready))
+            .then(|| encode_message(b'Q', sql).into())
     }
 
     /// Takes the server's complete messages, and returns whether they end the current response.

@@ -370,6 +370,9 @@ impl Searcher<'_> {
         points.add_worst_crashes();
         let worst_crashes = points.all.len();
         points.add_call_faults(&report.calls);
+        if application.input.is_some() {
+            points.add_call_faults_in_backlog(&report.calls, report.records);
+        }
         points.add_inputs();
         points.add_overtaken_batches();
         if client.has_reports && !report.calls.is_empty() {
@@ -391,6 +394,7 @@ impl Searcher<'_> {
         points.add_stalled_backlogs(has_rebalances);
         Api::ALL.iter().for_each(|api| points.add_request_faults(*api));
         points.add_lost_nodes();
+        points.add_errors_for_samples();
         points.add_long_outage();
         points.add_other_outputs();
         (points.all, worst_crashes)
@@ -490,12 +494,17 @@ impl Searcher<'_> {
         {
             return trial;
         }
-        let replay = self.run_exactly(&trial.scenario);
-        if replay.run.verdict >= trial.run.verdict {
-            return replay;
-        }
-        let note = "a replay from a cold start did not reproduce this result. If the application \
-             compares timestamps across restarts, test it with --cold-start";
+        let deadline = Instant::now() + self.options.time_limit;
+        let is_cancelled = || Instant::now() > deadline || (self.options.is_cancelled)();
+        let options = ApplicationOptions { is_exact: true, ..self.shortcuts.clone() };
+        let note = match self.run_with_fallback(&trial.scenario, options, &is_cancelled) {
+            Some(replay) if replay.run.verdict >= trial.run.verdict => return replay,
+            Some(_) => {
+                "a replay from a cold start did not reproduce this result. If the application \
+                 compares timestamps across restarts, test it with --cold-start"
+            }
+            None => "there was no time to confirm this result from a cold start",
+        };
         self.notes.push(note.to_owned());
         trial.scenario.fingerprint = None;
         trial

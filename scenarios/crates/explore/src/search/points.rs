@@ -27,8 +27,10 @@ const BROKER_DOWNTIME: Duration = Duration::from_secs(25);
 const STALL: Duration = Duration::from_secs(12);
 /// More than two full polls of the Java consumer.
 const BACKLOG: u64 = 1_200;
+const BACKLOG_RATE: u64 = 10_000;
 /// The number of keys at the injection point that repeats them.
 const KEYS: u64 = 12;
+const SAMPLES_MAX: usize = 12;
 pub(super) const REPEATED_KEYS: &str = "repeat the input keys";
 /// The default `group.consumer.session.timeout.ms`, which does not appear in any request.
 const DEFAULT_SESSION_MS: i32 = 45_000;
@@ -41,6 +43,13 @@ fn trigger_broker() -> Selector {
 /// The application under test in a scenario.
 pub(super) fn application_of(scenario: &mut Scenario) -> &mut Application {
     &mut scenario.application.as_mut().expect("a searched scenario has an application").value
+}
+
+/// For a fault after which the application is not expected to keep running.
+fn allow_restart(application: &mut Application) {
+    if application.restart == RestartPolicy::No {
+        application.restart = RestartPolicy::OnFailure { max_retries: 0 };
+    }
 }
 
 /// An injection point: one fault at one moment.
@@ -161,6 +170,7 @@ impl<'a> Points<'a> {
             self.add_overtaken_batches();
             self.add_lost_leader();
             self.add_request_faults(Api::Produce);
+            self.add_errors_for_samples();
             self.add_long_outage();
             self.all[first..].iter_mut().for_each(|point| point.title += &format!(" ({topic})"));
         }
@@ -171,11 +181,12 @@ impl<'a> Points<'a> {
     pub fn add_call_faults(&mut self, sites: &[CallSite]) {
         use CallAction::*;
         let mut seen = BTreeSet::new();
-        for action in [KillBefore, Fail, Hang, KillAfter, LoseResponse, Outage] {
+        for action in [KillBefore, Fail, Deadlock, Hang, KillAfter, LoseResponse, Outage] {
             seen.clear();
-            for CallSite { name, nth, is_file, .. } in sites {
+            for CallSite { name, nth, is_file, is_sql_write, .. } in sites {
                 let is_useful = match action {
                     KillBefore | Fail => true,
+                    Deadlock => *is_sql_write,
                     Hang => seen.insert(name),
                     // A `done` report cannot be atomic with the call that it reports.
                     KillAfter => !self.client.has_reports,
@@ -188,12 +199,39 @@ impl<'a> Points<'a> {
                 let fault = CallFault { call: name.clone(), nth: *nth, action };
                 let point = self.add(fault.to_string(), []);
                 point.call_fault = Some(fault);
-                if point.restart == RestartPolicy::No
-                    && matches!(action, KillBefore | KillAfter | Hang)
-                {
-                    point.restart = RestartPolicy::OnFailure { max_retries: 0 };
+                if matches!(action, KillBefore | KillAfter | Hang) {
+                    allow_restart(point);
                 }
             }
+        }
+    }
+
+    /// Repeats some faults in the calls that are made for most records, while the application is in
+    /// the middle of a large batch.
+    pub fn add_call_faults_in_backlog(&mut self, sites: &[CallSite], records: u64) {
+        let mut seen = BTreeSet::new();
+        for site in sites.iter().filter(|site| site.nth > records / 12 && seen.insert(&site.name)) {
+            let deadlock = site.is_sql_write.then_some(CallAction::Deadlock);
+            for action in [CallAction::Fail, CallAction::Hang].into_iter().chain(deadlock) {
+                let fault = CallFault { call: site.name.clone(), nth: site.nth / 2 + 1, action };
+                let point = self.add(format!("during a backlog, {fault}"), []);
+                point.call_fault = Some(fault);
+                point.records_per_second = BACKLOG_RATE;
+                allow_restart(point);
+            }
+        }
+    }
+
+    /// Rejects the Produce requests that follow the usual one, because each sample may have its own
+    /// error handling.
+    pub fn add_errors_for_samples(&mut self) {
+        let (Some(topic), Some(-1 | 1)) = (self.output, self.client.acks) else { return };
+        let first =
+            self.client.output_requests[topic].div_ceil(3 * u64::from(self.application.instances));
+        for nth in (first + 1..).take(self.application.samples.len().min(SAMPLES_MAX) - 1) {
+            let error = "TOPIC_AUTHORIZATION_FAILED";
+            let step = return_error(self.request(Api::Produce).nth(nth), error);
+            allow_restart(self.add(format!("return {error} for Produce request {nth}"), [step]));
         }
     }
 
@@ -230,7 +268,7 @@ impl<'a> Points<'a> {
         let first_fetch = request(Api::Fetch).from(&self.first_instance());
         let point = self.add(title, step.map(|step| step.request(first_fetch).after(secs(1))));
         point.records = Some(BACKLOG);
-        point.records_per_second = 10_000;
+        point.records_per_second = BACKLOG_RATE;
         point
     }
 
@@ -345,14 +383,12 @@ impl<'a> Points<'a> {
             for code in errors::of_api(api).iter().copied() {
                 if acks != Some(1) || !errors::needs_all_acks(code) {
                     let title = format!("{} {name}", RequestFault::ReturnError(code));
-                    let may_exit = code == error::TOPIC_AUTHORIZATION_FAILED
-                        && self.application.restart == RestartPolicy::No;
                     let point =
                         self.add(title, [return_error(request.clone(), &error::name(code))]);
                     // Exiting after a non-retriable error is legitimate, so restart the
                     // application.
-                    if may_exit {
-                        point.restart = RestartPolicy::OnFailure { max_retries: 0 };
+                    if code == error::TOPIC_AUTHORIZATION_FAILED {
+                        allow_restart(point);
                     }
                 }
             }
