@@ -25,6 +25,8 @@ async function checkout(request, response) {
   } catch (error) {
     console.error(error);
     response.writeHead(503).end();
+    // After a timeout during its handshake, kafkajs fails every send with "Broker not connected".
+    if (error.name === "KafkaJSNumberOfRetriesExceeded") process.exit(1);
   }
 }
 

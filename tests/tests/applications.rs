@@ -139,6 +139,16 @@ fn a_real_server_receives_a_call_whose_response_is_lost() {
 }
 
 #[test]
+fn a_put_can_be_repeated_only_for_the_same_resource() {
+    for (sample, verdict) in [("put", Verdict::Pass), ("put-new", Verdict::Fail)] {
+        let call = "payments: PUT /charges/#".to_owned();
+        let fault = CallFault { call, nth: 5, action: CallAction::KillAfter };
+        let application = payments("charges").samples([sample]).guarantee(Guarantee::ExactlyOnce);
+        assert_eq!(run(&scenario(application.call_fault(fault))).verdict, verdict);
+    }
+}
+
+#[test]
 fn each_bug_is_diagnosed_and_reproduced_by_the_saved_scenario() {
     for (application, invariant, reason) in [
         (toy("commits-first"), "result-lost", "committed offset"),
@@ -243,7 +253,11 @@ fn a_run_that_cannot_be_evaluated_is_inconclusive() {
     let call = "payments: POST /charges/#";
     let fault = CallFault { call: call.to_owned(), nth: 5, action: CallAction::Fail };
     let failing = |mode| payments(mode).call_fault(fault.clone()).ignore([call]);
+    let full_disk = CallFault { call: "file: write toy-ledger".to_owned(), ..fault };
+    let dual_write =
+        endpoint("serves-and-stores").results(["cat toy-ledger"]).call_fault(full_disk);
     for (scenario, why) in [
+        (scenario(dual_write), "its record was published"),
         (scenario(failing("fails-open")), "reached invoices only in this run"),
         (scenario(failing("rejects-forever").dead_letters("shipments")), "may never recover"),
         (shell("exit 3"), "exited with code 3"),
@@ -255,7 +269,10 @@ fn a_run_that_cannot_be_evaluated_is_inconclusive() {
         (scenario(program("appends").input("orders")), "no result depends on the input"),
         (scenario(ledger("appends").results(["false"])), "`results` command failed"),
         (scenario(ledger("appends").results(["seq 7100001 7100021"])), "before the run"),
-        (scenario(ledger("appends").results(["tail -n 1 toy-ledger"])), "would not be noticed"),
+        (
+            scenario(ledger("appends").results(["tail -n 1 toy-ledger | cut -c-7"])),
+            "would not be noticed",
+        ),
         (scenario(payments("charges").dependencies(["http://payments=localhost:1"])), "reach"),
         (scenario(toy("")).step(isolate("toy").request(request(Api::Produce))), "was still active"),
     ] {

@@ -69,14 +69,14 @@ pub struct CallSite {
     pub nth: u64,
     /// Whether the call changes a file.
     pub is_file: bool,
-    /// Whether the call is a PostgreSQL statement that changes rows.
-    pub is_sql_write: bool,
+    /// Whether the call is a PostgreSQL statement that reads or changes rows.
+    pub is_statement: bool,
 }
 
 impl CallSite {
     /// The `nth` call with this name.
-    pub fn new(name: String, nth: u64, is_file: bool, is_sql_write: bool) -> Self {
-        Self { name, nth, is_file, is_sql_write }
+    pub fn new(name: String, nth: u64, is_file: bool, is_statement: bool) -> Self {
+        Self { name, nth, is_file, is_statement }
     }
 }
 

@@ -118,7 +118,12 @@ fn text(bytes: &Option<bytes::Bytes>) -> String {
 /// Returns whether the payment service responded with success.
 fn charge(record: &Record) -> io::Result<bool> {
     let mut stream = TcpStream::connect("payments:80")?;
-    let request = format!("POST /charges/{} HTTP/1.0\r\n\r\n", text(&record.key));
+    let id = text(&record.key);
+    let request = match text(&record.value).as_str() {
+        "put" => format!("PUT /charges/{id}"),
+        "put-new" => format!("PUT /charges/{id}?process={}", std::process::id()),
+        _ => format!("POST /charges/{id}"),
+    } + " HTTP/1.0\r\n\r\n";
     stream.write_all(request.as_bytes())?;
     Ok(io::read_to_string(stream)?.contains(" 200 "))
 }
@@ -136,6 +141,9 @@ fn serve(client: &mut Client, responds_first: bool) -> io::Result<()> {
         let line = BufReader::new(&stream).lines().next().transpose()?;
         let records = [Record { timestamp: 0, key: None, value: line.map(Into::into) }];
         let status = if responds_first || client.produce(&records)? { 204 } else { 503 };
+        if std::env::args().any(|argument| argument == "serves-and-stores") {
+            append(&Record { key: records[0].value.clone(), ..records[0].clone() })?;
+        }
         stream.write_all(format!("HTTP/1.0 {status} -\r\n\r\n").as_bytes())?;
         if responds_first {
             client.produce(&records)?;

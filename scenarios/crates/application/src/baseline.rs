@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use report::style::{first_names, pluralize};
 use scenario::application::Application;
 
-use crate::projection::{Multiset, Projection, field_names};
+use crate::projection::{Multiset, Projection, field_names, is_time};
 use crate::results::{Fields, ResultItem, Sink, describe};
 
 /// The results of a sink that each contain the id of their input.
@@ -62,6 +62,8 @@ pub struct Differences {
     pub changed: Vec<Change>,
     /// Describes results without an id, in sinks that have none without faults.
     pub strays: Vec<String>,
+    /// A failed HTTP request that has published a record without storing its row.
+    pub phantom: Option<String>,
     /// The inputs that have a result in a sink where the baseline has none.
     pub unexpected: BTreeMap<Sink, BTreeSet<String>>,
     /// For each traced sink, the inputs with at least one of their expected results.
@@ -226,7 +228,13 @@ impl Aggregate {
         let items = if self.is_final_value { &final_values(items) } else { items };
         let found = compared.apply(items);
         let lacking = first_surplus(expected, &found);
-        let other = found.keys().find(|fields| !expected.contains_key(*fields));
+        let similarity = |fields: &&Fields| {
+            lacking.map(|old| {
+                old.iter().filter(|(name, value)| fields.get(*name) == Some(value)).count()
+            })
+        };
+        let other =
+            found.keys().filter(|fields| !expected.contains_key(*fields)).max_by_key(similarity);
         let description = match (lacking, other) {
             (Some(old), Some(new)) => {
                 format!(
@@ -342,6 +350,15 @@ impl Baseline {
             && final_values(runs[0]).len() < runs[0].len();
         let as_whole = Aggregate::learn(runs, false, application);
         let is_stable = as_whole.is_some();
+        // A sum that differs between the runs leaves nothing to compare but its key.
+        let is_varying_number = |(name, value): (&String, &String)| {
+            value.parse::<f64>().is_ok()
+                && !is_time(value)
+                && !as_whole.as_ref().is_some_and(|own| own.compared.is_exact(name))
+        };
+        let varies = !is_stable
+            || matches!(sink, Sink::Rows(_))
+                && runs[0].iter().flat_map(|item| &item.fields).any(is_varying_number);
         let by_key = has_updates.then(|| Aggregate::learn(runs, true, application)).flatten();
         // If a loss removes whole keys, the results of a key are separate events, not updates.
         let by_key = by_key.filter(|own| !is_stable || own.after_loss.len() == own.expected.len());
@@ -355,11 +372,11 @@ impl Baseline {
             };
             self.describe(sink, &how, runs[0], &aggregate.compared);
             self.aggregates.insert(sink.clone(), aggregate);
-        } else if !is_stable {
+        } else if varies {
             self.problems.push(format!(
-                "{sink} differs between two fault-free runs, so it cannot be verified. Put {{id}} \
-                 in a part of the samples that reaches it, remove generated keys from it, or \
-                 exclude it with --ignore '{sink}'"
+                "{sink} differs between two fault-free runs, so it cannot be verified. Check \
+                 that `reset` clears it, put {{id}} in a part of the samples that reaches it, \
+                 remove generated keys from it, or use --ignore '{sink}'"
             ));
         } else if self.traced.contains_key(sink)
             || runs[0].len() <= 2 && !sink.is_declared(application)
@@ -380,6 +397,12 @@ impl Baseline {
 
     pub fn is_traced(&self, sink: &Sink) -> bool {
         self.traced.contains_key(sink)
+    }
+
+    pub fn compares_exactly(&self, sink: &Sink, field: &str) -> bool {
+        let traced = self.traced.get(sink).map(|own| &own.compared);
+        let compared = traced.or(self.aggregates.get(sink).map(|own| &own.compared));
+        compared.is_some_and(|compared| compared.is_exact(field))
     }
 
     pub fn expects_result_of(&self, id: &str) -> bool {
@@ -415,7 +438,7 @@ mod tests {
     use crate::ids;
 
     const INPUTS: u64 = 60;
-    const SHAPES: usize = 7;
+    const SHAPES: usize = 8;
 
     /// The rows that a program stores for these inputs. `noise` differs in each run.
     fn rows(shape: usize, inputs: &[u64], noise: u64) -> Vec<ResultItem> {
@@ -431,6 +454,7 @@ mod tests {
             2 => each(&|n| format!("hash-{:x}|{noise}", n * 977)),
             3 => each(&|_| "constant".to_owned()),
             4 => per_key(&|own| format!("{}|{noise}", 1_000 - own.len())),
+            6 => vec![inputs.iter().map(|n| (n + 1) as f64 * 0.1).sum::<f64>().to_string()],
             5 => per_key(&|own| format!("{:?}|{}", own.last().map(id), own.len())),
             _ => {
                 let batches = inputs.chunks(1 + noise as usize % 5);

@@ -12,7 +12,7 @@ use crate::setup::RunSetup;
 
 /// The limit on injection points at calls whose name occurs only once, as with random file names.
 const UNIQUE_CALLS_MAX: usize = 16;
-const SQL_WRITES: [&str; 6] = ["INSERT", "UPDATE", "DELETE", "MERGE", "WITH", "CALL"];
+const STATEMENTS: [&str; 7] = ["SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "WITH", "CALL"];
 const NAMES_MAX: usize = 8;
 /// The limit on consecutive calls with the same name that are injection points.
 const REPETITIONS_MAX: usize = 12;
@@ -79,15 +79,16 @@ fn call_sites(
             let is_new_sample =
                 seen_samples.insert(sample) && seen_samples.len() <= REPETITIONS_MAX;
             if is_new || is_new_sample || position < busy / 3 + repetitions {
-                let is_sql_write = match Vec::from_iter(name.split(' '))[..] {
-                    [_, command, table] => SQL_WRITES.contains(&command) && !table.starts_with('/'),
+                let is_statement = match Vec::from_iter(name.split(' '))[..] {
+                    [_, command, table] => STATEMENTS.contains(&command) && !table.starts_with('/'),
+                    [_, command] => command == "SELECT",
                     _ => false,
                 };
                 let is_file = name.starts_with(&format!("{FILES}: "));
                 // The calls for each input come before those of the initialisation.
                 sites.insert(
                     (busy < 3, *index),
-                    CallSite::new((*name).clone(), position as u64 + 1, is_file, is_sql_write),
+                    CallSite::new((*name).clone(), position as u64 + 1, is_file, is_statement),
                 );
             }
         }
@@ -148,6 +149,10 @@ pub fn describe(setup: &RunSetup, expected: Option<&Expected>, report: &mut Appl
         (application.is_in_order && !application.results.is_empty(), "the order of rows"),
         (application.samples.len() > REPETITIONS_MAX, "faults for more than 12 of the samples"),
         (!application.is_exactly_once, "duplicates (--guarantee)"),
+        (
+            application.has_tombstones && application.keys.is_none(),
+            "what tombstones delete (--keys)",
+        ),
         (has_topic && !application.has_tombstones, "tombstones (--tombstones)"),
         (application.has_input() && !application.has_malformed_record, "bad input (--malformed)"),
     ] {

@@ -217,7 +217,7 @@ impl Expected {
     pub(crate) fn compare(&self, setup: &RunSetup, results: &[ResultItem]) -> Differences {
         let application = &setup.application;
         let mut differences = self.baseline.compare(results);
-        let Differences { missing, changed, unexpected, matched, .. } = &mut differences;
+        let Differences { missing, changed, unexpected, matched, phantom, .. } = &mut differences;
         let load = setup.http_load.borrow();
         let is_owed = |id: &String| {
             let is_dead = |(sink, ids): (&Sink, &BTreeSet<_>)| {
@@ -233,6 +233,14 @@ impl Expected {
                     || id.parse().is_ok_and(|id| load.accepted.contains(&id))
                     || matched.iter().any(is_stored))
         };
+        if application.http_input.is_some() {
+            let is_published = |id: &String| {
+                matched.iter().any(|(sink, ids)| matches!(sink, Sink::Topic(_)) && ids.contains(id))
+            };
+            let rows = missing.iter().filter(|(sink, _)| matches!(sink, Sink::Rows(_)));
+            *phantom =
+                rows.flat_map(|(_, ids)| ids).find(|id| !is_owed(id) && is_published(id)).cloned();
+        }
         missing.values_mut().for_each(|ids| ids.retain(is_owed));
         missing.retain(|_, ids| !ids.is_empty());
         changed.retain(|change| change.id.as_ref().is_none_or(is_owed));
@@ -243,9 +251,11 @@ impl Expected {
     pub fn is_met(&self, setup: &RunSetup) -> bool {
         let Ok(mut results) = setup.read_rows() else { return false };
         results.extend(setup.journal.borrow().acknowledged.iter().cloned());
-        let Differences { missing, changed, unexpected, .. } = self.compare(setup, &results);
+        let Differences { missing, changed, unexpected, phantom, .. } =
+            self.compare(setup, &results);
         // An unexpected row may be about to be deleted.
         !unexpected.keys().any(|sink| matches!(sink, Sink::Rows(_)))
+            && phantom.is_none()
             && missing.is_empty()
             && changed.is_empty()
             && self.unprocessed.is_empty()

@@ -25,6 +25,13 @@ enum Precision {
 impl Precision {
     fn apply(self, value: &str) -> Option<String> {
         match self {
+            // The last digits of a floating-point sum depend on the order of its terms.
+            Self::Exact
+                if value.contains('.')
+                    && let Ok(number) = value.parse::<f64>() =>
+            {
+                Some(format!("{number:.12e}").parse::<f64>().ok()?.to_string())
+            }
             Self::Exact => Some(value.to_owned()),
             Self::Words => {
                 let is_word = |word: &&str| {
@@ -53,7 +60,7 @@ pub struct Projection {
 
 /// Whether a value is a time of day or a Unix timestamp. A coarse one can be equal in both baseline
 /// runs by chance.
-fn is_time(value: &str) -> bool {
+pub fn is_time(value: &str) -> bool {
     let is_clock = |part: &[u8]| matches!(part, [b'0'..=b'2', b'0'..=b'9', b':', b'0'..=b'5']);
     let is_epoch = matches!(value.len(), 10 | 13)
         && value.parse::<u64>().is_ok()

@@ -272,7 +272,7 @@ pub fn early_commit(
     if journal.client.output_requests.is_empty() {
         return reason(
             text,
-            "disable auto-commit, and commit a record only after its result is stored",
+            "commit a record only after its result is stored; auto-commit does not ensure that",
         );
     }
     reason(

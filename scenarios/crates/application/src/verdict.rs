@@ -317,7 +317,8 @@ impl ResultChecker<'_> {
             if baseline.is_traced(sink) && application.has_one_result_per_input {
                 duplicated = own.counts.keys().filter(|id| own.count(id) > 1).cloned().collect();
             }
-            if !journal.idempotent_sinks.contains(sink) {
+            if !journal.idempotent_sinks.contains(sink) || !baseline.compares_exactly(sink, "path")
+            {
                 self.check_duplicates(duplicated, Some(sink), inputs);
             }
             if baseline.is_traced(sink) && !matches!(sink, Sink::Rows(_)) {
@@ -330,6 +331,12 @@ impl ResultChecker<'_> {
                 self.check_unexpected(sink, ids, inputs, expected);
             }
         }
+        self.output_verdict.inconclusive.extend(differences.phantom.map(|id| {
+            format!(
+                "request {id} failed and was not stored, but its record was published. Unless that \
+                 is intended, publish from an outbox table"
+            )
+        }));
         // An error report for a malformed input may have no id.
         if !application.has_malformed_record && !application.has_tombstones {
             self.output_verdict.inconclusive.extend(differences.strays);
@@ -429,7 +436,7 @@ impl ResultChecker<'_> {
         let doubt = |change: &Change| {
             if let Some(blocker) = &self.ending.blocker {
                 Some(format!("However, {blocker}"))
-            } else if change.id.is_none() && has_other_inputs {
+            } else if has_other_inputs {
                 Some("That may be correct, because some inputs were rejected".to_owned())
             } else if change.may_be_duplicate && !application.is_exactly_once {
                 let why = "Processing an input twice could explain that, but so could a bug. Use \

@@ -509,7 +509,7 @@ impl ApplicationRun {
             return Some("the final input records could not be produced".to_owned());
         }
         let load = self.site.http_load.borrow();
-        if application.http_input.is_some() && load.accepted.is_empty() {
+        if application.http_input.is_some() && load.accepted.is_empty() && !self.is_faulted(log) {
             let response = load.last_error.as_deref().unwrap_or("none");
             return Some(format!("{name} accepted no request. Its last response: {response}"));
         }
@@ -535,6 +535,10 @@ impl ApplicationRun {
             Some(reason) => Err(reason),
             None => Observation::read(&self.site, &log.application_logs),
         }
+    }
+
+    fn is_faulted(&self, log: &RunLog) -> bool {
+        !log.steps.is_empty() || self.site.journal.borrow().injected.is_some()
     }
 
     fn missing_topics(&self) -> Vec<String> {
@@ -630,7 +634,7 @@ impl ApplicationRun {
         let ending = RunEnd {
             observation: observation.as_ref(),
             expected: expected.as_deref(),
-            is_faulted: !log.steps.is_empty() || self.site.journal.borrow().injected.is_some(),
+            is_faulted: self.is_faulted(log),
             has_stalled: self.has_stalled,
             blocker: self.blocker,
         };

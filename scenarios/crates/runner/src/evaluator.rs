@@ -322,7 +322,7 @@ impl Evaluator {
         blockers.update(history, &SimWorldQuery(world));
         let failures = self.invariants.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false, deployment, log);
-        verdict::evaluate_losses(plan, &mut self.invariants, log)
+        verdict::evaluate_losses(plan, deployment.site.as_deref(), &mut self.invariants, log)
     }
 
     fn finish_expectations(

@@ -17,6 +17,7 @@ use crate::run_log::RunLog;
 /// application's verdict, which knows whether the application produced it again.
 pub(crate) fn evaluate_losses(
     plan: &Plan,
+    application: Option<&application::RunSetup>,
     invariants: &mut InvariantSet,
     log: &mut RunLog,
 ) -> Vec<AllowedLoss> {
@@ -32,11 +33,7 @@ pub(crate) fn evaluate_losses(
         };
         if let Some(index) = allowed.iter().position(is_allowed) {
             losses[index].records = losses[index].records.max(loss.records);
-        } else if plan
-            .application
-            .as_ref()
-            .is_none_or(|application| !application.has_results_in(&loss.topic))
-        {
+        } else if application.is_none_or(|application| !application.is_result_topic(&loss.topic)) {
             let allowance = format!(
                 "{{ records = \"acked({})\", rule = \"{}\" }}",
                 loss.topic,

@@ -17,10 +17,24 @@ fn udp_socket(fd: i64) -> Option<InternetSocket> {
     InternetSocket::of(fd).filter(|socket| socket.is_udp())
 }
 
+/// Whether the call sends to a Unix socket by name, which would bypass `connect`.
+fn has_unix_address(call: SystemCall) -> bool {
+    let [_, header, _, _, address, length] = call.arguments();
+    // SAFETY: A `msghdr` starts with an address and its length, and an address with its family.
+    unsafe {
+        let [address, length] = match call.number() {
+            SYS_SENDTO => [address, length],
+            SYS_SENDMSG | SYS_SENDMMSG => UserPtr::new(header).read().unwrap_or([0; 2]),
+            _ => return false,
+        };
+        int(length) > 2 && UserPtr::<u16>::new(address).read() == Some(AF_UNIX as u16)
+    }
+}
+
 /// Handles a call that writes to the descriptor in its first argument, if that is a UDP socket.
 pub fn send(call: SystemCall) -> Option<i64> {
     let [fd, b, c, _, e, f] = call.arguments();
-    let socket = udp_socket(fd)?;
+    let Some(socket) = udp_socket(fd) else { return has_unix_address(call).then_some(-ENOENT) };
     let send = |data: UserBytes, address: UserBytes| {
         let port = network::read_address(address).map_or(socket.peer_port, |peer| peer.port());
         let mut start = [0; 512];

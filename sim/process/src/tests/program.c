@@ -136,6 +136,8 @@ int main(int argc, char **argv) {
 #endif
     ON("unix") connect(socket(AF_UNIX, SOCK_STREAM, 0),
         (void *)&(struct sockaddr_un){AF_UNIX, "/run/docker.sock"}, sizeof(struct sockaddr_un));
+    ON("datagram") return sendto(socket(AF_UNIX, SOCK_DGRAM, 0), "?", 1, 0,
+        (void *)&(struct sockaddr_un){AF_UNIX, "socket"}, sizeof(struct sockaddr_un)) < 0;
     ON("time") sleep(100), printf("%ld %s\n", time(NULL), realpath("/proc/self/exe", NULL));
     ON("stateful") stateful(argv[2]);
     ON("alarm") alarm(1);

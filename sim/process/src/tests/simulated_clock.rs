@@ -86,6 +86,11 @@ fn every_destination_leads_to_the_supervisor() {
         assert_eq!(harness.finish(), Ok(0));
         assert_eq!(harness.effects[0], effect);
     }
+    let _real =
+        std::os::unix::net::UnixDatagram::bind(sandbox.dir().join("socket")).expect("a new path");
+    let script = format!("cd {}; ./program datagram", sandbox.dir().display());
+    assert_eq!(Harness::script(&sandbox, crate::Clock::Real, &script).finish(), Ok(0));
+    assert_eq!(Harness::script(&sandbox, Simulated, &script).finish(), Ok(1));
 }
 
 #[test]

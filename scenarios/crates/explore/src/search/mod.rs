@@ -403,7 +403,11 @@ impl Searcher<'_> {
     fn try_points(mut self, first: Trial, has_rebalances: bool) -> Search {
         let (points, worst_crashes) = self.list_points(first.report(), has_rebalances);
         let deadline = Instant::now() + self.options.time_limit;
-        let wanted = self.options.points_max.unwrap_or(usize::MAX).min(points.len());
+        let is_skipped =
+            |index: usize| self.options.skip.iter().any(|text| points[index].title.contains(text));
+        let mut selected = (0..points.len()).filter(|index| !is_skipped(*index));
+        let wanted =
+            self.options.points_max.and_then(|max| selected.nth(max)).unwrap_or(points.len());
         // Injection points from this index onwards are no longer needed.
         let end = AtomicUsize::new(if first.is_only_at_risk() {
             worst_crashes.min(wanted)
@@ -413,7 +417,7 @@ impl Searcher<'_> {
         let done = AtomicUsize::new(0);
         let results = parallel::map(self.jobs, points.len(), |index| {
             (self.options.on_progress)(done.load(Relaxed), wanted);
-            if self.options.skip.iter().any(|text| points[index].title.contains(text)) {
+            if is_skipped(index) {
                 return (PointOutcome::Skipped, None);
             }
             let is_cancelled = || {

@@ -183,10 +183,10 @@ impl<'a> Points<'a> {
         let mut seen = BTreeSet::new();
         for action in [KillBefore, Fail, Deadlock, Hang, KillAfter, LoseResponse, Outage] {
             seen.clear();
-            for CallSite { name, nth, is_file, is_sql_write, .. } in sites {
+            for CallSite { name, nth, is_file, is_statement, .. } in sites {
                 let is_useful = match action {
                     KillBefore | Fail => true,
-                    Deadlock => *is_sql_write,
+                    Deadlock => *is_statement,
                     Hang => seen.insert(name),
                     // A `done` report cannot be atomic with the call that it reports.
                     KillAfter => !self.client.has_reports,
@@ -211,7 +211,7 @@ impl<'a> Points<'a> {
     pub fn add_call_faults_in_backlog(&mut self, sites: &[CallSite], records: u64) {
         let mut seen = BTreeSet::new();
         for site in sites.iter().filter(|site| site.nth > records / 12 && seen.insert(&site.name)) {
-            let deadlock = site.is_sql_write.then_some(CallAction::Deadlock);
+            let deadlock = site.is_statement.then_some(CallAction::Deadlock);
             for action in [CallAction::Fail, CallAction::Hang].into_iter().chain(deadlock) {
                 let fault = CallFault { call: site.name.clone(), nth: site.nth / 2 + 1, action };
                 let point = self.add(format!("during a backlog, {fault}"), []);
