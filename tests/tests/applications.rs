@@ -168,6 +168,7 @@ fn each_bug_is_diagnosed_and_reproduced_by_the_saved_scenario() {
             "`payments: POST /charges/#` failed",
         ),
         (payments("charges").guarantee(Guarantee::ExactlyOnce), "result-duplicated", "repeated"),
+        (payments("refunds-carelessly"), "result-lost", "failed at"),
         (ledger("appends-unseen"), "result-lost", "interrupted at `file: "),
         (endpoint("serves-early"), "result-lost", "NOT_LEADER_OR_FOLLOWER"),
         (toy("gives-up"), "application-recovers", "exited with code 0"),

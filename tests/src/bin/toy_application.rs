@@ -201,6 +201,16 @@ fn main() -> io::Result<()> {
                     }
                 }
             }
+            "refunds-carelessly" => {
+                for record in std::mem::take(&mut records) {
+                    if !charge(&record)? {
+                        return Err(io::Error::other("a payment failed"));
+                    }
+                    if text(&record.key).ends_with('5') {
+                        charge(&record)?;
+                    }
+                }
+            }
             "fails-open" => records.retain(|record| {
                 !charge(record).unwrap_or(false) || !text(&record.key).ends_with('5')
             }),

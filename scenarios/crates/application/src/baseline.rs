@@ -147,8 +147,10 @@ impl Traced {
             }
             let items = found.get(id).map_or(&[][..], Vec::as_slice);
             let found = self.compared.apply(items);
-            // The fields of a batch cannot be assigned to its inputs.
-            let is_batched = items.iter().any(|item| item.ids.len() > 1);
+            // The fields of a batch cannot be assigned to its inputs. A row is not a batch, unless
+            // the baseline has such rows too and therefore compares no fields.
+            let is_batched =
+                items.iter().any(|item| item.ids.len() > 1) && !matches!(sink, Sink::Rows(_));
             if expected.keys().any(|fields| found.contains_key(fields)) {
                 differences.matched.entry(sink.clone()).or_default().insert(id.clone());
             }
@@ -305,7 +307,7 @@ impl Baseline {
             let third = run_with_loss()?;
             for sink in others {
                 let [a, b, c] = [runs[0], runs[1], &third].map(|run| baseline.untraced(run, sink));
-                baseline.add_aggregate(sink, [&a, &b, &c], application);
+                baseline.add_aggregate(sink, [&a, &b, &c], inputs.len(), application);
             }
         }
         let rows = (0..application.results.len()).map(Sink::Rows);
@@ -321,8 +323,8 @@ impl Baseline {
         }
         if baseline.verified.is_empty() && baseline.problems.is_empty() {
             let problem = "no result depends on the input, even without faults. Check the \
-                 `samples`, provide a `results` command that prints the stored results, or have \
-                 the application print `rehearsal: done ID`";
+                 `samples` and `reset`, provide a `results` command that prints the stored \
+                 results, or have the application print `rehearsal: done ID`";
             baseline.problems.push(problem.to_owned());
         }
         Ok(baseline)
@@ -345,10 +347,19 @@ impl Baseline {
         }
     }
 
-    fn add_aggregate(&mut self, sink: &Sink, runs: [&[&ResultItem]; 3], application: &Application) {
+    fn add_aggregate(
+        &mut self,
+        sink: &Sink,
+        runs: [&[&ResultItem]; 3],
+        inputs: usize,
+        application: &Application,
+    ) {
         let has_updates = matches!(sink, Sink::Topic(_) | Sink::Http(_))
             && final_values(runs[0]).len() < runs[0].len();
-        let as_whole = Aggregate::learn(runs, false, application);
+        let [first, second, _] = runs.map(|items| BTreeSet::from_iter(by_input(items).into_keys()));
+        let erratic =
+            first.symmetric_difference(&second).next().filter(|_| first.len() * 2 > inputs);
+        let as_whole = Aggregate::learn(runs, false, application).filter(|_| erratic.is_none());
         let is_stable = as_whole.is_some();
         // A sum that differs between the runs leaves nothing to compare but its key.
         let is_varying_number = |(name, value): (&String, &String)| {
@@ -372,6 +383,11 @@ impl Baseline {
             };
             self.describe(sink, &how, runs[0], &aggregate.compared);
             self.aggregates.insert(sink.clone(), aggregate);
+        } else if let Some(id) = erratic {
+            self.problems.push(format!(
+                "record {id} has a result in {sink} in only one of two fault-free runs. The \
+                 application either loses records without any fault, or selects them by timing"
+            ));
         } else if varies {
             self.problems.push(format!(
                 "{sink} differs between two fault-free runs, so it cannot be verified. Check \
@@ -485,6 +501,21 @@ mod tests {
                 assert_eq!(baseline.compare(&results(lines)).changed.len(), 1, "{lines:?}");
             }
         }
+    }
+
+    #[test]
+    fn merged_rows_and_erratic_losses_are_noticed() {
+        let inputs = Vec::from_iter(0..INPUTS);
+        let names = Vec::from_iter(inputs.iter().map(|n| (ids::FIRST + n).to_string()));
+        let learn = |first, second| {
+            let runs = [&rows(0, first, 1)[..], &rows(0, second, 2)];
+            let third = || Ok::<_, ()>(rows(0, &inputs[7..], 3));
+            Baseline::learn(&Application::new(""), &names, runs, third).expect("no run fails")
+        };
+        assert!(learn(&inputs[1..], &inputs[..59]).problems[0].contains("only one of two"));
+        let mut merged = rows(0, &inputs[2..], 1);
+        merged.push(ResultItem::of_line(Sink::Rows(0), "7100001|0|a7100002|1|a", ids::FIRST + 1));
+        assert_eq!(learn(&inputs, &inputs).compare(&merged).changed.len(), 2);
     }
 
     proptest! {

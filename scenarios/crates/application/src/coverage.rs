@@ -8,6 +8,7 @@ use report::style::first_names;
 
 use crate::journal::{FILES, Journal};
 use crate::observation::Expected;
+use crate::results::ResultItem;
 use crate::setup::RunSetup;
 
 /// The limit on injection points at calls whose name occurs only once, as with random file names.
@@ -39,10 +40,11 @@ pub fn obstacle(journal: &Journal) -> Option<String> {
 }
 
 /// Selects calls from about a third into the run. Calls with the same name are distinct sites if
-/// they follow different calls, if they are for different samples, or if they occur several times
-/// for each input.
+/// they are between different calls, if their inputs take different paths, or if they occur several
+/// times for each input.
 fn call_sites(
     journal: &Journal,
+    results: &[ResultItem],
     inputs: usize,
     samples: usize,
     gaps: &mut Vec<String>,
@@ -56,6 +58,13 @@ fn call_sites(
     let omitted: BTreeSet<_> = unique.skip(UNIQUE_CALLS_MAX).collect();
     by_name.retain(|name, _| !omitted.contains(name));
     gaps.extend(list(omitted).map(|names| format!("faults in {names}")));
+    // Inputs with different numbers of results in each sink have taken different code paths.
+    let mut paths = BTreeMap::<u64, BTreeMap<_, usize>>::new();
+    for result in results {
+        for id in result.ids.iter().flat_map(|id| id.parse()) {
+            *paths.entry(id).or_default().entry(&result.sink).or_default() += 1;
+        }
+    }
     let mut sites = BTreeMap::new();
     for (name, indexes) in &by_name {
         // SQLite's checkpoints and shared memory only repeat what is committed in its log.
@@ -69,16 +78,26 @@ fn call_sites(
             .count();
         let busy = busy.max(1);
         let repetitions = ((busy + inputs / 2) / inputs.max(1)).clamp(1, REPETITIONS_MAX);
-        let mut seen_samples = BTreeSet::new();
+        let mut seen_paths = BTreeMap::new();
+        let mut successors = BTreeSet::new();
         let mut predecessors = BTreeSet::new();
         for (position, index) in indexes.iter().enumerate().take(busy).skip(busy / 3) {
             let predecessor = index.checked_sub(1).map(|index| &journal.calls[index].name);
-            let is_new = predecessors.insert(predecessor) && predecessors.len() <= REPETITIONS_MAX;
+            let successor = journal.calls.get(index + 1).map(|call| &call.name);
+            let is_new_context = predecessors.insert(predecessor)
+                | successor.is_some_and(|name| successors.insert(name));
             // A call without any id is assumed to be made once for each input.
-            let sample = journal.calls[*index].input.map_or(position, |id| id as usize) % samples;
-            let is_new_sample =
-                seen_samples.insert(sample) && seen_samples.len() <= REPETITIONS_MAX;
-            if is_new || is_new_sample || position < busy / 3 + repetitions {
+            let input = journal.calls[*index].input;
+            let sample = input.map_or(position, |id| id as usize) % samples;
+            let path = input.and_then(|id| paths.get(&id));
+            let results = path.and_then(|path| path.values().copied().max()).unwrap_or(1);
+            let calls = seen_paths.entry((sample, path)).or_insert(0);
+            *calls += 1;
+            let is_new_path = *calls <= results.min(REPETITIONS_MAX);
+            if is_new_context && predecessors.len().max(successors.len()) <= REPETITIONS_MAX
+                || is_new_path && seen_paths.len() <= REPETITIONS_MAX
+                || position < busy / 3 + repetitions
+            {
                 let is_statement = match Vec::from_iter(name.split(' '))[..] {
                     [_, command, table] => STATEMENTS.contains(&command) && !table.starts_with('/'),
                     [_, command] => command == "SELECT",
@@ -119,7 +138,12 @@ fn unread_writes<'j>(journal: &'j Journal, commands: &[String]) -> BTreeSet<&'j 
         .collect()
 }
 
-pub fn describe(setup: &RunSetup, expected: Option<&Expected>, report: &mut ApplicationReport) {
+pub fn describe(
+    setup: &RunSetup,
+    results: &[ResultItem],
+    expected: Option<&Expected>,
+    report: &mut ApplicationReport,
+) {
     let application = &setup.application;
     let journal = setup.journal.borrow();
     let gaps = &mut report.not_verified;
@@ -135,7 +159,10 @@ pub fn describe(setup: &RunSetup, expected: Option<&Expected>, report: &mut Appl
             gaps.push("record values".to_owned());
         }
     }
-    report.calls = call_sites(&journal, report.records as usize, application.samples.len(), gaps);
+    report.calls =
+        call_sites(&journal, results, report.records as usize, application.samples.len(), gaps);
+    let refused = journal.refused.keys().filter(|address| !journal.redirected.contains(*address));
+    gaps.extend(list(refused).map(|names| format!("all use of {names} (refused)")));
     gaps.extend(list(&journal.unverified_sinks));
     let unread = list(unread_writes(&journal, &application.results));
     gaps.extend(unread.map(|names| format!("the effects of {names}, unless --results reads them")));

@@ -130,8 +130,8 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
         (Ok(observation), None) => checker.compare_with_claims(&Results::of(&observation.results)),
     }
     let mut verdict = checker.output_verdict;
-    if ending.observation.is_ok() {
-        coverage::describe(setup, ending.expected, &mut verdict.report);
+    if let Ok(observation) = ending.observation {
+        coverage::describe(setup, &observation.results, ending.expected, &mut verdict.report);
     }
     let OutputVerdict { violations, inconclusive, report } = &mut verdict;
     for text in violations.iter_mut().map(|(_, message)| message).chain(&mut *inconclusive) {
@@ -597,6 +597,15 @@ impl ResultChecker<'_> {
             .find_map(|input| Some((input, self.irregularity(&input.id)?)))
         {
             what += &format!(", after record {}, which is {kind}", input.id);
+        } else if sink.is_none()
+            && !self.application.has_one_result_per_input
+            && journal.processes.iter().all(|own| own.got_sigterm && own.left_group_at.is_none())
+            && journal.fetched_until.get(&next.partition) > Some(&next.offset)
+        {
+            return self.output_verdict.inconclusive.push(format!(
+                "{what} and were not committed, even without faults. Either the application is \
+                 stuck, or it filters out all of the later samples"
+            ));
         }
         self.stall(what);
         self.output_verdict.report.failed_records.insert(RECOVERS.name, ids_of(&waiting));

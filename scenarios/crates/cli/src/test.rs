@@ -44,11 +44,14 @@ The broker addresses are passed in the KAFKA_BOOTSTRAP_SERVERS environment
 variable, and replace {bootstrap} in the command. Other Kafka addresses also
 lead to the simulated cluster.";
 
+const ENV_HELP: &str =
+    "Set a variable for the application, --reset, --results and the cluster files. Can be repeated";
+
 /// The maximum number of names to try for the default failure file.
 const FAILURE_FILES_MAX: u32 = 100;
 
 #[derive(Args, Debug)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, mut_arg("env", |option| option.help(ENV_HELP)))]
 pub struct TestArgs {
     /// Scenario, or options file and cluster files [default: a cluster of three brokers]
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
@@ -207,9 +210,6 @@ struct ApplicationArgs {
     /// runs
     #[arg(long, value_name = "COMMAND")]
     reset: Option<String>,
-    /// Environment variable for the application, --reset and --results. Can be repeated
-    #[arg(long, value_name = "NAME=VALUE")]
-    env: Vec<String>,
     /// Accept TLS connections to the brokers. The CA certificate is at $REHEARSAL_CA and {ca}
     #[arg(long)]
     tls: bool,
@@ -259,7 +259,6 @@ impl ApplicationArgs {
         own.dependencies.extend_from_slice(&self.dependencies);
         own.results.extend_from_slice(&self.results);
         own.ignore.extend_from_slice(&self.ignore);
-        own.env.extend_from_slice(&self.env);
         own.users.extend_from_slice(&self.users);
         own.security.extend_from_slice(&self.security);
         own.has_one_result_per_input |= self.one_result_per_input;
@@ -354,7 +353,11 @@ pub fn test(args: &TestArgs) -> Exit {
 fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
     let samples = args.application.samples.iter().map(|path| read_samples(path));
     let samples = samples.collect::<Result<Vec<_>, _>>()?.concat();
-    let apply = &|own: &mut Application| args.application.apply(&args.command, &samples, own);
+    let apply = &|own: &mut Application| {
+        args.application.apply(&args.command, &samples, own);
+        let variables = args.import.options().variables.into_iter();
+        own.env.extend(variables.map(|(name, value)| format!("{name}={value}")));
+    };
     let default_name = &args.application.name.clone().unwrap_or_else(|| name_of(&args.command));
     let mut target = TargetCluster::FromScenario;
     let overrides = ApplicationOverrides { default_name, apply };

@@ -31,6 +31,8 @@ const PATIENCE: time::Duration = time::Duration::from_secs(5);
 const SHORT_PATIENCE: time::Duration = time::Duration::from_millis(200);
 /// The real time to wait at each of the first polls for a late response.
 const POLL_PATIENCE: time::Duration = time::Duration::from_millis(4);
+/// A call that takes more real time than this also takes that much simulated time.
+const LONG_POLL_MIN: time::Duration = time::Duration::from_millis(450);
 const PATIENT_POLLS: u32 = 250;
 
 /// What the bridge must do for a connection.
@@ -230,7 +232,13 @@ impl DependencyConnection {
         self.upstream.as_mut()?.send(&call.bytes);
         self.patient_polls = PATIENT_POLLS;
         let patience = self.patience_for(&call);
-        self.await_response(call, patience, now)
+        let started = time::Instant::now();
+        let kills_at = self.await_response(call, patience, now);
+        // Otherwise, a loop of long polls would hardly advance the simulated time.
+        if started.elapsed() > LONG_POLL_MIN {
+            self.next_at = now + Duration::from_millis(started.elapsed().as_millis() as u64);
+        }
+        kills_at
     }
 
     fn patience_for(&self, call: &Call) -> time::Duration {

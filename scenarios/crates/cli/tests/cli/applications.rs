@@ -128,3 +128,11 @@ fn a_sample_that_does_not_match_its_schema_is_invalid_input() {
     let rejected = run_in(directory.path(), &["test", &file, "--", "true"], &[]);
     assert_has(&rejected.err, &["sample 1", "$.id: unknown field", "order_id"]);
 }
+
+#[test]
+fn the_env_option_overrides_the_shell_for_the_application_and_its_reset() {
+    let (directory, file) = scenario(SCENARIO);
+    let options = ["test", &file, "--env", "DB=scratch", "--reset", "[ $DB = scratch ]"];
+    let args = [&options[..], &["--", "sh", "-c", "echo uses $DB"]].concat();
+    assert_has(&run_in(directory.path(), &args, &[("DB", "real")]).out, &["uses scratch"]);
+}
