@@ -499,6 +499,9 @@ impl ReplicaFetcher {
                 TruncationStart::TruncateTo(to) => {
                     if self.truncate(index, to, fx) {
                         self.set_phase(index, FetchPhase::Fetching);
+                    } else if let Some(state) = self.partition_states.get_mut(&index) {
+                        // The retry must not take the unchanged log end for the high watermark.
+                        state.position.fetch_offset = to;
                     }
                 }
             }
