@@ -142,6 +142,8 @@ pub struct History {
     pub connecting_drivers: SortedSet<NodeId>,
     /// When each migration controller last had to reconnect to ZooKeeper.
     pub driver_reconnected_at: SortedMap<NodeId, Instant>,
+    /// When each migration driver last started.
+    pub driver_started_at: SortedMap<NodeId, Instant>,
     /// Whether the run includes guest programs supplied by a test. Guests emit no events.
     pub has_guests: bool,
 }
@@ -268,12 +270,14 @@ impl History {
                 match event {
                     MigrationEvent::Transitioned(DriverState::Uninitialized) => {
                         self.connecting_drivers.insert(node);
+                        self.driver_started_at.insert(node, now);
                     }
                     MigrationEvent::Reconnected => _ = self.driver_reconnected_at.insert(node, now),
                     _ => _ = self.connecting_drivers.remove(&node),
                 }
                 // A server fault can only fail a request by closing the connection.
-                let since = now - RECONNECTION_TIME_MAX;
+                let started_at = self.driver_started_at.get(&node).copied().unwrap_or_default();
+                let since = started_at.max(now - RECONNECTION_TIME_MAX);
                 let has_reconnected = self.driver_reconnected_at.get(&node) >= Some(&since);
                 let servers = self.members(self.kafka.ensemble).map(|(node, _)| node);
                 let servers: Vec<_> = servers.filter(|_| has_reconnected).collect();
