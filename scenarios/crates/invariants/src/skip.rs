@@ -31,10 +31,11 @@ pub enum SkipReason {
     RetentionBytes,
     OutOfSyncFollower,
     UnknownTransaction,
+    UnknownTimestamp,
 }
 
 impl SkipReason {
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 23] = [
         Self::DeletedTopic,
         Self::BeingRemoved,
         Self::LostData,
@@ -57,6 +58,7 @@ impl SkipReason {
         Self::RetentionBytes,
         Self::OutOfSyncFollower,
         Self::UnknownTransaction,
+        Self::UnknownTimestamp,
     ];
 
     /// Returns the name of the skip reason and a user-facing clause that explains it.
@@ -133,6 +135,10 @@ impl SkipReason {
             Self::UnknownTransaction => (
                 "unknown-transaction",
                 "the coordinator's state of the transaction had not been observed",
+            ),
+            Self::UnknownTimestamp => (
+                "unknown-timestamp",
+                "the test's own code may have given the records old timestamps",
             ),
         }
     }

@@ -694,7 +694,8 @@ declare_invariant! {
 #[derive(Default)]
 pub struct RetentionTime {
     /// For each partition, the end offset of each group of appended records, with the append time
-    /// and creation time of the group's first record. Retention is measured from the creation time.
+    /// and creation time of the group's first record. Retention is measured from the creation time,
+    /// which is zero unless a simulated producer sent the record.
     appended: Vec<VecDeque<(Offset, Instant, Instant)>>,
 }
 
@@ -746,12 +747,14 @@ impl Invariant for RetentionTime {
                 if partition.requested_log_start == Some(to) || follows_another_replica {
                     return;
                 }
+                let retention = kafka.retention(&partition.name.topic);
+                let may_be_older = cx.state.has_guests && newest == Some(Instant::ZERO);
                 let reasons = [
+                    (may_be_older && retention.is_some(), SkipReason::UnknownTimestamp),
                     (may_exceed_retention_bytes(at, to, kafka), SkipReason::RetentionBytes),
                     (!leads && !partition.isr.contains(&at.broker), SkipReason::OutOfSyncFollower),
                 ];
                 cx.mark_evaluated_if(reasons.iter().all(|(applies, _)| !applies));
-                let retention = kafka.retention(&partition.name.topic);
                 // A record's age is the broker's clock minus the producer's timestamp.
                 let clocks = || {
                     kafka
