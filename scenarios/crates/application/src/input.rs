@@ -5,7 +5,7 @@ use std::sync::Arc;
 use kafka_client::Samples;
 use kafka_wire::record_batch::BatchBuilder;
 use scenario::application::Application;
-use scenario::application_io::Sample;
+use scenario::application_io::{Dependency, Protocol, Sample, Server};
 use scenario::application_secrets::expand_variables;
 
 use crate::ids;
@@ -51,9 +51,31 @@ pub fn check_samples(application: &Application) -> Result<(), String> {
     InputSource::new(application, &mut Registry::default()).map(drop)
 }
 
+/// An id from the embedded registry would select an unrelated schema in the user's own.
+fn check_schema_ids(application: &Application) -> Result<(), &'static str> {
+    let entries = application.dependencies.iter().flat_map(|entry| expand_variables(entry));
+    let has_own_registry = entries.flat_map(|entry| entry.parse()).any(|dependency| {
+        matches!(
+            dependency,
+            Dependency { protocol: Protocol::Registry, server: Server::Real(_), .. }
+        )
+    });
+    if !has_own_registry || application.is_unframed {
+        Ok(())
+    } else if application.key_schema.is_some() {
+        Err("`key-schema` requires the embedded registry. Remove the registry:// dependency, or \
+             write the encoded `key` with {hex:…}")
+    } else if application.schema.is_some() && application.schema_id.is_none() {
+        Err("`schema-id` is missing. Set it to the id that `schema` has in your registry")
+    } else {
+        Ok(())
+    }
+}
+
 impl InputSource {
     /// Loads and registers the schemas, and verifies that each sample can be encoded.
     pub(crate) fn new(application: &Application, registry: &mut Registry) -> Result<Self, String> {
+        check_schema_ids(application)?;
         let mut load = |file: &Option<String>, part: &str, id: Option<u32>| {
             let Some(file) = file else { return Ok::<_, String>(None) };
             let schema = Schema::load(file).map_err(|error| error.to_string())?;

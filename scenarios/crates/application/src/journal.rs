@@ -227,7 +227,7 @@ impl Journal {
         }
         let is_due = |(fault, count): &mut (CallFault, u64)| {
             *count += u64::from(fault.call == name);
-            *count >= fault.nth.max(1)
+            *count >= fault.nth
         };
         if let Some((fault, _)) = self.pending_fault.take_if(is_due) {
             action = Some(fault.action);

@@ -426,6 +426,8 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
         }
     }
     fields.check_range("keys", application.keys, limits::INPUT_RECORDS);
+    let nth = application.call_fault.as_ref().map(|fault| fault.nth);
+    fields.check_range("nth", nth, limits::POSITIVE);
     check_syntax(application, fields);
     let http_input = ("http-input", application.http_input.is_some());
     let real_clock = ("clock", application.has_real_clock);
@@ -466,7 +468,8 @@ fn check_syntax(application: &Application, fields: &TableReader<'_>) {
 
 fn read_call_fault(fields: &mut TableReader<'_>) -> Option<CallFault> {
     let call = fields.required_text("call", "The name of the call, such as `postgres: COMMIT`");
-    let nth = fields.number("nth", "Which of these calls is affected (default: 1)", 0..=u64::MAX);
+    let nth =
+        fields.number("nth", "Which of these calls is affected (default: 1)", limits::POSITIVE);
     fields.require("do", "add the fault, such as `do = \"kill-after\"`");
     let action = fields.word("do", "The fault", &CALL_ACTIONS);
     Some(CallFault { call: call?.value, nth: nth.unwrap_or(1), action: action? })

@@ -136,3 +136,31 @@ fn the_env_option_overrides_the_shell_for_the_application_and_its_reset() {
     let args = [&options[..], &["--", "sh", "-c", "echo uses $DB"]].concat();
     assert_has(&run_in(directory.path(), &args, &[("DB", "real")]).out, &["uses scratch"]);
 }
+
+#[test]
+fn options_that_cannot_work_are_invalid_input() {
+    let registry = "dependencies = ['registry://localhost']";
+    for (options, expected) in [
+        (format!("{registry}\nschema = 'a.avsc'"), "`schema-id` is missing"),
+        (format!("{registry}\nkey-schema = 'a.avsc'"), "requires the embedded registry"),
+        ("call-fault = { call = 'a: b', nth = 0, do = 'fail' }".to_owned(), "at least 1"),
+    ] {
+        let (directory, file) = scenario(&format!("[application]\ninput = 'i'\n{options}"));
+        let rejected = run_in(directory.path(), &["test", &file, "--", "true"], &[]);
+        assert_eq!(rejected.code, Some(3));
+        assert_has(&rejected.err, &[expected]);
+    }
+}
+
+#[test]
+fn the_key_and_headers_of_an_options_file_apply_to_its_samples() {
+    let (directory, file) = scenario(
+        "[application]\ninput = 'i'\nkey = 'shared'\nheaders = ['a=b']\n\
+         samples = ['first', { key = 'own', value = 'second' }]",
+    );
+    run_in(directory.path(), &["test", &file, "--save", "saved.toml", "--", "true"], &[]);
+    let saved = std::fs::read_to_string(directory.path().join("saved.toml"));
+    let saved = saved.expect("the file was written");
+    let counts = ["\"shared\"", "\"own\"", "a=b"].map(|text| saved.matches(text).count());
+    assert_eq!(counts, [1, 1, 2], "{saved}");
+}
