@@ -22,6 +22,8 @@ struct Traced {
     has_others: bool,
     /// An id that occurs in the results of other inputs, because a sample contains it literally.
     constant: Option<String>,
+    /// The highest number of times that the fields of one result contain the same id.
+    mentions_max: usize,
 }
 
 /// Results that are only compared as a whole.
@@ -82,6 +84,17 @@ fn by_input<'a>(items: &[&'a ResultItem]) -> BTreeMap<&'a String, Vec<&'a Result
     groups
 }
 
+/// Counts the occurrences of each id in the fields of a result that are not ignored.
+fn mentions<'a>(item: &'a ResultItem, compared: &Projection) -> BTreeMap<&'a str, usize> {
+    let mut counts = BTreeMap::from_iter(item.ids.iter().map(|id| (id.as_str(), 0)));
+    for (_, value) in item.fields.iter().filter(|(name, _)| !compared.ignores(name)) {
+        for number in value.split(|letter: char| !letter.is_ascii_digit()) {
+            counts.entry(number.trim_start_matches('0')).and_modify(|count| *count += 1);
+        }
+    }
+    counts
+}
+
 fn total(counts: &Multiset) -> usize {
     counts.values().sum()
 }
@@ -121,7 +134,7 @@ impl Traced {
             return None;
         }
         let pairs = || first.iter().zip(second.values());
-        let mut compared = Projection::default();
+        let mut compared = Projection::empty(&runs[0][0].sink, application);
         if batches(runs[0]) + batches(runs[1]) == 0 {
             compared = Projection::learn(
                 &Vec::from_iter(pairs().map(|((_, a), b)| [&a[..], b])),
@@ -131,7 +144,22 @@ impl Traced {
         let by_input = pairs().map(|((id, a), b)| {
             ((*id).clone(), compared.apply(if a.len() <= b.len() { a } else { b }))
         });
-        Some(Self { by_input: by_input.collect(), compared, has_others, constant })
+        let counts =
+            runs.iter().copied().flatten().flat_map(|item| mentions(item, &compared).into_values());
+        let mentions_max = counts.max().unwrap_or(0).max(1);
+        Some(Self { by_input: by_input.collect(), compared, has_others, constant, mentions_max })
+    }
+
+    /// The inputs that some batch contains more than once.
+    fn repeated_in_batches<'a>(&self, items: &[&'a ResultItem]) -> BTreeSet<&'a str> {
+        let mut repeated = BTreeSet::new();
+        for item in items {
+            // The only input of a batch may also be named as its first and its last.
+            let limit = self.mentions_max + if item.ids.len() > 1 { 1 } else { self.mentions_max };
+            let counts = mentions(item, &self.compared).into_iter();
+            repeated.extend(counts.filter(|(_, count)| *count >= limit).map(|(id, _)| id));
+        }
+        repeated
     }
 
     fn compare(&self, sink: &Sink, items: &[&ResultItem], differences: &mut Differences) {
@@ -141,6 +169,7 @@ impl Traced {
             differences.strays.push(description);
         }
         let found = by_input(items);
+        let repeated = self.repeated_in_batches(items);
         for (id, expected) in &self.by_input {
             if self.constant.as_ref() == Some(id) {
                 continue;
@@ -172,7 +201,7 @@ impl Traced {
                     description,
                     may_be_duplicate: true,
                 });
-            } else if items.len() > total(expected) {
+            } else if items.len() > total(expected) || repeated.contains(id.as_str()) {
                 differences.duplicated.entry(sink.clone()).or_default().push(id.clone());
             }
         }
@@ -518,6 +547,69 @@ mod tests {
         assert_eq!(learn(&inputs, &inputs).compare(&merged).changed.len(), 2);
     }
 
+    /// Compares `faulted` with a baseline in which both runs produce `normal`. Both return the row
+    /// for a position in the input, counted from 1, with `{id}` as a placeholder.
+    fn compare_rows(
+        sample: &str,
+        normal: fn(u64) -> String,
+        faulted: fn(u64) -> String,
+    ) -> Differences {
+        let names = Vec::from_iter((0..INPUTS).map(|n| (ids::FIRST + n).to_string()));
+        let items = |row: fn(u64) -> String| {
+            let lines = (1..).zip(&names).map(|(n, id)| row(n).replace("{id}", id));
+            Vec::from_iter(lines.map(|line| ResultItem::of_line(Sink::Rows(0), &line, u64::MAX)))
+        };
+        let application = Application { samples: vec![sample.into()], ..Application::new("") };
+        let baseline = Baseline::learn(&application, &names, [&items(normal); 2], || Err(()));
+        baseline.expect("no third run is needed").compare(&items(faulted))
+    }
+
+    #[test]
+    fn only_a_serial_key_may_have_gaps() {
+        let key = compare_rows("", |n| format!("{n}|{{id}}"), |n| format!("{}|{{id}}", n + n / 60));
+        assert_eq!(key.changed.len(), 0);
+        let sum = compare_rows("", |n| format!("{{id}}|{n}"), |n| format!("{{id}}|{}", n + n / 60));
+        assert_eq!(sum.changed.len(), 1);
+    }
+
+    #[test]
+    fn a_time_is_compared_only_if_a_sample_contains_it() {
+        for (sample, changes) in [("due at 12:30", 1), ("no time", 0)] {
+            let found =
+                compare_rows(sample, |_| "{id}|12:30".into(), |n| format!("{{id}}|12:3{}", n / 60));
+            assert_eq!(found.changed.len(), changes);
+        }
+    }
+
+    #[test]
+    fn a_constant_that_equals_an_id_hides_no_loss() {
+        let found = compare_rows(
+            "7100001",
+            |_| "{id}|7100001".into(),
+            |n| if n == 30 { "" } else { "{id}|7100001" }.into(),
+        );
+        assert_eq!(found.missing[&Sink::Rows(0)], ["7100030"]);
+    }
+
+    #[test]
+    fn events_that_share_a_key_are_not_reduced_to_the_last_one() {
+        let names = Vec::from_iter((0..INPUTS).map(|n| (ids::FIRST + n).to_string()));
+        let events = Vec::from_iter((0..2 * INPUTS).map(|n| {
+            ResultItem {
+                sink: Sink::Topic("events".to_owned()),
+                partition: 0,
+                ids: Vec::new(),
+                fields: [("key", n / 2), ("value", n % 2)]
+                    .map(|(name, number)| (name.to_owned(), number.to_string()))
+                    .into(),
+            }
+        }));
+        let with_loss = || Ok::<_, ()>(events[14..].to_vec());
+        let baseline = Baseline::learn(&Application::new(""), &names, [&events; 2], with_loss);
+        let changed = baseline.expect("no run fails").compare(&events[1..]).changed;
+        assert!(matches!(changed[..], [Change { may_be_duplicate: false, .. }]));
+    }
+
     proptest! {
         #[test]
         fn losses_and_duplicates_are_told_apart_from_noise(
@@ -544,9 +636,7 @@ mod tests {
             };
             prop_assert_eq!(compare(victim, victim), (false, false));
             prop_assert_eq!(compare(victim, victim + 1), (true, false));
-            if shape != SHAPES - 1 {
-                prop_assert_eq!(compare(victim + 1, victim), (false, true));
-            }
+            prop_assert_eq!(compare(victim + 1, victim), (false, true));
         }
     }
 }

@@ -134,7 +134,8 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
         coverage::describe(setup, &observation.results, ending.expected, &mut verdict.report);
     }
     let OutputVerdict { violations, inconclusive, report } = &mut verdict;
-    for text in violations.iter_mut().map(|(_, message)| message).chain(&mut *inconclusive) {
+    let messages = violations.iter_mut().map(|(_, message)| message);
+    for text in messages.chain(&mut *inconclusive).chain(&mut report.reason) {
         *text = setup.secrets.mask(std::mem::take(text));
     }
     if let Some(obstacle) = coverage::obstacle(journal) {
@@ -315,7 +316,9 @@ impl ResultChecker<'_> {
             let own = Results::of(own);
             let mut duplicated = differences.duplicated.get(sink).cloned().unwrap_or_default();
             if baseline.is_traced(sink) && application.has_one_result_per_input {
-                duplicated = own.counts.keys().filter(|id| own.count(id) > 1).cloned().collect();
+                duplicated.extend(own.counts.keys().filter(|id| own.count(id) > 1).cloned());
+                duplicated.sort();
+                duplicated.dedup();
             }
             if !journal.idempotent_sinks.contains(sink) || !baseline.compares_exactly(sink, "path")
             {
@@ -466,7 +469,7 @@ impl ResultChecker<'_> {
                 "check for a fallback value, a skipped update or lost state. If faults may \
                  change this field, exclude it with --ignore FIELD",
             );
-            let reason = Reason { text: self.setup.secrets.mask(description.clone()), mitigation };
+            let reason = Reason { text: description.clone(), mitigation };
             return self.fail_records(
                 &CHANGED,
                 ids,
@@ -600,7 +603,9 @@ impl ResultChecker<'_> {
         } else if sink.is_none()
             && !self.application.has_one_result_per_input
             && journal.processes.iter().all(|own| own.got_sigterm && own.left_group_at.is_none())
-            && journal.fetched_until.get(&next.partition) > Some(&next.offset)
+            && waiting
+                .iter()
+                .all(|own| journal.fetched_until.get(&own.partition) > Some(&own.offset))
         {
             return self.output_verdict.inconclusive.push(format!(
                 "{what} and were not committed, even without faults. Either the application is \
