@@ -57,6 +57,9 @@ pub struct ApplicationReport {
     pub client: ClientProfile,
     /// The last lines of the application's output.
     pub output: Vec<OutputLine>,
+    /// The time of the fault, if the output from then on is more relevant than the last lines.
+    #[serde(skip)]
+    pub excerpt_from: Option<Duration>,
 }
 
 /// One call to a dependency, or one change to a file.
@@ -189,12 +192,14 @@ impl ApplicationReport {
         facts
     }
 
-    /// Formats the labelled fields, followed by the last `shown` lines of output.
+    /// Formats the labelled fields, followed by `shown` lines of output.
     pub fn render(&self, shown: usize, style: &Style) -> String {
         let mut text: String =
             self.facts().iter().map(|(label, text)| labelled(label, text, style)).collect();
-        let last = &self.output[self.output.len().saturating_sub(shown)..];
-        for (index, line) in last.iter().enumerate() {
+        let from = self.excerpt_from.unwrap_or(Duration::MAX);
+        let first = self.output.partition_point(|line| line.at < from);
+        let first = first.min(self.output.len().saturating_sub(shown));
+        for (index, line) in self.output[first..].iter().take(shown).enumerate() {
             let start: String = line.text.chars().take(240).collect();
             text += &labelled(if index == 0 { "output" } else { "" }, &format!("| {start}"), style);
         }

@@ -523,7 +523,10 @@ impl ApplicationRun {
                 return Some(format!("a transaction in {partition} never completed"));
             }
             if Offset(read.batches.iter().map(|batch| i64::from(batch.records)).sum()) != read.end {
-                return Some(format!("retention or compaction removed records from {partition}"));
+                return Some(format!(
+                    "retention or compaction removed records from {partition}. If the application \
+                     sets their timestamps, note that the simulated date is 1 January 2024"
+                ));
             }
         }
         None
@@ -643,6 +646,14 @@ impl ApplicationRun {
             (&self.site.application.call_fault, &output_verdict.report.call_fault)
         {
             output_verdict.inconclusive.push(format!("the call was never made: {fault}"));
+        }
+        // A stall or a crash loop is explained by the last lines instead.
+        if let Some((invariant, _)) = output_verdict.violations.first()
+            && invariant.name != verdict::RECOVERS.name
+        {
+            let call_at = self.site.journal.borrow().injected.as_ref().map(|fault| fault.at);
+            let call_at = call_at.map(|at| report::time::duration(at.as_micros()));
+            output_verdict.report.excerpt_from = call_at.or(log.steps.first().map(|step| step.at));
         }
         for (invariant, message) in output_verdict.violations {
             let message = Message::Verbatim(message);
