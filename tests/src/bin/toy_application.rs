@@ -1,10 +1,11 @@
 //! A minimal application for testing `[application]`, written without a client library. It copies
-//! records from `orders-0` to `invoices-0` on a single broker. The argument selects a deliberate
-//! bug, or another kind of result.
+//! records from `orders-0` to `invoices-0` on a single broker. The first argument selects a
+//! deliberate bug, or another kind of result. Further arguments modify that behaviour.
 
 use std::io::{self, Read, Write};
 use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, TcpStream};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
 use kafka_wire::id::Offset;
@@ -14,6 +15,10 @@ use kafka_wire::messages::offset_commit_request::{
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::{self, Record};
 use kafka_wire::{ApiRequest, messages as m};
+
+fn has_argument(name: &str) -> bool {
+    std::env::args().any(|argument| argument == name)
+}
 
 struct Client(TcpStream);
 
@@ -74,7 +79,7 @@ impl Client {
         let topic = m::TopicName(topic.to_owned().into());
         let data = PartitionProduceData { topic, records, ..Default::default() };
         let request = ProduceRequest {
-            acks: if std::env::args().any(|argument| argument == "acks-1") { 1 } else { -1 },
+            acks: if has_argument("acks-1") { 1 } else { -1 },
             timeout_ms: 30_000,
             partitions: [data].into(),
             ..Default::default()
@@ -122,10 +127,58 @@ fn charge(record: &Record) -> io::Result<bool> {
     let request = match text(&record.value).as_str() {
         "put" => format!("PUT /charges/{id}"),
         "put-new" => format!("PUT /charges/{id}?process={}", std::process::id()),
+        "hook" => format!("POST /{}/{id}", std::env::var("HOOK_TOKEN").unwrap_or_default()),
         _ => format!("POST /charges/{id}"),
-    } + " HTTP/1.0\r\n\r\n";
-    stream.write_all(request.as_bytes())?;
+    };
+    let mut headers = String::new();
+    if has_argument("numbers-keys") {
+        static CALLS: AtomicU64 = AtomicU64::new(0);
+        headers = format!("Idempotency-Key: {}\r\n", CALLS.fetch_add(1, Ordering::Relaxed));
+    }
+    stream.write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n").as_bytes())?;
     Ok(io::read_to_string(stream)?.contains(" 200 "))
+}
+
+/// Sends a request, and returns the response, which must arrive in one piece.
+fn exchange(stream: &mut TcpStream, request: &[u8]) -> io::Result<String> {
+    stream.write_all(request)?;
+    let mut response = [0; 256];
+    match stream.read(&mut response)? {
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        length => Ok(String::from_utf8_lossy(&response[..length]).into_owned()),
+    }
+}
+
+/// Stores a record in a cache that has a text protocol.
+fn cache(record: &Record) -> io::Result<()> {
+    let request = format!("SET {}\n", text(&record.key));
+    let result = exchange(&mut TcpStream::connect("cache:6379")?, request.as_bytes());
+    if has_argument("careless") { Ok(()) } else { result.map(drop) }
+}
+
+/// Stores a record by calling a PostgreSQL function.
+fn book(record: &Record) -> io::Result<()> {
+    let mut stream = TcpStream::connect("db:5432")?;
+    exchange(&mut stream, b"\0\0\0\x09\0\x03\0\0\0")?;
+    let sql = format!("select book({})\0", text(&record.key));
+    let query = [&b"Q"[..], &(4 + sql.len() as u32).to_be_bytes(), sql.as_bytes()].concat();
+    let response = exchange(&mut stream, &query)?;
+    let is_ignored = has_argument("careless") && response.contains("40P01");
+    if response.starts_with('E') && !is_ignored { Err(io::Error::other(response)) } else { Ok(()) }
+}
+
+/// Requests the schema of a value in Schema Registry framing.
+fn fetch_schema(record: &Record) -> io::Result<()> {
+    let id = record.value.as_ref().map_or(0, |value| value[4]);
+    let request = format!("GET /schemas/ids/{id} HTTP/1.0\r\n\r\n");
+    let response = exchange(&mut TcpStream::connect("registry:8081")?, request.as_bytes())?;
+    if response.contains(" 200 ") { Ok(()) } else { Err(io::Error::other(response)) }
+}
+
+/// Adds a line by truncating and rewriting the whole file.
+fn rewrite(record: &Record) -> io::Result<()> {
+    let old = std::fs::read_to_string("toy-ledger").unwrap_or_default();
+    std::fs::write("toy-ledger", format!("{old}{}\n", text(&record.key)))
 }
 
 /// Appends a line to a file in the working directory.
@@ -136,12 +189,20 @@ fn append(record: &Record) -> io::Result<()> {
 
 /// Produces the first line of each request to port 8080.
 fn serve(client: &mut Client, responds_first: bool) -> io::Result<()> {
+    let mut accepted = 0;
+    let mut is_broken = false;
     for stream in TcpListener::bind("0.0.0.0:8080")?.incoming() {
         let mut stream = stream?;
-        let line = BufReader::new(&stream).lines().next().transpose()?;
+        let mut line = BufReader::new(&stream).lines().next().transpose()?;
+        if has_argument("marks-early-requests") {
+            line = line.map(|line| format!("{line} early={}", accepted < 12));
+        }
         let records = [Record { timestamp: 0, key: None, value: line.map(Into::into) }];
-        let status = if responds_first || client.produce(&records)? { 204 } else { 503 };
-        if std::env::args().any(|argument| argument == "serves-and-stores") {
+        let is_accepted = !is_broken && (responds_first || client.produce(&records)?);
+        accepted += u64::from(is_accepted);
+        is_broken = !is_accepted && has_argument("hangs");
+        let status = if is_accepted { 204 } else { 503 };
+        if has_argument("serves-and-stores") {
             append(&Record { key: records[0].value.clone(), ..records[0].clone() })?;
         }
         stream.write_all(format!("HTTP/1.0 {status} -\r\n\r\n").as_bytes())?;
@@ -152,24 +213,60 @@ fn serve(client: &mut Client, responds_first: bool) -> io::Result<()> {
     Ok(())
 }
 
+fn hang() -> ! {
+    loop {
+        std::thread::park();
+    }
+}
+
 fn main() -> io::Result<()> {
     let mode = std::env::args().nth(1).unwrap_or_default();
     let address = std::env::var("KAFKA_BOOTSTRAP_SERVERS").map_err(io::Error::other)?;
-    let mut client = Client(TcpStream::connect(address)?);
+    let mut client = Client(TcpStream::connect(&address)?);
     if mode.starts_with("serves") {
         return serve(&mut client, mode == "serves-early");
     }
     if mode == "old-client" {
         client.call(m::OffsetFetchRequest::default(), 0)?;
     }
+    if mode == "sends-once" {
+        let record = Record { timestamp: 0, key: Some("1".into()), value: None };
+        client.produce(&[record])?;
+        hang();
+    }
+    if has_argument("probes") {
+        let _ = Client(TcpStream::connect(&address)?).call(m::OffsetFetchRequest::default(), 0);
+    }
     let mut position = client.committed_offset()?;
     let mut count = if mode == "counts" { position.0 } else { 0 };
     loop {
         let mut records = client.fetch(&mut position)?;
+        if has_argument("logs") {
+            records.iter().try_for_each(append)?;
+        }
+        if has_argument("reports-metrics") {
+            records.iter().for_each(|record| _ = charge(record));
+        }
+        if has_argument("filters") {
+            records.retain(|record| !text(&record.key).ends_with(['3', '7']));
+        }
         match mode.as_str() {
             _ if records.is_empty() => continue,
+            "caches" => records.drain(..).try_for_each(|record| cache(&record))?,
+            "books" => records.drain(..).try_for_each(|record| book(&record))?,
+            "rewrites" => records.drain(..).try_for_each(|record| rewrite(&record))?,
+            "fetches-schemas" => records.iter().try_for_each(fetch_schema)?,
+            "backdates" => records.iter_mut().for_each(|record| record.timestamp = 1),
+            "skips-late-input" if position.0 > 14 => continue,
+            "stops-at-late-input" if position.0 > 14 => hang(),
+            // The last record of a batch is retried, but any other is not.
+            "checks-last-charge" => {
+                let paid = records.drain(..).try_fold(true, |_, record| charge(&record))?;
+                if !paid {
+                    return Err(io::Error::other("a payment failed"));
+                }
+            }
             "commits-first" => client.commit(position)?,
-            "filters" => records.retain(|record| !text(&record.key).ends_with(['3', '7'])),
             "ships-carelessly" => {
                 client.produce_batch("shipments", record_batch::build_batch(&records))?;
             }
@@ -245,7 +342,12 @@ fn main() -> io::Result<()> {
         }
         if !records.is_empty() && !client.produce(&records)? {
             match mode.as_str() {
+                _ if has_argument("hangs") => hang(),
                 "ignores-errors" => {}
+                "ignores-minor-errors" if text(&records[0].value) == "minor" => {}
+                "dead-letters" => {
+                    client.produce_batch("shipments", record_batch::build_batch(&records))?;
+                }
                 "gives-up" => return Ok(()),
                 _ => return Err(io::Error::other("the broker rejected an invoice")),
             }

@@ -4,9 +4,14 @@
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
-use std::io::{BufRead, BufReader, ErrorKind, Write};
+mod causes;
+mod dependencies;
+mod exemptions;
+
+use std::io::ErrorKind;
 use std::net::TcpListener;
 
+use explore::search::SearchOptions;
 use explore::shrink;
 use rehearsal::build::*;
 use rehearsal::results::{PointOutcome, Search};
@@ -20,8 +25,9 @@ fn toy(mode: &str) -> Application {
     program(mode).input("orders").output("invoices")
 }
 
-fn program(mode: &str) -> Application {
-    application("toy").command([TOY, mode]).records(20).recovers_within(secs(70))
+fn program(arguments: &str) -> Application {
+    let command = [TOY].into_iter().chain(arguments.split(' '));
+    application("toy").command(command).records(20).recovers_within(secs(70))
 }
 
 fn payments(mode: &str) -> Application {
@@ -43,6 +49,11 @@ fn sink(rest: &str) -> Application {
 }
 
 fn scenario(application: Application) -> Builder {
+    let scenario = Scenario::builder("toy").duration(secs(100));
+    scenario.cluster(single_broker(topic("invoices"))).application(application)
+}
+
+fn single_broker(output: Topic) -> Cluster {
     let mut cluster = cluster()
         .controllers(1)
         .brokers(1)
@@ -50,13 +61,13 @@ fn scenario(application: Application) -> Builder {
         .kafka_config("transaction.state.log.min.isr", 1)
         .topic(topic("orders"))
         .topic(topic("shipments"))
-        .topic(topic("invoices"));
+        .topic(output);
     for topic in ["offsets.topic", "transaction.state.log"] {
         cluster = cluster
             .kafka_config(&format!("{topic}.num.partitions"), 1)
             .kafka_config(&format!("{topic}.replication.factor"), 1);
     }
-    Scenario::builder("toy").duration(secs(100)).cluster(cluster).application(application)
+    cluster
 }
 
 fn run(scenario: &Builder) -> Run {
@@ -68,6 +79,28 @@ fn search(application: Application) -> Search {
         .build()
         .and_then(|scenario| scenario.search())
         .expect("the scenario is valid")
+}
+
+fn search_with(application: Application, options: &SearchOptions<'_>) -> Search {
+    let built = scenario(application).try_into().expect("the scenario is valid");
+    explore::search::search(&built, &scenario::TargetCluster::FromScenario, options)
+        .expect("the scenario defines its own cluster")
+}
+
+fn fifth_call(call: &str, action: CallAction) -> CallFault {
+    CallFault { call: call.to_owned(), nth: 5, action }
+}
+
+fn rejected_produce(nth: u64) -> Step {
+    return_error(request(Api::Produce).from("toy-1").nth(nth), "KAFKA_STORAGE_ERROR")
+}
+
+/// Asserts the verdict, and that the problems or the application's report contain `text`.
+#[track_caller]
+fn assert_reports(run: &Run, verdict: Verdict, text: &str) {
+    let facts = run.application.as_ref().expect("the run has an application").facts();
+    let report = format!("{}\n{facts:#?}", problems(run));
+    assert!(run.verdict == verdict && report.contains(text), "{:?}: {report}", run.verdict);
 }
 
 #[test]
@@ -116,33 +149,9 @@ fn a_hard_coded_cluster_on_loopback_receives_no_connection() {
 }
 
 #[test]
-fn a_real_server_receives_a_call_whose_response_is_lost() {
-    let server = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let dependency =
-        format!("http://payments={}", server.local_addr().expect("the socket is bound"));
-    let (sender, requests) = std::sync::mpsc::channel();
-    std::thread::spawn(move || {
-        for mut stream in server.incoming().flatten() {
-            let _ = sender.send(BufReader::new(&stream).lines().next().and_then(Result::ok));
-            let _ = stream.write_all(b"HTTP/1.0 200 OK\r\n\r\n");
-        }
-    });
-    // Each of the two baseline runs makes the call once more.
-    for (action, calls) in [(CallAction::Fail, 3), (CallAction::LoseResponse, 4)] {
-        let fault = CallFault { call: "payments: POST /charges/#".to_owned(), nth: 5, action };
-        let run = run(&scenario(payments("charges").dependencies([&dependency]).call_fault(fault)));
-        assert_eq!(problems(&run), "");
-        assert!(!run.is_reproducible());
-        let received = requests.try_iter().flatten().filter(|line| line.contains("7100005"));
-        assert_eq!(received.count(), calls);
-    }
-}
-
-#[test]
 fn a_put_can_be_repeated_only_for_the_same_resource() {
     for (sample, verdict) in [("put", Verdict::Pass), ("put-new", Verdict::Fail)] {
-        let call = "payments: PUT /charges/#".to_owned();
-        let fault = CallFault { call, nth: 5, action: CallAction::KillAfter };
+        let fault = fifth_call("payments: PUT /charges/#", CallAction::KillAfter);
         let application = payments("charges").samples([sample]).guarantee(Guarantee::ExactlyOnce);
         assert_eq!(run(&scenario(application.call_fault(fault))).verdict, verdict);
     }
@@ -186,6 +195,39 @@ fn each_bug_is_diagnosed_and_reproduced_by_the_saved_scenario() {
         assert!(found.contains(reason), "{found}");
         assert_eq!(run_source(&scenario, "saved", 1).fingerprint, run.fingerprint, "{scenario}");
     }
+}
+
+#[test]
+#[ignore = "full suite"]
+fn calls_also_fail_in_the_middle_of_a_batch() {
+    let found = search(payments("checks-last-charge").rate(2));
+    assert_reports(&found.run, Verdict::Fail, "result-lost");
+    assert!(found.point.is_some_and(|title| title.starts_with("during a backlog")));
+}
+
+#[test]
+#[ignore = "full suite"]
+fn the_produce_request_of_each_sample_is_rejected() {
+    // The faults that reject several requests would find the bug by chance.
+    let skip = ["unavailable".to_owned(), "some batches".to_owned()];
+    let mut samples = ["minor", "a", "b"];
+    for _ in 0..samples.len() {
+        samples.rotate_left(1);
+        let options = SearchOptions { skip: &skip, ..SearchOptions::default() };
+        let found = search_with(toy("ignores-minor-errors").samples(samples).rate(2), &options);
+        assert_reports(&found.run, Verdict::Fail, "result-lost");
+    }
+}
+
+#[test]
+fn skipped_points_do_not_count_towards_the_limit() {
+    let skip = ["unavailable".to_owned()];
+    let options = SearchOptions { skip: &skip, points_max: Some(1), ..SearchOptions::default() };
+    let found = search_with(toy(""), &options);
+    let outcomes = Vec::from_iter(found.points.iter().map(|point| point.outcome));
+    use PointOutcome::{NotTried, Passed, Skipped};
+    assert_eq!(outcomes[..4], [Skipped, Skipped, Passed, NotTried]);
+    assert_eq!(found.verdict, Verdict::Inconclusive);
 }
 
 #[test]

@@ -1,0 +1,56 @@
+//! Tests failures that resemble another kind of failure, whose advice would be wrong.
+
+use super::*;
+
+#[test]
+fn a_reused_idempotency_key_is_named() {
+    let fault = fifth_call("payments: POST /charges/#", CallAction::KillBefore);
+    let run = run(&scenario(payments("charges numbers-keys").call_fault(fault)));
+    assert_reports(&run, Verdict::Fail, "the idempotency key of another call");
+}
+
+#[test]
+fn a_truncated_file_is_not_an_early_commit() {
+    let fault = fifth_call("file: write toy-ledger", CallAction::KillBefore);
+    let run = run(&scenario(ledger("rewrites").call_fault(fault)));
+    assert_reports(&run, Verdict::Fail, "renaming a complete copy");
+}
+
+#[test]
+fn a_stalled_aggregation_is_not_a_wrong_total() {
+    let run = run(&scenario(toy("counts hangs")).step(rejected_produce(5)));
+    assert_eq!(run.violations[0].invariant, "application-recovers");
+}
+
+#[test]
+fn a_rejected_api_version_is_the_first_thing_to_fix() {
+    let run = run(&scenario(toy("ignores-errors probes")).step(rejected_produce(5)));
+    let mitigation = run.application.and_then(|report| report.mitigation).unwrap_or_default();
+    assert!(mitigation.contains("rejected OffsetFetch v0"), "{mitigation}");
+}
+
+#[test]
+fn a_service_that_breaks_at_its_first_request_is_not_misconfigured() {
+    let run = run(&scenario(endpoint("serves hangs")).step(rejected_produce(1)));
+    assert_reports(&run, Verdict::Fail, "accepted no further request");
+}
+
+#[test]
+fn a_loss_in_an_undeclared_output_topic_is_a_lost_result() {
+    let application = program("acks-1").input("orders");
+    let outage = power_loss("kafka-1").request(request(Api::Produce).from("toy-1").nth(9));
+    let unflushed = topic("invoices").config("flush.messages", 1_000);
+    let cluster = single_broker(unflushed).kafka_config("log.flush.interval.messages", 1);
+    let run = run(&scenario(application).cluster(cluster).step(outage.lasting(secs(2))));
+    assert_reports(&run, Verdict::Fail, "acks=1");
+    assert_eq!(run.violations.len(), 1, "{}", problems(&run));
+}
+
+#[test]
+fn the_output_after_the_fault_is_shown() {
+    let script = format!("'{TOY}' charges; seq 1001 1010; exit 1");
+    let application = payments("").command(["sh", "-c", &script]).guarantee(Guarantee::ExactlyOnce);
+    let fault = fifth_call("payments: POST /charges/#", CallAction::LoseResponse);
+    let text = search(application.call_fault(fault)).render(false, &Default::default());
+    assert!(text.contains("| Error: ") && !text.contains("| 1010"), "{text}");
+}
