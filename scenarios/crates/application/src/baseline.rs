@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use report::style::{first_names, pluralize};
 use scenario::application::Application;
 
+use crate::batches::{ListFields, is_batch};
 use crate::projection::{Multiset, Projection, field_names, is_time};
 use crate::results::{Fields, ResultItem, Sink, describe};
 
@@ -22,8 +23,7 @@ struct Traced {
     has_others: bool,
     /// An id that occurs in the results of other inputs, because a sample contains it literally.
     constant: Option<String>,
-    /// The highest number of times that the fields of one result contain the same id.
-    mentions_max: usize,
+    lists: ListFields,
 }
 
 /// Results that are only compared as a whole.
@@ -84,17 +84,6 @@ fn by_input<'a>(items: &[&'a ResultItem]) -> BTreeMap<&'a String, Vec<&'a Result
     groups
 }
 
-/// Counts the occurrences of each id in the fields of a result that are not ignored.
-fn mentions<'a>(item: &'a ResultItem, compared: &Projection) -> BTreeMap<&'a str, usize> {
-    let mut counts = BTreeMap::from_iter(item.ids.iter().map(|id| (id.as_str(), 0)));
-    for (_, value) in item.fields.iter().filter(|(name, _)| !compared.ignores(name)) {
-        for number in value.split(|letter: char| !letter.is_ascii_digit()) {
-            counts.entry(number.trim_start_matches('0')).and_modify(|count| *count += 1);
-        }
-    }
-    counts
-}
-
 fn total(counts: &Multiset) -> usize {
     counts.values().sum()
 }
@@ -134,7 +123,7 @@ impl Traced {
             return None;
         }
         let pairs = || first.iter().zip(second.values());
-        let mut compared = Projection::empty(&runs[0][0].sink, application);
+        let mut compared = Projection::default();
         if batches(runs[0]) + batches(runs[1]) == 0 {
             compared = Projection::learn(
                 &Vec::from_iter(pairs().map(|((_, a), b)| [&a[..], b])),
@@ -144,22 +133,8 @@ impl Traced {
         let by_input = pairs().map(|((id, a), b)| {
             ((*id).clone(), compared.apply(if a.len() <= b.len() { a } else { b }))
         });
-        let counts =
-            runs.iter().copied().flatten().flat_map(|item| mentions(item, &compared).into_values());
-        let mentions_max = counts.max().unwrap_or(0).max(1);
-        Some(Self { by_input: by_input.collect(), compared, has_others, constant, mentions_max })
-    }
-
-    /// The inputs that some batch contains more than once.
-    fn repeated_in_batches<'a>(&self, items: &[&'a ResultItem]) -> BTreeSet<&'a str> {
-        let mut repeated = BTreeSet::new();
-        for item in items {
-            // The only input of a batch may also be named as its first and its last.
-            let limit = self.mentions_max + if item.ids.len() > 1 { 1 } else { self.mentions_max };
-            let counts = mentions(item, &self.compared).into_iter();
-            repeated.extend(counts.filter(|(_, count)| *count >= limit).map(|(id, _)| id));
-        }
-        repeated
+        let lists = ListFields::learn(runs.into_iter().flatten().copied());
+        Some(Self { by_input: by_input.collect(), compared, has_others, constant, lists })
     }
 
     fn compare(&self, sink: &Sink, items: &[&ResultItem], differences: &mut Differences) {
@@ -169,17 +144,18 @@ impl Traced {
             differences.strays.push(description);
         }
         let found = by_input(items);
-        let repeated = self.repeated_in_batches(items);
+        let repeated =
+            BTreeSet::from_iter(items.iter().flat_map(|item| self.lists.repeated_in(item)));
+        let batches = items.iter().filter(|item| is_batch(item));
+        let batched = BTreeSet::from_iter(batches.flat_map(|batch| &batch.ids));
         for (id, expected) in &self.by_input {
             if self.constant.as_ref() == Some(id) {
                 continue;
             }
             let items = found.get(id).map_or(&[][..], Vec::as_slice);
             let found = self.compared.apply(items);
-            // The fields of a batch cannot be assigned to its inputs. A row is not a batch, unless
-            // the baseline has such rows too and therefore compares no fields.
-            let is_batched =
-                items.iter().any(|item| item.ids.len() > 1) && !matches!(sink, Sink::Rows(_));
+            // The fields of a batch cannot be assigned to its inputs.
+            let is_batched = batched.contains(id);
             if expected.keys().any(|fields| found.contains_key(fields)) {
                 differences.matched.entry(sink.clone()).or_default().insert(id.clone());
             }
@@ -201,7 +177,7 @@ impl Traced {
                     description,
                     may_be_duplicate: true,
                 });
-            } else if items.len() > total(expected) || repeated.contains(id.as_str()) {
+            } else if items.len() > total(expected) || repeated.contains(id) {
                 differences.duplicated.entry(sink.clone()).or_default().push(id.clone());
             }
         }
@@ -503,7 +479,8 @@ mod tests {
             5 => per_key(&|own| format!("{:?}|{}", own.last().map(id), own.len())),
             _ => {
                 let batches = inputs.chunks(1 + noise as usize % 5);
-                batches.map(|batch| format!("{:?}", Vec::from_iter(batch.iter().map(id)))).collect()
+                let lists = batches.map(|batch| Vec::from_iter(batch.iter().map(id)));
+                lists.map(|list| format!("{}|{list:?}", list[0])).collect()
             }
         };
         lines.iter().map(|line| ResultItem::of_line(Sink::Rows(0), line, id(&INPUTS))).collect()
@@ -592,6 +569,23 @@ mod tests {
     }
 
     #[test]
+    fn a_batch_is_told_apart_from_the_value_of_another_input() {
+        let names = ["7100001", "7100002"].map(str::to_owned);
+        for sink in [Sink::Rows(0), Sink::Topic("invoices".to_owned())] {
+            let item = |line| ResultItem::of_line(sink.clone(), line, u64::MAX);
+            let normal = ["7100001|[7100001]", "7100002|[7100002]"].map(item);
+            let baseline = Baseline::learn(&Application::new(""), &names, [&normal; 2], || Err(()));
+            let baseline = baseline.expect("no third run is needed");
+            let batch = baseline.compare(&[item("7100001|[7100001,7100002]")]);
+            assert!(
+                batch.changed.is_empty() && batch.missing.is_empty() && batch.duplicated.is_empty()
+            );
+            let stale = baseline.compare(&["7100001|[7100001]", "7100002|[7100001]"].map(item));
+            assert!(stale.changed.iter().any(|change| !change.may_be_duplicate));
+        }
+    }
+
+    #[test]
     fn events_that_share_a_key_are_not_reduced_to_the_last_one() {
         let names = Vec::from_iter((0..INPUTS).map(|n| (ids::FIRST + n).to_string()));
         let events = Vec::from_iter((0..2 * INPUTS).map(|n| {
@@ -599,6 +593,7 @@ mod tests {
                 sink: Sink::Topic("events".to_owned()),
                 partition: 0,
                 ids: Vec::new(),
+                is_binary_batch: false,
                 fields: [("key", n / 2), ("value", n % 2)]
                     .map(|(name, number)| (name.to_owned(), number.to_string()))
                     .into(),

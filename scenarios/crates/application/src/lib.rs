@@ -17,6 +17,7 @@
 //! no cluster invariant reads it.
 
 mod baseline;
+mod batches;
 mod bridge;
 mod client_bugs;
 mod coverage;

@@ -82,20 +82,19 @@ fn is_serial(name: &str, items: &[&ResultItem]) -> bool {
 }
 
 impl Projection {
-    /// Compares no fields, but knows which ones the user ignores.
-    pub fn empty(sink: &Sink, application: &Application) -> Self {
-        let prefix = format!("{sink}:");
-        let ignored = application.ignore.iter().map(|name| name.trim_start_matches(&prefix));
-        Self { ignored: ignored.map(str::to_owned).collect(), ..Self::default() }
-    }
-
     /// Chooses for each field the highest precision at which every pair has the same values.
     pub fn learn(pairs: &[Pair<'_>], application: &Application) -> Self {
         let [first, second] =
             [0, 1].map(|run| Vec::from_iter(pairs.iter().flat_map(|pair| pair[run]).copied()));
-        let Some(item) = first.first() else { return Self::default() };
-        let mut projection = Self::empty(&item.sink, application);
-        projection.compares_new_fields = field_names(&first) == field_names(&second);
+        let Some(prefix) = first.first().map(|item| format!("{}:", item.sink)) else {
+            return Self::default();
+        };
+        let ignored = application.ignore.iter().map(|name| name.trim_start_matches(&prefix));
+        let mut projection = Self {
+            fields: BTreeMap::new(),
+            compares_new_fields: field_names(&first) == field_names(&second),
+            ignored: ignored.map(str::to_owned).collect(),
+        };
         for name in field_names(&first) {
             let values = || first.iter().filter_map(|item| item.fields.get(name));
             let is_given = |value| application.samples.iter().any(|own| own.value.contains(value));
@@ -124,7 +123,7 @@ impl Projection {
     }
 
     /// An ignored field includes its nested fields.
-    pub fn ignores(&self, name: &str) -> bool {
+    fn ignores(&self, name: &str) -> bool {
         let mut rests = self.ignored.iter().filter_map(|ignored| name.strip_prefix(ignored));
         rests.any(|rest| rest.is_empty() || rest.starts_with('.'))
     }

@@ -76,9 +76,11 @@ pub struct ResultItem {
     pub sink: Sink,
     /// Results are ordered within each partition of a sink.
     pub partition: i32,
-    /// The ids that the result contains. Without an input, this is the application's own id.
+    /// The ids in the result, sorted. Without an input, this is the application's own id.
     pub ids: Vec<String>,
     pub fields: Fields,
+    /// Whether the value or body is binary and contains several ids, which `fields` cannot show.
+    pub is_binary_batch: bool,
 }
 
 fn add_json(fields: &mut Fields, name: String, value: Value) {
@@ -107,6 +109,10 @@ fn find_ids(parts: impl IntoIterator<Item = impl AsRef<[u8]>>, last_id: u64) -> 
     BTreeSet::from_iter(ids).iter().map(u64::to_string).collect()
 }
 
+fn is_binary_batch(bytes: &[u8], last_id: u64) -> bool {
+    ids::as_text(bytes).is_none() && ids::find(bytes, last_id).len() > 1
+}
+
 /// In each function, `last_id` is the highest id that an input has had so far.
 impl ResultItem {
     pub fn of_batch(
@@ -133,7 +139,9 @@ impl ResultItem {
                 let headers = headers.iter().map(|(_, value)| value);
                 find_ids(headers.chain(&record.key).chain(&record.value), last_id)
             };
-            items.push(Self { sink: Sink::Topic(topic.to_owned()), partition, ids, fields });
+            let sink = Sink::Topic(topic.to_owned());
+            let is_binary_batch = record.value.iter().any(|value| is_binary_batch(value, last_id));
+            items.push(Self { sink, partition, ids, fields, is_binary_batch });
         };
         // The broker rejects a batch that cannot be read.
         let _ = RecordBatchHeader::read(batch)
@@ -146,7 +154,8 @@ impl ResultItem {
         let mut fields = Fields::from([("path".to_owned(), request.path.clone())]);
         add_field(&mut fields, "body".to_owned(), &body);
         let ids = find_ids([request.path.as_bytes(), &body], last_id);
-        Self { sink: Sink::Http(name.to_owned()), partition: 0, ids, fields }
+        let is_binary_batch = is_binary_batch(&body, last_id);
+        Self { sink: Sink::Http(name.to_owned()), partition: 0, ids, fields, is_binary_batch }
     }
 
     /// A line is JSON, or has columns that are separated by tabs, `|`, commas or spaces.
@@ -162,7 +171,7 @@ impl ResultItem {
                 add_field(&mut fields, format!("column{number}"), column.as_bytes());
             }
         }
-        Self { sink, partition: 0, ids: find_ids([line], last_id), fields }
+        Self { sink, partition: 0, ids: find_ids([line], last_id), fields, is_binary_batch: false }
     }
 }
 
