@@ -221,8 +221,9 @@ fn hang() -> ! {
 
 fn main() -> io::Result<()> {
     let mode = std::env::args().nth(1).unwrap_or_default();
-    let address = std::env::var("KAFKA_BOOTSTRAP_SERVERS").map_err(io::Error::other)?;
-    let mut client = Client(TcpStream::connect(&address)?);
+    let addresses = std::env::var("KAFKA_BOOTSTRAP_SERVERS").map_err(io::Error::other)?;
+    let address = addresses.split(',').next().unwrap_or_default();
+    let mut client = Client(TcpStream::connect(address)?);
     if mode.starts_with("serves") {
         return serve(&mut client, mode == "serves-early");
     }
@@ -234,13 +235,22 @@ fn main() -> io::Result<()> {
         client.produce(&[record])?;
         hang();
     }
+    if has_argument("joins") {
+        client.call(m::JoinGroupRequest::default().with_group_id(m::GroupId("toy".into())), 2)?;
+    }
     if has_argument("probes") {
-        let _ = Client(TcpStream::connect(&address)?).call(m::OffsetFetchRequest::default(), 0);
+        let _ = Client(TcpStream::connect(address)?).call(m::OffsetFetchRequest::default(), 0);
     }
     let mut position = client.committed_offset()?;
     let mut count = if mode == "counts" { position.0 } else { 0 };
+    let mut failed = Vec::new();
+    let mut empty_polls = 0;
     loop {
         let mut records = client.fetch(&mut position)?;
+        empty_polls += u32::from(records.is_empty());
+        if empty_polls > 90 {
+            failed.retain(|record| !charge(record).unwrap_or(false));
+        }
         if has_argument("logs") {
             records.iter().try_for_each(append)?;
         }
@@ -256,6 +266,16 @@ fn main() -> io::Result<()> {
             "books" => records.drain(..).try_for_each(|record| book(&record))?,
             "rewrites" => records.drain(..).try_for_each(|record| rewrite(&record))?,
             "fetches-schemas" => records.iter().try_for_each(fetch_schema)?,
+            "charges-batches" => _ = charge(&records[0])?,
+            "retries-later" => {
+                failed.extend(records.drain(..).filter(|record| !charge(record).unwrap_or(false)));
+            }
+            "shares-markers" => {
+                records.retain(is_new);
+                if !records.is_empty() && std::env::var("REHEARSAL_INSTANCE") == Ok("2".into()) {
+                    return Err(io::Error::other("the first instance holds a lock"));
+                }
+            }
             "backdates" => records.iter_mut().for_each(|record| record.timestamp = 1),
             "skips-late-input" if position.0 > 14 => continue,
             "stops-at-late-input" if position.0 > 14 => hang(),

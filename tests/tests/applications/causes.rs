@@ -37,13 +37,15 @@ fn a_service_that_breaks_at_its_first_request_is_not_misconfigured() {
 
 #[test]
 fn a_loss_in_an_undeclared_output_topic_is_a_lost_result() {
-    let application = program("acks-1").input("orders");
-    let outage = power_loss("kafka-1").request(request(Api::Produce).from("toy-1").nth(9));
-    let unflushed = topic("invoices").config("flush.messages", 1_000);
-    let cluster = single_broker(unflushed).kafka_config("log.flush.interval.messages", 1);
-    let run = run(&scenario(application).cluster(cluster).step(outage.lasting(secs(2))));
-    assert_reports(&run, Verdict::Fail, "acks=1");
-    assert_eq!(run.violations.len(), 1, "{}", problems(&run));
+    let cluster = single_broker(topic("invoices").replicas([[1, 2]])).brokers(2);
+    let fifth = request(Api::Produce).from("toy-1").nth(5);
+    let scenario = scenario(endpoint("serves acks-1"))
+        .cluster(cluster)
+        .step(partition("kafka-1", "kafka-2").id("alone").request(fifth).lasting(secs(5)))
+        .step(kill("kafka-1").at(time_of("alone") + secs(3)).lasting(secs(25)));
+    let run = run(&scenario);
+    assert_reports(&run, Verdict::Fail, "with acks=1. The leader acknowledged");
+    assert_eq!(run.violations[0].invariant, "result-lost");
 }
 
 #[test]

@@ -41,6 +41,9 @@ fn a_dead_letter_topic_hides_no_duplicate() {
 fn only_a_consumer_that_keeps_fetching_may_be_filtering() {
     let filter = run(&scenario(toy("skips-late-input")));
     assert_reports(&filter, Verdict::Inconclusive, "filters out all of the later samples");
+    let restart = kill("toy").request(request(Api::OffsetCommit).nth(3)).lasting(secs(1));
+    let restarted = run(&scenario(toy("skips-late-input").rate(2)).step(restart));
+    assert_reports(&restarted, Verdict::Inconclusive, "filters out all of the later samples");
     let stuck = run(&scenario(toy("stops-at-late-input")));
     assert_reports(&stuck, Verdict::Fail, "application-recovers");
 }
@@ -73,4 +76,11 @@ fn old_timestamps_explain_only_the_deletion_of_the_applications_records() {
             .replace("[{ name", "[{ name = 'other' }, { name")
     );
     assert_reports(&run_source(&bug, "bug", 1), Verdict::Fail, "retention-time");
+}
+
+#[test]
+fn a_conflict_between_two_instances_hides_no_loss() {
+    let found = search(toy("shares-markers joins"));
+    assert_reports(&found.run, Verdict::Fail, "result-lost");
+    assert_eq!(found.notes, ["this run had two instances of the application"]);
 }

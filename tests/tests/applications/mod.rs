@@ -220,6 +220,23 @@ fn the_produce_request_of_each_sample_is_rejected() {
 }
 
 #[test]
+#[ignore = "full suite"]
+fn a_call_for_a_whole_backlog_is_faulted() {
+    let application = payments("charges-batches").ignore(["payments: POST /charges/#"]);
+    let found = search(application.records(240));
+    let point = found.points.iter().find(|point| point.title.starts_with("during a backlog, fail"));
+    assert_eq!(point.map(|point| point.outcome), Some(PointOutcome::Passed));
+}
+
+#[test]
+fn a_run_does_not_end_before_a_delayed_duplicate() {
+    let skip = ["kill".to_owned(), "fail ".to_owned()];
+    let options = SearchOptions { skip: &skip, points_max: Some(1), ..SearchOptions::default() };
+    let found = search_with(payments("retries-later").guarantee(Guarantee::ExactlyOnce), &options);
+    assert_reports(&found.run, Verdict::Fail, "result-duplicated");
+}
+
+#[test]
 fn skipped_points_do_not_count_towards_the_limit() {
     let skip = ["unavailable".to_owned()];
     let options = SearchOptions { skip: &skip, points_max: Some(1), ..SearchOptions::default() };

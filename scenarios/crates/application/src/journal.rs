@@ -299,6 +299,15 @@ impl Journal {
         self.stopped_at.is_some_and(|at| self.last_new_result_at > at)
     }
 
+    /// Whether the application may repeat a result long after it is complete: it does not know that
+    /// a call has succeeded, or it may publish from an outbox or a retry topic.
+    pub fn may_repeat_later(&self) -> bool {
+        let action = self.injected.as_ref().map(|injected| injected.fault.action);
+        let has_queue = self.has_other_storage || !self.other_inputs.is_empty();
+        matches!(action, Some(CallAction::KillAfter | CallAction::LoseResponse))
+            || has_queue && !self.acknowledged.is_empty()
+    }
+
     pub fn is_completed(&self, id: &str) -> bool {
         self.results.get(id).is_some_and(|result| result.completed_at.is_some())
     }

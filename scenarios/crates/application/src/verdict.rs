@@ -602,7 +602,11 @@ impl ResultChecker<'_> {
             what += &format!(", after record {}, which is {kind}", input.id);
         } else if sink.is_none()
             && !self.application.has_one_result_per_input
-            && journal.processes.iter().all(|own| own.got_sigterm && own.left_group_at.is_none())
+            && (self.ending.is_faulted
+                || journal
+                    .processes
+                    .iter()
+                    .all(|own| own.got_sigterm && own.left_group_at.is_none()))
             && waiting
                 .iter()
                 .all(|own| journal.fetched_until.get(&own.partition) > Some(&own.offset))

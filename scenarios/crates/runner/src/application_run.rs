@@ -436,6 +436,7 @@ impl ApplicationRun {
         let activity = journal.acknowledged.len() + journal.calls.len();
         let wait = self.compared_at.max(progress_at).duration_since(progress_at);
         if self.options.is_exact
+            || application.is_exactly_once && journal.may_repeat_later()
             || !has_all_input
             || now < progress_at + wait + wait + SETTLE_TIME
             || activity == self.compared_activity && !application.has_real_clock

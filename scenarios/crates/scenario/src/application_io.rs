@@ -172,18 +172,24 @@ pub const CALL_ACTIONS: [(&str, CallAction); 7] = [
     ("outage", CallAction::Outage),
 ];
 
+impl CallAction {
+    /// Describes this fault in `call`, as in the title of an injection point.
+    pub fn describe(self, call: &str) -> String {
+        match self {
+            Self::KillBefore => format!("kill the application before {call}"),
+            Self::KillAfter => format!("kill the application after {call}"),
+            Self::Hang => format!("block {call}, then kill the application"),
+            Self::Fail => format!("fail {call}"),
+            Self::Deadlock => format!("return a deadlock error for {call}"),
+            Self::LoseResponse => format!("lose the response to {call}"),
+            Self::Outage => format!("start a one-minute outage at {call}"),
+        }
+    }
+}
+
 impl fmt::Display for CallFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let call = format!("`{}` (call {})", self.call, self.nth);
-        match self.action {
-            CallAction::KillBefore => write!(f, "kill the application before {call}"),
-            CallAction::KillAfter => write!(f, "kill the application after {call}"),
-            CallAction::Hang => write!(f, "block {call}, then kill the application"),
-            CallAction::Fail => write!(f, "fail {call}"),
-            CallAction::Deadlock => write!(f, "return a deadlock error for {call}"),
-            CallAction::LoseResponse => write!(f, "lose the response to {call}"),
-            CallAction::Outage => write!(f, "start a one-minute outage at {call}"),
-        }
+        f.write_str(&self.action.describe(&format!("`{}` (call {})", self.call, self.nth)))
     }
 }
 

@@ -10,7 +10,7 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-use application::verdict::{AT_RISK, RECOVERS};
+use application::verdict::{AT_RISK, LOST, RECOVERS};
 use cluster::Cluster;
 use kafka_wire::Api;
 use process::ProcessCache;
@@ -195,6 +195,13 @@ impl Trial {
         self.run.verdict == Verdict::Pass || self.is_only_at_risk()
     }
 
+    /// Whether this run with two instances only shows that they need the same port or file.
+    fn has_conflict(&self, with_one_instance: &Self) -> bool {
+        let has_loss = self.report().failed_records.contains_key(LOST.name);
+        self.run.verdict == Verdict::Inconclusive
+            || self.report().crashes > with_one_instance.report().crashes && !has_loss
+    }
+
     fn outcome(&self, point: &Point) -> PointOutcome {
         let was_evaluated = !self.report().summary.is_empty();
         let has_fault = !point.scenario.steps.is_empty()
@@ -268,9 +275,7 @@ impl Searcher<'_> {
         }
         let mut has_rebalances = first.report().client.group.is_some();
         match with_two_instances {
-            Some(trial)
-                if trial.report().crashes > 0 || trial.run.verdict == Verdict::Inconclusive =>
-            {
+            Some(trial) if trial.has_conflict(&first) => {
                 has_rebalances = false;
                 let note = "rebalances were not tested, because two instances cannot run at the \
                      same time. Use `--instances 2` to see why. REHEARSAL_INSTANCE identifies \
@@ -425,7 +430,7 @@ impl Searcher<'_> {
                     || Instant::now() > deadline
                     || (self.options.is_cancelled)()
             };
-            let Some(trial) = self.run_unless(&points[index].scenario, &is_cancelled) else {
+            let Some(trial) = self.run_point(&points[index], &is_cancelled) else {
                 return (PointOutcome::NotTried, None);
             };
             done.fetch_add(1, Relaxed);
@@ -586,6 +591,21 @@ impl Searcher<'_> {
     fn run_exactly(&self, scenario: &Scenario) -> Trial {
         let options = ApplicationOptions { is_exact: true, ..self.shortcuts.clone() };
         self.run_with_fallback(scenario, options, &|| false).expect("the run is never cancelled")
+    }
+
+    /// An application that makes one call for a whole batch makes few calls in a backlog. If the
+    /// faulted call is never made, an earlier one with the same name is faulted instead.
+    fn run_point(&self, point: &Point, is_cancelled: &dyn Fn() -> bool) -> Option<Trial> {
+        let trial = self.run_unless(&point.scenario, is_cancelled)?;
+        let mut scenario = point.scenario.clone();
+        if trial.outcome(point) == PointOutcome::NotReached
+            && let Some(fault) = &mut application_of(&mut scenario).call_fault
+            && let Some(site) = trial.report().calls.iter().rfind(|site| site.name == fault.call)
+        {
+            fault.nth = site.nth;
+            return self.run_unless(&scenario, is_cancelled);
+        }
+        Some(trial)
     }
 
     fn run_unless(&self, scenario: &Scenario, is_cancelled: &dyn Fn() -> bool) -> Option<Trial> {

@@ -214,7 +214,8 @@ impl<'a> Points<'a> {
             let deadlock = site.is_statement.then_some(CallAction::Deadlock);
             for action in [CallAction::Fail, CallAction::Hang].into_iter().chain(deadlock) {
                 let fault = CallFault { call: site.name.clone(), nth: site.nth / 2 + 1, action };
-                let point = self.add(format!("during a backlog, {fault}"), []);
+                let what = action.describe(&format!("`{}`", site.name));
+                let point = self.add(format!("during a backlog, {what}"), []);
                 point.call_fault = Some(fault);
                 point.records_per_second = BACKLOG_RATE;
                 allow_restart(point);
