@@ -278,6 +278,7 @@ fn main() -> io::Result<()> {
             }
             "backdates" => records.iter_mut().for_each(|record| record.timestamp = 1),
             "skips-late-input" if position.0 > 14 => continue,
+            "exits-at-late-input" if position.0 > 14 => return Err(io::Error::other("bad input")),
             "stops-at-late-input" if position.0 > 14 => hang(),
             // The last record of a batch is retried, but any other is not.
             "checks-last-charge" => {

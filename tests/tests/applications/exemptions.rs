@@ -42,8 +42,10 @@ fn only_a_consumer_that_keeps_fetching_may_be_filtering() {
     let filter = run(&scenario(toy("skips-late-input")));
     assert_reports(&filter, Verdict::Inconclusive, "filters out all of the later samples");
     let restart = kill("toy").request(request(Api::OffsetCommit).nth(3)).lasting(secs(1));
-    let restarted = run(&scenario(toy("skips-late-input").rate(2)).step(restart));
+    let restarted = run(&scenario(toy("skips-late-input").rate(2)).step(restart.clone()));
     assert_reports(&restarted, Verdict::Inconclusive, "filters out all of the later samples");
+    let crashing = run(&scenario(toy("exits-at-late-input").rate(2)).step(restart));
+    assert_reports(&crashing, Verdict::Fail, "application-recovers");
     let stuck = run(&scenario(toy("stops-at-late-input")));
     assert_reports(&stuck, Verdict::Fail, "application-recovers");
 }

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use report::style::{first_names, pluralize};
 use scenario::application::Application;
 
-use crate::batches::{ListFields, is_batch};
+use crate::batches::{MentionLimits, is_batch};
 use crate::projection::{Multiset, Projection, field_names, is_time};
 use crate::results::{Fields, ResultItem, Sink, describe};
 
@@ -23,7 +23,7 @@ struct Traced {
     has_others: bool,
     /// An id that occurs in the results of other inputs, because a sample contains it literally.
     constant: Option<String>,
-    lists: ListFields,
+    limits: MentionLimits,
 }
 
 /// Results that are only compared as a whole.
@@ -133,8 +133,20 @@ impl Traced {
         let by_input = pairs().map(|((id, a), b)| {
             ((*id).clone(), compared.apply(if a.len() <= b.len() { a } else { b }))
         });
-        let lists = ListFields::learn(runs.into_iter().flatten().copied());
-        Some(Self { by_input: by_input.collect(), compared, has_others, constant, lists })
+        let limits = MentionLimits::learn(runs.into_iter().flatten().copied());
+        Some(Self { by_input: by_input.collect(), compared, has_others, constant, limits })
+    }
+
+    /// Whether a result is the expected one of another input, and has `id` only in a part that is
+    /// not compared, such as a correlation header.
+    fn belongs_to_other_input(&self, item: &ResultItem, id: &String) -> bool {
+        if item.ids.len() == 1 {
+            return false;
+        }
+        let found = self.compared.apply(&[item]);
+        let is_expected_of =
+            |id| self.by_input.get(id).is_some_and(|own| first_surplus(&found, own).is_none());
+        !is_expected_of(id) && item.ids.iter().any(is_expected_of)
     }
 
     fn compare(&self, sink: &Sink, items: &[&ResultItem], differences: &mut Differences) {
@@ -143,19 +155,20 @@ impl Traced {
                 format!("{sink} has a result that belongs to no input: {}", describe(&item.fields));
             differences.strays.push(description);
         }
-        let found = by_input(items);
+        let mut found = by_input(items);
         let repeated =
-            BTreeSet::from_iter(items.iter().flat_map(|item| self.lists.repeated_in(item)));
+            BTreeSet::from_iter(items.iter().flat_map(|item| self.limits.repeated_in(item)));
         let batches = items.iter().filter(|item| is_batch(item));
         let batched = BTreeSet::from_iter(batches.flat_map(|batch| &batch.ids));
         for (id, expected) in &self.by_input {
             if self.constant.as_ref() == Some(id) {
                 continue;
             }
-            let items = found.get(id).map_or(&[][..], Vec::as_slice);
-            let found = self.compared.apply(items);
             // The fields of a batch cannot be assigned to its inputs.
             let is_batched = batched.contains(id);
+            let mut items = found.remove(id).unwrap_or_default();
+            items.retain(|item| is_batched || !self.belongs_to_other_input(item, id));
+            let found = self.compared.apply(&items);
             if expected.keys().any(|fields| found.contains_key(fields)) {
                 differences.matched.entry(sink.clone()).or_default().insert(id.clone());
             }
@@ -177,7 +190,7 @@ impl Traced {
                     description,
                     may_be_duplicate: true,
                 });
-            } else if items.len() > total(expected) || repeated.contains(id) {
+            } else if items.len() > total(expected) || repeated.contains(id.as_str()) {
                 differences.duplicated.entry(sink.clone()).or_default().push(id.clone());
             }
         }
@@ -582,6 +595,12 @@ mod tests {
             );
             let stale = baseline.compare(&["7100001|[7100001]", "7100002|[7100001]"].map(item));
             assert!(stale.changed.iter().any(|change| !change.may_be_duplicate));
+            // The second result has both ids in its headers, and the fields of either input.
+            for (fields_of, losses) in [(1, 0), (0, 1)] {
+                let tagged = ResultItem { ids: names.to_vec(), ..normal[fields_of].clone() };
+                let found = baseline.compare(&[normal[0].clone(), tagged]);
+                assert_eq!((found.missing.len(), found.changed.len()), (losses, 0));
+            }
         }
     }
 

@@ -32,37 +32,71 @@ pub fn is_batch(item: &ResultItem) -> bool {
     {
         return false;
     }
-    let is_keyed_by_id = item.fields.keys().any(|name| ids_in(name, item).next().is_some());
-    item.is_binary_batch || is_keyed_by_id || mentions(item).values().any(|ids| ids.len() > 1)
+    let keys = BTreeSet::from_iter(item.fields.keys().flat_map(|name| ids_in(name, item)));
+    item.is_binary_batch || keys.len() > 1 || mentions(item).values().any(|ids| ids.len() > 1)
 }
 
-/// The fields that list all inputs of each fault-free result, with the highest number of times that
-/// they contain one id.
-pub struct ListFields(BTreeMap<String, usize>);
+/// The highest number of times that each field contains one id without faults.
+pub struct MentionLimits(BTreeMap<String, usize>);
 
-impl ListFields {
+impl MentionLimits {
     pub fn learn<'a>(items: impl Iterator<Item = &'a ResultItem>) -> Self {
-        let of_item = |item: &ResultItem| {
-            let lists = mentions(item).into_iter().filter(|(_, ids)| ids.len() == item.ids.len());
-            BTreeMap::from_iter(
-                lists.filter_map(|(name, ids)| Some((name, ids.into_values().max()?))),
-            )
-        };
-        let common = items.filter(|item| !item.ids.is_empty()).map(of_item).reduce(|all, own| {
-            all.iter()
-                .filter_map(|(name, max)| Some((name.clone(), *max.max(own.get(name)?))))
-                .collect()
-        });
-        Self(common.unwrap_or_default())
+        let mut limits = BTreeMap::new();
+        for (name, counts) in items.flat_map(mentions) {
+            let limit = limits.entry(name).or_default();
+            *limit = counts.into_values().fold(*limit, usize::max);
+        }
+        Self(limits)
     }
 
-    /// The inputs that each list in `item` contains more often than without faults.
-    pub fn repeated_in<'a>(&self, item: &'a ResultItem) -> Vec<&'a String> {
-        let mut lists = mentions(item);
-        lists.retain(|name, ids| self.0.contains_key(name) && ids.len() == item.ids.len());
-        let is_repeated = |id: &&String| {
-            !lists.is_empty() && lists.iter().all(|(name, ids)| ids[id.as_str()] > self.0[name])
-        };
-        item.ids.iter().filter(is_repeated).collect()
+    /// The inputs that a list in `item` contains more often than without faults.
+    pub fn repeated_in<'a>(&self, item: &'a ResultItem) -> Vec<&'a str> {
+        let mut repeated = Vec::new();
+        for (name, mut counts) in mentions(item) {
+            // A field with only one id may be the name of the batch, such as `FIRST-LAST`.
+            let is_array = !item.fields.contains_key(&name);
+            if counts.len() > 1 || is_array && item.ids.len() == 1 {
+                counts.retain(|_, count| self.0.get(&name).is_some_and(|limit| *count > *limit));
+                repeated.extend(counts.into_keys());
+            }
+        }
+        repeated
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The letters A, B and C stand for ids.
+    fn row(text: &str) -> ResultItem {
+        let line = text.replace('A', "7100001").replace('B', "7100002").replace('C', "7100003");
+        ResultItem::of_line(Sink::Rows(0), &line, u64::MAX)
+    }
+
+    #[test]
+    fn a_batch_has_several_ids_in_one_place() {
+        for text in ["A|[A,B]", r#"A|{"A":1,"B":2}"#] {
+            assert!(is_batch(&row(text)), "{text}");
+        }
+        for text in ["A|[A]", "B|[A]", r#"B|{"A":1}"#, "x-Ax-B|1"] {
+            assert!(!is_batch(&row(text)), "{text}");
+        }
+    }
+
+    #[test]
+    fn only_a_repetition_in_a_list_is_a_duplicate() {
+        for (normal, faulted, duplicates) in [
+            ("A|[A,B]", "A|[A,B,B]", 1),
+            ("A|[A,B]", "A|[A,A]", 1),
+            ("[A,C]|[B]", "[A,A,C]|[B]", 1),
+            ("[A,B]|[A,B]", "[A,B]|[A,A,B]", 1),
+            ("A-B|[A,B]", "A-A|[A]", 0),
+            ("[A,A]|[A,B]", "[A,A,A]|[A,B,C]", 0),
+            ("1|[A,A]", "2|[A,A,B,B]", 0),
+        ] {
+            let limits = MentionLimits::learn([&row(normal)].into_iter());
+            assert_eq!(limits.repeated_in(&row(faulted)).len(), duplicates, "{faulted}");
+        }
     }
 }

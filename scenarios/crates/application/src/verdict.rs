@@ -602,7 +602,7 @@ impl ResultChecker<'_> {
             what += &format!(", after record {}, which is {kind}", input.id);
         } else if sink.is_none()
             && !self.application.has_one_result_per_input
-            && (self.ending.is_faulted
+            && (self.ending.is_faulted && self.output_verdict.report.crashes == 0
                 || journal
                     .processes
                     .iter()
