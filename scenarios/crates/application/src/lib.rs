@@ -46,3 +46,15 @@ pub use journal::Journal;
 pub use observation::{BaselineInput, Expected, Observation};
 pub use process::ProcessCache;
 pub use setup::RunSetup;
+
+/// Lets the compiler remove the code after this call from the browser build, which cannot start
+/// processes.
+///
+/// # Panics
+/// Panics on WebAssembly.
+#[inline(always)]
+pub fn assert_not_in_browser() {
+    if cfg!(target_family = "wasm") {
+        unreachable!("the web UI rejects scenarios with an application");
+    }
+}

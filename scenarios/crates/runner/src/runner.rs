@@ -519,6 +519,7 @@ impl<'w> Runner<'w> {
             has_pending_steps: self.schedule.has_pending_steps(),
             last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at.micros())),
         };
+        application::assert_not_in_browser();
         let application = self.application.as_mut().expect("the application has started");
         let faults = application.poll(&timeline, &self.deployment, &self.restart_manager);
         self.inject(&faults);
@@ -783,6 +784,7 @@ impl<'w> Runner<'w> {
             FinalReadBack::Skip => Vec::new(),
         };
         let application = self.application.map(|application| {
+            application::assert_not_in_browser();
             application.finish(
                 end,
                 &self.deployment,

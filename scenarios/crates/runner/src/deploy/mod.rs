@@ -897,6 +897,7 @@ impl Deployment {
     // -- the application
 
     fn add_application(&mut self, application: &Application) {
+        application::assert_not_in_browser();
         let site = Rc::new(RunSetup::new(
             application.clone(),
             self.broker_addresses.clone(),

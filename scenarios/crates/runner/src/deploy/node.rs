@@ -133,7 +133,10 @@ impl Machine for Node {
             Self::ZooKeeperShell(shell) => {
                 cx.with_component("shell", NodeEvent::Broker, |cx| shell.handle(input, cx))
             }
-            Self::Application(bridge) => bridge.handle(input, cx),
+            Self::Application(bridge) => {
+                application::assert_not_in_browser();
+                bridge.handle(input, cx)
+            }
             Self::Proxied(proxy) => proxy.handle(input, cx),
             Self::External(process) => process.handle(input, cx),
             Self::Real(exit) => {
