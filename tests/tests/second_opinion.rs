@@ -18,12 +18,13 @@ use tests::seeds_or;
 
 const SECOND: u64 = 1_000_000;
 const NEVER: u64 = u64::MAX;
+const SEEDS_WITH_CLIENT_KILLS: [u64; 2] = [471_092, 471_262];
 
 #[test]
 #[ignore = "full suite"]
 fn a_naive_observer_agrees_with_the_report() {
     let mut unavailable = 0;
-    for seed in seeds_or(1..=16) {
+    for seed in seeds_or(1..=16).chain(SEEDS_WITH_CLIENT_KILLS) {
         let (run, observer, source) = run(seed);
         let context = format!("seed {seed}\n{source}");
         observer.compare_producer(&run, &context);
@@ -73,15 +74,29 @@ fn run(seed: u64) -> (Run, NaiveObserver, String) {
 
     let linger = linger.parse::<u64>().expect("linger is a number") * 1_000;
     let mut observer = NaiveObserver { linger, ..NaiveObserver::default() };
+    let mut events = Vec::new();
     let mut on_event = |client: &str, event: &NodeEvent, history: &history::History| {
         let at = history.now;
         if let (NodeEvent::KafkaClient(event), "p" | "c") = (event, client) {
-            observer.on_client_event(at.as_micros(), event);
+            events.push((at.as_micros(), event.clone()));
         }
     };
     let mut listener = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
     let run = runner::run(&plan::make_plan(&scenario, &cluster, seed), &cluster, &mut listener);
+    let mut kills = kill_times(&run, "p").into_iter().peekable();
+    for (at, event) in events {
+        while let Some(killed_at) = kills.next_if(|killed_at| *killed_at < at) {
+            observer.on_producer_killed(killed_at);
+        }
+        observer.on_client_event(at, &event);
+    }
+    kills.for_each(|killed_at| observer.on_producer_killed(killed_at));
     (run, observer, scenario.to_toml())
+}
+
+fn kill_times(run: &Run, client: &str) -> Vec<u64> {
+    let kills = run.steps.iter().filter(|step| step.action.split(' ').take(2).eq(["kill", client]));
+    kills.map(|step| step.at.micros()).collect()
 }
 
 /// A single call to `send`.
@@ -92,6 +107,8 @@ struct Call {
     returned_at: u64,
     completed_at: u64,
     failure: Option<RequestFailure>,
+    /// Whether the producer was killed at `completed_at`, before it had a response.
+    is_stranded: bool,
 }
 
 #[derive(Default)]
@@ -102,13 +119,15 @@ struct NaiveObserver {
     batches: BTreeMap<u64, Vec<usize>>,
     /// The start time of the `send` call that is currently blocked, if any.
     called_at: Option<u64>,
+    /// The intervals of the `send` calls that were blocked until the producer was killed.
+    interrupted: Vec<(u64, u64)>,
     /// Acknowledgement times, keyed by partition, offset and checksum.
     acknowledged_at: BTreeMap<(i32, i64, u32), u64>,
     read_at: BTreeMap<(i32, i64, u32), u64>,
     /// Read times, keyed by partition.
     reads: BTreeMap<i32, Vec<u64>>,
-    /// The time at which the consumer discovered each partition.
-    discovered_at: BTreeMap<i32, u64>,
+    /// The times at which the consumer discovered each partition.
+    discovered_at: BTreeMap<i32, Vec<u64>>,
     read_offsets: BTreeSet<(i32, i64)>,
     records_read: u64,
 }
@@ -126,6 +145,7 @@ impl NaiveObserver {
                     returned_at: now,
                     completed_at: NEVER,
                     failure: None,
+                    is_stranded: false,
                 });
             }
             Acknowledged { partition, batch, base, crc, .. } => {
@@ -133,7 +153,7 @@ impl NaiveObserver {
                 self.acknowledged_at.insert((partition.partition, base.0, *crc), now);
             }
             PositionSet { partition, .. } => {
-                _ = self.discovered_at.entry(partition.partition).or_insert(now)
+                self.discovered_at.entry(partition.partition).or_default().push(now)
             }
             DeliveryFailed { batch, reason, .. } => self.complete(*batch, now, Some(*reason)),
             Consumed { partition, base, last, crc, records, .. } => {
@@ -144,6 +164,14 @@ impl NaiveObserver {
                 self.records_read += u64::from(*records);
             }
             _ => {}
+        }
+    }
+
+    fn on_producer_killed(&mut self, now: u64) {
+        self.interrupted.extend(self.called_at.take().map(|at| (at, now)));
+        for index in std::mem::take(&mut self.batches).into_values().flatten() {
+            self.sends[index].completed_at = now;
+            self.sends[index].is_stranded = true;
         }
     }
 
@@ -161,7 +189,10 @@ impl NaiveObserver {
         let is_rejected = |send: &Call| matches!(send.failure, Some(RequestFailure::Error(_)));
         let counted = [
             count(&|_| true),
-            count(&|send| send.completed_at != NEVER && send.failure.is_none()),
+            count(&|send| {
+                send.completed_at != NEVER && send.failure.is_none() && !send.is_stranded
+            }),
+            count(&|send| send.is_stranded),
             count(&is_rejected),
             count(&|send| send.failure.is_some() && !is_rejected(send)),
             count(&|send| send.failure == Some(RequestFailure::Expired)),
@@ -171,6 +202,7 @@ impl NaiveObserver {
         let reported = [
             producer.offered,
             producer.acknowledged,
+            producer.stranded,
             producer.rejected,
             producer.given_up,
             producer.expired,
@@ -194,6 +226,7 @@ impl NaiveObserver {
     /// Intervals less than 5 s apart are merged. Slowness during cluster startup is ignored.
     fn outages(&self, run: &Run) -> Vec<(u64, u64)> {
         let mut waits: Vec<_> = self.called_at.map(|at| (at, NEVER)).into_iter().collect();
+        waits.extend(&self.interrupted);
         for send in &self.sends {
             waits.push((send.called_at, send.returned_at));
             if send.completed_at.min(run.end().micros()) - send.returned_at > SECOND + self.linger {
@@ -203,6 +236,7 @@ impl NaiveObserver {
         let first_step = run.steps[0].at.micros();
         waits.retain(|(from, to)| run.end().micros().min(*to) - from > SECOND && *to > first_step);
 
+        let kills = kill_times(run, "p");
         let mut successes: BTreeMap<i32, BTreeSet<u64>> = BTreeMap::new();
         for send in self.sends.iter().filter(|send| send.failure.is_none()) {
             successes.entry(send.partition).or_default().insert(send.completed_at);
@@ -211,7 +245,9 @@ impl NaiveObserver {
             let later = successes
                 .get(&send.partition)
                 .and_then(|times| times.range(send.completed_at..).next());
-            waits.push((send.returned_at, later.copied().unwrap_or(NEVER)));
+            let killed_at = kills.iter().find(|at| **at >= send.completed_at);
+            let until = later.into_iter().chain(killed_at).min();
+            waits.push((send.returned_at, until.copied().unwrap_or(NEVER)));
         }
 
         waits.sort_unstable();
@@ -237,6 +273,7 @@ impl NaiveObserver {
         let has_lost = run.clients[0].lost > 0
             || run.coverage_points.iter().any(|point| point == "position-reset");
 
+        let kills = kill_times(run, "c");
         let mut late = Vec::new();
         for (batch, acknowledged_at) in &self.acknowledged_at {
             let read_at = match self.read_at.get(batch) {
@@ -246,9 +283,15 @@ impl NaiveObserver {
                 None => run.end().micros(),
             };
             // A consumer does not wait for a partition that it has not discovered yet.
-            let is_known =
-                self.discovered_at.get(&batch.0).is_some_and(|at| at + SECOND < *acknowledged_at);
+            let discoveries = self.discovered_at.get(&batch.0).map_or(&[][..], Vec::as_slice);
+            let is_known = discoveries.first().is_some_and(|at| at + SECOND < *acknowledged_at);
+            // Nor does it wait between being killed and discovering the partition again.
+            let spans_restart = kills.iter().any(|killed_at| {
+                let resumed_at = discoveries.iter().find(|at| *at > killed_at);
+                *killed_at < read_at && resumed_at.is_none_or(|at| at > acknowledged_at)
+            });
             if read_at > acknowledged_at + SECOND
+                && !spans_restart
                 && *acknowledged_at > run.steps[0].at.micros()
                 && is_known
             {
