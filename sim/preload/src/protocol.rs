@@ -110,9 +110,9 @@ pub enum RequestKind {
     /// The control socket of child process `value` is pending on the listener. Returns the child's
     /// simulated process id.
     Fork,
-    /// The process is about to execute the file named in the request text. Returns 1 if that file
-    /// may run without the runtime, or a negative error number. The reply text is the file to
-    /// execute instead.
+    /// The process is about to execute the file named in the request text. Returns 1 if it is
+    /// static, 0 if it is not, or a negative error number. The reply text is the file to execute
+    /// instead.
     Execute,
     /// Process `value` was sent SIGKILL. Returns once it has exited.
     Kill,

@@ -147,6 +147,7 @@ fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
             SYS_OPEN => files::open(call, 0),
             SYS_OPENAT => files::open(call, 1),
             SYS_CLOSE | SYS_FCNTL | SYS_IOCTL if files::is_reserved(a) => 0,
+            SYS_IOCTL if !files::is_stream_request(b) => -ENOTTY,
             SYS_FCHMOD | SYS_FCHOWN | SYS_FSETXATTR | SYS_FREMOVEXATTR | SYS_UTIMENSAT => {
                 paths::change_attributes(call)
             }
@@ -165,6 +166,8 @@ fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
             // Programs fall back to other calls when these are missing, as on older kernels.
             SYS_CLONE3 | SYS_EXECVEAT | SYS_PIDFD_OPEN | SYS_FUTEX_WAITV => -ENOSYS,
             SYS_IO_URING_SETUP | SYS_IO_SETUP | SYS_SPLICE | SYS_OPENAT2 => -ENOSYS,
+            // Calls that are newer than this table may take paths.
+            number if number > SYS_FCHMODAT2 || number == SYS_OPEN_BY_HANDLE_AT => -ENOSYS,
 
             // If any other call blocks, the supervisor reports it by name.
             _ => paths::run(call),

@@ -1,10 +1,10 @@
 //! Opening and closing files. All files are real, except those that describe the host.
 
 use super::call::{SystemCall, int};
-use super::memory::{format, string};
-use super::{host, paths, supervisor};
+use super::memory::string;
+use super::{host, paths};
 use crate::linux::*;
-use crate::protocol::{CONTROL_FD, LAST_FD, RequestKind, host_file};
+use crate::protocol::{CONTROL_FD, LAST_FD, host_file};
 use crate::syscall::{input, memfd_create, syscall};
 
 /// # Safety
@@ -21,15 +21,15 @@ pub unsafe fn open(call: SystemCall, path_index: usize) -> i64 {
         unsafe { syscall(SYS_PWRITE64, [fd, input(content), content.len() as i64, 0]) };
         return fd;
     }
-    if let Some((pid, file)) = path.strip_prefix("/proc/").and_then(|rest| rest.split_once('/'))
-        && let Ok(pid) = pid.parse()
-    {
-        let pid = supervisor::request(RequestKind::RealPid, pid);
-        let path = format::<128>(format_args!("/proc/{pid}/{file}"));
-        // SAFETY: The new path is a C string that outlives the call.
-        return unsafe { call.with(path_index, input(&path)) }.run();
-    }
     paths::run(call)
+}
+
+/// Whether an `ioctl` request is for terminals, pipes or sockets. Those of file systems can change
+/// a real file through a read-only descriptor.
+pub fn is_stream_request(request: i64) -> bool {
+    const TERMINAL: u8 = b'T';
+    const SOCKET: u8 = 0x89;
+    matches!((request >> 8) as u8, TERMINAL | SOCKET)
 }
 
 /// Whether `fd` is reserved for the runtime. Programs often close every descriptor before starting

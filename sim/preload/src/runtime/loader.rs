@@ -4,14 +4,20 @@
 //! linked placeholder with the same arguments. Before any of the placeholder's code runs, this
 //! module maps the executable and jumps to it, as the kernel would (System V ABI, section 3.4).
 
-use super::memory::{UserBytes, UserPtr, output};
+use super::memory::{UserBytes, UserPtr, output, string};
 use super::random;
 use super::supervisor::escape;
 use crate::linux::*;
+use crate::protocol::LIBRARY_PATH;
 use crate::syscall::{integer_syscall, syscall};
 
 const PAGE_BYTES: i64 = 4_096;
 const WORD_BYTES: i64 = 8;
+
+/// `ldd` runs the dynamic loader with `LD_TRACE_LOADED_OBJECTS`, which would make the placeholder
+/// list its libraries and exit. The placeholder therefore gets the variable without its first
+/// letter.
+pub const DEFERRED_TRACE: &core::ffi::CStr = c"_D_TRACE_LOADED_OBJECTS=1";
 
 /// `Elf64_Ehdr`.
 #[derive(Default)]
@@ -44,6 +50,7 @@ struct Segment {
 #[derive(Clone, Copy)]
 pub struct InitialStack {
     arguments: i64,
+    environment: i64,
     auxiliary_vector: i64,
 }
 
@@ -56,7 +63,7 @@ impl InitialStack {
         while unsafe { UserPtr::<i64>::new(entry) }.read() != Some(0) {
             entry += WORD_BYTES;
         }
-        Self { arguments, auxiliary_vector: entry + WORD_BYTES }
+        Self { arguments, environment, auxiliary_vector: entry + WORD_BYTES }
     }
 
     fn update(self, key: i64, change: impl Fn(i64) -> [i64; 2]) {
@@ -67,6 +74,25 @@ impl InitialStack {
                 None | Some([0, _]) => return,
                 Some([found, value]) if found == key => entry.write(change(value)),
                 Some(_) => {}
+            }
+        }
+    }
+
+    /// Blanks this library in `LD_PRELOAD`. The executable may be the dynamic loader, which would
+    /// otherwise start a second runtime in the same process. Also restores [`DEFERRED_TRACE`].
+    fn prepare_environment(self) {
+        const NAME: &str = "LD_PRELOAD=";
+        for entry in (self.environment..self.auxiliary_vector - WORD_BYTES).step_by(8) {
+            // SAFETY: Each entry points to a C string on the stack, which is writable. Only bytes
+            // that were just compared are overwritten.
+            unsafe {
+                let Some(variable) = UserPtr::<i64>::new(entry).read() else { continue };
+                let libraries = string(variable).strip_prefix(NAME).unwrap_or_default();
+                if libraries.starts_with(LIBRARY_PATH) {
+                    UserPtr::new(variable + NAME.len() as i64).write([b' '; LIBRARY_PATH.len()]);
+                } else if string(variable).as_bytes() == DEFERRED_TRACE.to_bytes() {
+                    UserPtr::new(variable).write(b'L');
+                }
             }
         }
     }
@@ -116,6 +142,7 @@ pub fn run(fd: i64, stack: InitialStack) -> ! {
         check(unsafe { load_segment(fd, segment, shift) });
     }
     integer_syscall(SYS_CLOSE, [fd]);
+    stack.prepare_environment();
     for [key, value] in [
         [AT_PHDR, shift + first.address - first.offset + header.segments_offset],
         [AT_PHNUM, header.segment_count.into()],

@@ -34,7 +34,7 @@ fn open_access(flags: i64) -> PathAccess {
 fn paths_of(call: SystemCall) -> Option<(PathAccess, &'static [Position])> {
     use PathAccess::*;
     use Position::*;
-    let [_, b, c, d, ..] = call.arguments();
+    let [_, b, c, d, e, _] = call.arguments();
     let inspect = |flags| if flags & AT_SYMLINK_NOFOLLOW == 0 { Inspect } else { InspectLink };
     Some(match call.number() {
         SYS_OPEN => (open_access(b), &[Plain(0)]),
@@ -51,6 +51,7 @@ fn paths_of(call: SystemCall) -> Option<(PathAccess, &'static [Position])> {
         SYS_CHMOD | SYS_CHOWN | SYS_LCHOWN | SYS_UTIME | SYS_UTIMES => (Modify, &[Plain(0)]),
         SYS_SETXATTR | SYS_LSETXATTR | SYS_REMOVEXATTR | SYS_LREMOVEXATTR => (Modify, &[Plain(0)]),
         SYS_FCHMODAT | SYS_FCHMODAT2 | SYS_FCHOWNAT | SYS_UTIMENSAT => (Modify, &[At(1)]),
+        SYS_FUTIMESAT => (Modify, &[At(1)]),
         SYS_MKDIR | SYS_MKNOD => (Create, &[Plain(0)]),
         SYS_MKDIRAT | SYS_MKNODAT => (Create, &[At(1)]),
         SYS_SYMLINK => (Create, &[Plain(1)]),
@@ -58,6 +59,8 @@ fn paths_of(call: SystemCall) -> Option<(PathAccess, &'static [Position])> {
         SYS_UNLINK | SYS_RMDIR => (Remove, &[Plain(0)]),
         SYS_UNLINKAT => (Remove, &[At(1)]),
         SYS_RENAME | SYS_LINK => (Rename, &[Plain(0), Plain(1)]),
+        // Otherwise the new name would be a hard link to the real target of a symbolic link.
+        SYS_LINKAT if e & AT_SYMLINK_FOLLOW != 0 => (Modify, &[At(1), At(3)]),
         SYS_RENAMEAT | SYS_RENAMEAT2 | SYS_LINKAT => (Rename, &[At(1), At(3)]),
         _ => return None,
     })
@@ -76,7 +79,11 @@ pub fn run(mut call: SystemCall) -> i64 {
         // SAFETY: According to `paths_of`, the argument is null or a C string.
         let path = unsafe { c_bytes(arguments[index]) };
         if path.is_empty() {
-            continue;
+            // With `AT_EMPTY_PATH`, the call applies to a descriptor, which may be of a real file.
+            if matches!(access, PathAccess::Inspect | PathAccess::InspectLink) {
+                continue;
+            }
+            return -ENOENT;
         }
         let mut request = Request::new(RequestKind::Path, directory);
         request.arguments[0] = core::mem::replace(&mut access, PathAccess::Replace) as i64;

@@ -3,7 +3,7 @@
 use super::call::{self, SystemCall, int};
 use super::memory::{Global, UserPtr, c_bytes, format, output, string};
 use super::supervisor::{self, escape, request};
-use super::{hosted, random, scheduler, signals};
+use super::{hosted, loader, random, scheduler, signals};
 use crate::linux::*;
 use crate::protocol::{LIBRARY_PATH, NEVER, Reply, ReplyKind, Request, RequestKind};
 use crate::syscall::{input, integer_syscall, syscall};
@@ -95,10 +95,12 @@ pub unsafe fn execve(call: SystemCall, context: &SignalContext) -> i64 {
     if answer < 0 {
         return answer;
     }
-    // Nothing reads the output of a helper that runs without the runtime until it exits, so enlarge
-    // the pipe.
-    if answer != 0 {
-        integer_syscall(SYS_FCNTL, [1, F_SETPIPE_SZ, 1 << 20]);
+    let is_static = answer == 1;
+    for variable in &mut variables[..count] {
+        // SAFETY: Each variable is a C string.
+        if is_static && unsafe { string(*variable) }.starts_with("LD_TRACE_LOADED_OBJECTS=") {
+            *variable = input(loader::DEFERRED_TRACE.to_bytes_with_nul());
+        }
     }
     // SAFETY: The reply text is a C string, and `variables` is a null-terminated array of them.
     let call = unsafe { call.with(0, supervisor::TEXT.address()).with(2, input(&variables)) };

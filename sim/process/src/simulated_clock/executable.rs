@@ -21,11 +21,10 @@ pub fn find(program: &str, search_path: &OsStr) -> Option<PathBuf> {
     std::env::split_paths(search_path).map(|dir| dir.join(program)).find(is_executable)
 }
 
-/// Whether `program` may run without the library. These glibc tools are statically linked, but only
-/// list libraries. Python runs `ldconfig`, and RocksDB runs the loaders through `ldd`.
-pub fn is_harmless(program: &str) -> bool {
-    let names = ["ldconfig", "ldconfig.real", "ld-linux-x86-64.so.2", "ld-linux.so.2"];
-    names.iter().any(|name| Path::new(program).ends_with(name))
+/// `ldd`, which RocksDB runs, tries these loaders and continues if one cannot be executed. They
+/// therefore get an error, whereas any other 32-bit program ends the run.
+pub fn is_32_bit_loader(program: &Path) -> bool {
+    program.ends_with("ld-linux.so.2") || program.ends_with("ld-linux-x32.so.2")
 }
 
 /// The program in the `#!` line of a script.

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;
+use std::os::unix::fs::FileTypeExt;
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -38,6 +39,31 @@ fn is_kernel_path(path: &Path) -> bool {
     ["/proc", "/dev", "/sys"].iter().any(|directory| path.starts_with(directory))
         && path != "/dev"
         && !path.starts_with("/dev/shm")
+}
+
+/// Converts a path of process `pid` to one that means the same in this process.
+pub fn seen_from_outside(path: &Path, pid: u32) -> PathBuf {
+    match path.strip_prefix("/proc/self").or(path.strip_prefix("/proc/thread-self")) {
+        Ok(rest) => Path::new("/proc").join(pid.to_string()).join(rest),
+        Err(_) => path.to_owned(),
+    }
+}
+
+/// Kernel files cannot be copied. A process may change only its own entries in `/proc`, and write
+/// to streams such as `/dev/null`. That excludes disks, kernel settings and other processes.
+fn is_kernel_access_allowed(path: &Path, access: PathAccess, pid: u32) -> bool {
+    use PathAccess::*;
+    let path = seen_from_outside(path, pid);
+    match access {
+        Open | OpenLink | Inspect | InspectLink => true,
+        // The call fails with `EEXIST`, which `mkdir -p` expects.
+        Create => path.exists(),
+        Modify | Overwrite if path.starts_with(format!("/proc/{pid}")) => true,
+        Modify | Overwrite => path
+            .metadata()
+            .is_ok_and(|file| file.file_type().is_char_device() || file.file_type().is_fifo()),
+        Remove | Rename | Replace => false,
+    }
 }
 
 impl FileView {
@@ -76,12 +102,16 @@ impl FileView {
         private.is_redirected(path).then(|| private.copy_of(path))
     }
 
-    /// Prepares an absolute path for an access.
-    pub fn resolve(&mut self, path: &Path, access: PathAccess) -> io::Result<Resolved> {
+    /// Prepares an absolute path for an access by process `pid`.
+    pub fn resolve(&mut self, path: &Path, access: PathAccess, pid: u32) -> io::Result<Resolved> {
         use PathAccess::*;
         let follows_last = matches!(access, Inspect | Open | Modify | Overwrite);
-        let path = self.follow_links(self.name_of(path), follows_last, 0)?;
-        if self.redirection(&path).is_none() && !is_kernel_path(&path) {
+        let path = self.follow_links(self.name_of(path), follows_last, pid, 0)?;
+        if is_kernel_path(&path) {
+            if !is_kernel_access_allowed(&path, access, pid) {
+                return Err(io::Error::from_raw_os_error(libc::EACCES));
+            }
+        } else if self.redirection(&path).is_none() {
             let existing = || path.symlink_metadata().ok();
             match access {
                 Open | OpenLink if self.private().has_changed_entries(&path) => {
@@ -116,6 +146,7 @@ impl FileView {
         &mut self,
         path: PathBuf,
         follows_last: bool,
+        pid: u32,
         depth: u32,
     ) -> io::Result<PathBuf> {
         if depth > LINKS_MAX {
@@ -130,21 +161,29 @@ impl FileView {
             }
             resolved.push(component);
             let is_last = components.as_path().as_os_str().is_empty();
-            if is_kernel_path(&resolved) || is_last && !follows_last {
-                resolved.extend(components);
+            if is_last && !follows_last {
                 break;
             }
-            if let Some(target) = self.link_target(&resolved) {
+            if let Some(target) = self.link_target(&resolved, pid) {
                 resolved.pop();
                 resolved.push(target);
                 resolved.extend(components);
-                return self.follow_links(resolved, follows_last, depth + 1);
+                return self.follow_links(resolved, follows_last, pid, depth + 1);
             }
         }
         Ok(resolved)
     }
 
-    fn link_target(&mut self, path: &Path) -> Option<PathBuf> {
+    fn link_target(&mut self, path: &Path, pid: u32) -> Option<PathBuf> {
+        if is_kernel_path(path) {
+            // Links such as `/proc/self/cwd` lead back to ordinary files, so they must not be left
+            // to the kernel. The other links stay among kernel files, or name no file: `pipe:[7]`.
+            let target = seen_from_outside(path, pid).read_link().ok()?;
+            if target.is_absolute() && seen_from_outside(&target, pid).exists() {
+                return Some(self.name_of(&target));
+            }
+            return None;
+        }
         match self.redirection(path) {
             Some(real) => real.read_link().ok(),
             None => self.links.entry(path.into()).or_insert_with(|| path.read_link().ok()).clone(),

@@ -28,7 +28,7 @@ use super::affinity::Affinity;
 use super::control::{self, Control};
 use super::descriptors::KnownLinks;
 use super::executable::{self, Executable};
-use super::file_view::{FileView, Resolved};
+use super::file_view::{FileView, Resolved, seen_from_outside};
 use super::frozen::{FrozenProcess, ThawedProcess};
 use super::names::HostNames;
 use super::{environment, watchdog};
@@ -392,28 +392,21 @@ impl SimulatedClock {
         path: &Path,
         access: PathAccess,
     ) -> io::Result<Resolved> {
+        let pid = member.control.pid;
+        let translated = self.state.with_real_pid(path);
+        let path = translated.as_deref().unwrap_or(path);
         if let Some(program) = &member.executable.static_path
-            && (path == "/proc/self/exe" || *path == *format!("/proc/{}/exe", member.control.pid))
+            && seen_from_outside(path, pid) == *format!("/proc/{pid}/exe")
         {
             let real = self.files.temp.with_file_name("exe");
             let _ = std::fs::remove_file(&real);
             std::os::unix::fs::symlink(program, &real)?;
             return Ok(Resolved { path: path.to_owned(), real });
         }
-        // A descriptor that was opened for reading refers to the real file.
-        if let PathAccess::Modify | PathAccess::Overwrite = access
-            && let Ok(fd) = path.strip_prefix("/proc/self/fd").or(path.strip_prefix("/dev/fd"))
-            && let Ok(fd) = fd.to_string_lossy().parse()
-            && let Ok(target) = control::link(member.control.pid, fd)
-            && target.is_absolute()
-            && target.exists()
-        {
-            return self.files.resolve(&target, access);
-        }
         if path.is_absolute() {
-            return self.files.resolve(path, access);
+            return self.files.resolve(path, access, pid);
         }
-        self.files.resolve(&control::link(member.control.pid, directory)?.join(path), access)
+        self.files.resolve(&control::link(pid, directory)?.join(path), access, pid)
     }
 
     fn access_path(
@@ -469,23 +462,22 @@ impl SimulatedClock {
             Ok(resolved) => resolved,
             Err(error) => return Ok(error.into()),
         };
-        let own = PathBuf::from(format!("/proc/{}", member.control.pid));
-        let located = real.strip_prefix("/proc/self").map_or(real.clone(), |rest| own.join(rest));
+        let located = seen_from_outside(&real, member.control.pid);
         if let Err(error) = access(&located, AccessFlags::X_OK) {
             return Ok(io::Error::from(error).into());
         }
-        // A script receives this path as `$0`, so keep its symbolic links.
-        let mut file = if real == path { given } else { &real };
-        let program = given.display().to_string();
-        let is_harmless = executable::is_harmless(&program);
-        member.executable = Executable::default();
-        if !is_harmless {
-            member.executable = executable::inspect(&located, &own.join("cwd"))
-                .map_err(|obstacle| Escape(format!("runs `{program}`, {obstacle}")))?;
-            file = member.executable.file(file);
-            self.loading = Some(program);
+        if executable::is_32_bit_loader(given) {
+            return Ok(i64::from(-libc::EACCES).into());
         }
-        Ok(Answer(is_harmless.into(), file.as_os_str().as_bytes().to_vec()))
+        let program = given.display().to_string();
+        let directory = control::link(member.control.pid, AT_FDCWD)?;
+        member.executable = executable::inspect(&located, &directory)
+            .map_err(|obstacle| Escape(format!("runs `{program}`, {obstacle}")))?;
+        self.loading = Some(program);
+        // A script receives this path as `$0`, so keep its symbolic links.
+        let file = member.executable.file(if real == path { given } else { &real });
+        let is_static = member.executable.static_path.is_some();
+        Ok(Answer(is_static.into(), file.as_os_str().as_bytes().to_vec()))
     }
 }
 
@@ -499,6 +491,13 @@ impl ProgramState {
     fn simulated_pid(&self, real: i64) -> i64 {
         let index = self.real_pids.iter().rposition(|&pid| pid == real);
         index.map_or(real, |index| self.first_pid + index as i64 * PID_STEP)
+    }
+
+    /// Translates the simulated id in a path below `/proc/ID`. Returns `None` for other paths.
+    fn with_real_pid(&self, path: &Path) -> Option<PathBuf> {
+        let mut rest = path.strip_prefix("/proc").ok()?.iter();
+        let simulated = rest.next()?.to_str()?.parse().ok()?;
+        Some(Path::new("/proc").join(self.real_pid(simulated).to_string()).join(rest))
     }
 
     fn real_pid(&self, simulated: i64) -> i64 {

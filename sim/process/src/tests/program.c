@@ -1,6 +1,8 @@
 // The program under test. The first argument says what it does, and $PORT where it connects.
+#define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -12,6 +14,7 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
@@ -140,6 +143,11 @@ int main(int argc, char **argv) {
         (void *)&(struct sockaddr_un){AF_UNIX, "socket"}, sizeof(struct sockaddr_un)) < 0;
     ON("time") sleep(100), printf("%ld %s\n", time(NULL), realpath("/proc/self/exe", NULL));
     ON("stateful") stateful(argv[2]);
+    ON("descriptor") {
+        int fd = open(argv[2], O_RDONLY), flags = FS_NODUMP_FL;
+        printf("%d %d %d\n", linkat(fd, "", AT_FDCWD, "/rehearsal/link", AT_EMPTY_PATH),
+            fchownat(fd, "", -1, -1, AT_EMPTY_PATH), ioctl(fd, FS_IOC_SETFLAGS, &flags));
+    }
     ON("alarm") alarm(1);
     ON("flock") for (;;) flock(open(argv[0], O_RDONLY), LOCK_EX);
     ON("spin") for (;;) {}

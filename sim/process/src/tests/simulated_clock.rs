@@ -39,7 +39,7 @@ fn time_advances_when_all_threads_are_blocked() {
 }
 
 #[test]
-fn static_glibc_helpers_are_allowed() {
+fn static_glibc_helpers_work() {
     let script = "/sbin/ldconfig -p | grep -q libc.so && ldd /bin/sh | grep -q libc.so";
     assert_eq!(Harness::script(&sandbox(), Simulated, script).finish(), Ok(0));
 }
@@ -144,6 +144,69 @@ fn a_program_sees_its_own_file_changes_and_nobody_else_does() {
         "a tree is copied"
     );
     assert_eq!(changed, real(changes) + &real(list));
+}
+
+#[test]
+fn no_indirect_path_leads_to_a_real_file() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let file = directory.path().join("f");
+    std::fs::write(&file, "original").expect("the directory is writable");
+    for change in [
+        "echo changed > /proc/self/cwd/f",
+        "echo changed > /proc/self/root$PWD/f",
+        "echo changed > /proc/thread-self/cwd/f",
+        "echo changed > /proc/$$/cwd/f",
+        "echo changed > /proc/..$PWD/f",
+        "echo changed > /dev/pts/../..$PWD/f",
+        "echo changed 3< . > /dev/fd/3/f",
+        "echo changed < f > /dev/stdin",
+        "ln -s /proc/self/cwd here; echo changed > here/f",
+        "ln -s $PWD/f soft; ln -L soft hard; echo changed > hard",
+        "echo changed > g; mv g /proc/self/cwd/f",
+        "(f=$PWD/f; cd /proc/self; echo changed > root$f)",
+        "/lib64/ld-linux-x86-64.so.2 /bin/sh -c 'echo changed > f'",
+    ] {
+        let script = format!("cd {}; {change}; cat f", directory.path().display());
+        let sandbox = sandbox();
+        let mut harness = Harness::script(&sandbox, Simulated, &script);
+        assert_eq!(harness.finish(), Ok(0), "{change}");
+        assert_eq!(harness.lines(), ["changed"], "{change}");
+        assert_eq!(std::fs::read_to_string(&file).expect("it exists"), "original", "{change}");
+    }
+}
+
+#[test]
+fn a_read_only_descriptor_cannot_change_a_real_file() {
+    let sandbox = sandbox();
+    let program = compile(&sandbox, &[]);
+    let mut harness =
+        Harness::new(&sandbox, launch(Simulated, 1, &[&program, "descriptor", &program]));
+    assert_eq!(harness.finish(), Ok(0));
+    assert_eq!(harness.lines(), ["-1 -1 -1"]);
+}
+
+#[test]
+fn kernel_files_of_other_processes_cannot_be_changed() {
+    let script =
+        format!("echo > /dev/null && ! echo x > /proc/{}/oom_score_adj", std::process::id());
+    let sandbox = sandbox();
+    let mut harness = Harness::script(&sandbox, Simulated, &script);
+    assert_eq!(harness.finish(), Ok(0));
+    assert!(harness.lines()[0].ends_with("Permission denied"), "{:?}", harness.lines());
+}
+
+#[test]
+fn a_static_program_is_contained_whatever_its_name_and_loader() {
+    let sandbox = sandbox();
+    let program = compile(&sandbox, &["-static", "-DSTATIC"]);
+    for script in [
+        format!("/lib64/ld-linux-x86-64.so.2 {program} time"),
+        format!("cp {program} $TMPDIR/ldconfig; $TMPDIR/ldconfig time"),
+    ] {
+        let mut harness = Harness::script(&sandbox, Simulated, &script);
+        assert_eq!(harness.finish(), Ok(0), "{script}");
+        assert!(harness.lines()[0].starts_with("100 "), "{script}: {:?}", harness.lines());
+    }
 }
 
 #[test]
