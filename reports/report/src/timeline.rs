@@ -94,7 +94,7 @@ impl TimelineKind {
 #[derive(Clone, Debug, Default)]
 pub struct Timeline {
     entries: Vec<TimelineEntry>,
-    steps: Vec<StepLinks>,
+    steps: StepList,
     /// For each node, the last simulation step that has a timeline entry.
     last_notable: Vec<u32>,
 }
@@ -105,6 +105,39 @@ struct StepLinks {
     cause: u32,
     /// The same node's most recent earlier step that has a timeline entry.
     notable_before: u32,
+}
+
+/// The links of all steps. A long run has millions, so they are stored in blocks: a single vector
+/// would need twice the memory while it grows.
+#[derive(Clone, Debug, Default)]
+struct StepList {
+    full: Vec<Vec<StepLinks>>,
+    last: Vec<StepLinks>,
+}
+
+impl StepList {
+    const BLOCK_LENGTH: usize = 1 << 16;
+
+    #[inline]
+    fn len(&self) -> usize {
+        self.full.len() * Self::BLOCK_LENGTH + self.last.len()
+    }
+
+    #[inline]
+    fn push(&mut self, links: StepLinks) {
+        if self.last.len() == Self::BLOCK_LENGTH {
+            let next = Vec::with_capacity(Self::BLOCK_LENGTH);
+            self.full.push(std::mem::replace(&mut self.last, next));
+        }
+        self.last.push(links);
+    }
+
+    /// The links of the step with this number, or `None` for 0.
+    fn get(&self, step: usize) -> Option<&StepLinks> {
+        let index = step.checked_sub(1).filter(|index| *index < self.len())?;
+        let block = self.full.get(index / Self::BLOCK_LENGTH).unwrap_or(&self.last);
+        block.get(index % Self::BLOCK_LENGTH)
+    }
 }
 
 /// Up to four distinct steps, latest first; 0 stands for none.
@@ -221,11 +254,8 @@ impl Timeline {
         // For each step, the nearest steps in its causal chain that have events, including the step
         // itself.
         let mut nearest = vec![NearestSteps::default(); self.steps.len() + 1];
-        let behind = |nearest: &[NearestSteps], step: usize| match step.checked_sub(1) {
-            Some(index) => {
-                let StepLinks { cause, notable_before } = self.steps[index];
-                nearest[cause as usize].with(notable_before)
-            }
+        let behind = |nearest: &[NearestSteps], step: usize| match self.steps.get(step) {
+            Some(links) => nearest[links.cause as usize].with(links.notable_before),
             None => NearestSteps::default(),
         };
         for step in 1..=self.steps.len() {
@@ -260,7 +290,7 @@ impl Timeline {
         let mut seen = BTreeSet::new();
         let mut open = BinaryHeap::from([from]);
         while let Some(step) = open.pop() {
-            let links = self.steps.get((step as usize).wrapping_sub(1));
+            let links = self.steps.get(step as usize);
             let Some(StepLinks { cause, notable_before }) = links else { continue };
             if !seen.insert(step) {
                 continue;

@@ -56,7 +56,7 @@ impl ListenerContext {
             self.bytes_since_snapshot = 0;
             self.last_snapshot_at = None;
         }
-        let batches = log.batches_from(self.next_offset).iter();
+        let batches = log.batches_from(self.next_offset);
         for batch in batches.take_while(|batch| batch.end().offset <= high_watermark) {
             invariant!(
                 config.mechanisms,

@@ -11,6 +11,7 @@ use kafka_wire::id::{LeaderEpoch, Offset, Uuid};
 use machine::defect;
 
 use super::batch::{EncodedBatch, OffsetAndEpoch};
+use super::batch_list::BatchList;
 use super::config::RaftConfig;
 use super::control_record::read_voters;
 use super::event::RaftEvent;
@@ -45,7 +46,7 @@ pub struct MetadataLog {
     dir: Arc<str>,
     segments: Vec<MetadataSegment>,
     /// The batches of all segments.
-    batches: Vec<EncodedBatch>,
+    batches: BatchList,
     /// The snapshots, oldest first.
     snapshots: Vec<RaftSnapshot>,
     start: OffsetAndEpoch,
@@ -66,7 +67,7 @@ impl MetadataLog {
         Self {
             dir: partition_dir(&config),
             segments: Vec::new(),
-            batches: Vec::new(),
+            batches: BatchList::default(),
             snapshots: Vec::new(),
             start: OffsetAndEpoch::default(),
             static_voters: VoterSet::new(voters.collect()),
@@ -91,20 +92,20 @@ impl MetadataLog {
         for (base_offset, mut bytes) in stored.segments {
             let path = self.segment_path(base_offset);
             let length = bytes.len() as u64;
-            let first = self.batches.len();
+            let mut first_timestamp = None;
             let mut size = 0;
             while let Some(batch) = self.next_batch(&mut bytes) {
                 size += batch.bytes.len() as u64;
+                first_timestamp.get_or_insert(batch.header.max_timestamp);
                 self.batches.push(batch);
             }
-            let Some(first) = self.batches.get(first) else {
+            let Some(first_timestamp) = first_timestamp else {
                 io.file(&path, FileOperation::Remove);
                 continue;
             };
             if size < length {
                 io.file(&path, FileOperation::Truncate(size));
             }
-            let first_timestamp = first.header.max_timestamp;
             self.segments.push(MetadataSegment { path, base_offset, size, first_timestamp });
         }
         if first_offset > Offset::ZERO {
@@ -148,7 +149,7 @@ impl MetadataLog {
         let latest = self.snapshots.last();
         let from = latest.map_or(Offset::ZERO, |latest| latest.id.offset);
         let first = latest.and_then(|latest| Some((Offset(from.0 - 1), latest.voters.clone()?)));
-        let later = self.batches_from(from).iter().filter_map(read_voters);
+        let later = self.batches_from(from).filter_map(|batch| read_voters(&batch));
         self.voter_history = first.into_iter().chain(later).collect();
         defect!(self.config.mechanisms, RecoversVotersOfSnapshot => self.voter_history.truncate(1));
     }
@@ -172,18 +173,21 @@ impl MetadataLog {
         self.batches.last().map_or(self.start, EncodedBatch::end)
     }
 
-    pub fn batches_from(&self, offset: Offset) -> &[EncodedBatch] {
-        &self.batches[self.batches.partition_point(|batch| batch.header.last_offset() < offset)..]
+    pub fn batches_from(&self, offset: Offset) -> impl Iterator<Item = EncodedBatch> {
+        self.batches.starting_at(offset)
+    }
+
+    fn batch_at(&self, offset: Offset) -> Option<EncodedBatch> {
+        self.batches_from(offset).next()
     }
 
     /// Reads whole batches, committed or not, until their total size reaches `max_bytes`.
     pub fn read(&self, offset: Offset, max_bytes: usize) -> Bytes {
-        let batches = self.batches_from(offset);
-        if let [only] = batches {
+        if let Some(only) = self.batches.last().filter(|last| last.header.base_offset == offset) {
             return only.bytes.clone();
         }
         let mut bytes = Vec::new();
-        for batch in batches {
+        for batch in self.batches_from(offset) {
             if bytes.len() >= max_bytes {
                 break;
             }
@@ -195,8 +199,7 @@ impl MetadataLog {
     /// The end offset of this epoch or, if the log does not contain it, of the latest earlier
     /// epoch.
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> OffsetAndEpoch {
-        let count = self.batches.partition_point(|batch| batch.end().epoch <= epoch);
-        self.batches[..count].last().map_or(self.start, EncodedBatch::end)
+        self.batches.end_of_epoch(epoch).unwrap_or(self.start)
     }
 
     /// `ReplicatedLog.validateOffsetAndEpoch`. A follower with an empty log gets a snapshot if
@@ -291,7 +294,7 @@ impl MetadataLog {
     }
 
     fn remove_from(&mut self, offset: Offset, io: &mut IoQueue) {
-        while let Some(batch) = self.batches.pop_if(|last| last.end().offset > offset) {
+        while let Some(batch) = self.batches.pop_after(offset) {
             let active = self.segments.last_mut().expect("every batch is in a segment");
             active.size -= batch.bytes.len() as u64;
             if let Some(empty) = self.segments.pop_if(|active| active.size == 0) {
@@ -338,7 +341,7 @@ impl MetadataLog {
     /// Creates a snapshot, unless a later one already exists.
     pub fn create_snapshot(&mut self, id: OffsetAndEpoch, records: Vec<Bytes>, io: &mut IoQueue) {
         if self.snapshots.last().is_none_or(|latest| latest.id < id)
-            && let Some(last) = self.batches_from(Offset(id.offset.0 - 1)).first()
+            && let Some(last) = self.batch_at(Offset(id.offset.0 - 1))
         {
             let timestamp = last.header.max_timestamp;
             let listener = &self.config.listener_name;
@@ -378,7 +381,7 @@ impl MetadataLog {
         while let Some(next) = self.segments.get(1)
             && next.base_offset <= self.start.offset
         {
-            self.batches.retain(|batch| batch.header.base_offset >= next.base_offset);
+            self.batches.remove_before(next.base_offset);
             io.file(&self.segments.remove(0).path, FileOperation::Remove);
         }
         for old in self.snapshots.drain(..index) {
@@ -403,7 +406,8 @@ impl MetadataLog {
             io.emit(RaftEvent::LogStartMoved(self.start.offset));
         }
         defect!(self.config.mechanisms, DeletesLogWithoutSnapshot => {
-            self.start = self.batches.get(self.batches.len() / 2).map_or(self.start, |at| at.end());
+            let batches: Vec<_> = self.batches_from(Offset::ZERO).collect();
+            self.start = batches.get(batches.len() / 2).map_or(self.start, |at| at.end());
             io.emit(RaftEvent::LogStartMoved(self.start.offset));
         });
     }

@@ -6,6 +6,7 @@
 //! to a dynamic one, and the log's index and checkpoint files.
 
 mod batch;
+mod batch_list;
 mod config;
 mod control_record;
 mod event;

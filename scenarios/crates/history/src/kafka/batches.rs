@@ -3,6 +3,8 @@
 //!
 //! Lookups check the end first, because most batches are found there, and then use a binary search.
 
+use std::sync::Arc;
+
 use kafka_wire::id::{LeaderEpoch, Offset};
 
 /// One batch of records. Equality ignores `acked`.
@@ -95,7 +97,8 @@ impl AckLevel {
 /// Ordered batches that do not overlap.
 #[derive(Clone, Debug, Default)]
 pub struct Batches {
-    batches: Vec<BatchInfo>,
+    /// Copied on write, because the final read-back works on a clone of the whole history.
+    batches: Arc<Vec<BatchInfo>>,
     end: Offset,
 }
 
@@ -104,7 +107,7 @@ const TAIL_SCAN_LIMIT: usize = 4;
 
 impl Batches {
     pub fn starting_at(start: Offset) -> Self {
-        Self { batches: Vec::new(), end: start }
+        Self { batches: Arc::default(), end: start }
     }
 
     /// The offset after the last batch.
@@ -177,7 +180,9 @@ impl Batches {
     /// Marks a batch as acknowledged. Returns `false` if it is missing.
     pub fn mark_acked(&mut self, batch: &BatchInfo, level: AckLevel) -> bool {
         let index = self.index_of(batch.base_offset);
-        let Some(known) = self.batches.get_mut(index).filter(|stored| *stored == batch) else {
+        let Some(known) =
+            Arc::make_mut(&mut self.batches).get_mut(index).filter(|stored| *stored == batch)
+        else {
             return false;
         };
         known.acked = known.acked.union(level);
@@ -190,20 +195,20 @@ impl Batches {
             self.truncate(batch.base_offset);
         }
         self.end = batch.next_offset();
-        self.batches.push(batch);
+        Arc::make_mut(&mut self.batches).push(batch);
     }
 
     /// Removes all batches that end after this offset.
     pub fn truncate(&mut self, to: Offset) -> Vec<BatchInfo> {
         let index = self.index_of(to);
         self.end = self.end.min(to);
-        self.batches.split_off(index)
+        Arc::make_mut(&mut self.batches).split_off(index)
     }
 
     pub fn truncate_at_index(&mut self, index: usize) -> Vec<BatchInfo> {
         let Some(first) = self.batches.get(index) else { return Vec::new() };
         self.end = first.base_offset;
-        self.batches.split_off(index)
+        Arc::make_mut(&mut self.batches).split_off(index)
     }
 
     /// Makes the log end at `end`, by truncating it or by appending a batch with unknown contents.

@@ -514,6 +514,15 @@ impl Invariant for ReassignmentOrder {
         if let StateChange::TopicRemoved(topic) = change {
             self.waiting.retain(|key, _| cx.state.kafka.partition(*key).name.topic != *topic);
         }
+        // The history already reflects all changes of this event, so one evaluation covers them.
+        if cx.state.kafka.changes.last().is_some_and(|last| std::ptr::eq(last, change)) {
+            self.evaluate(cx);
+        }
+    }
+}
+
+impl ReassignmentOrder {
+    fn evaluate(&mut self, cx: &mut InvariantContext<'_>) {
         // One batch of metadata records may add a replica to the ISR, and remove it again.
         for change in &cx.state.kafka.changes {
             if let StateChange::PartitionStateChanged { partition, now, .. } = change
