@@ -130,6 +130,16 @@ fn describe(
 }
 
 /// Returns the configs that match `is_wanted`, have a value and are not sensitive.
+/// Whether a topic inherits a durability setting that differs from Apache Kafka's default.
+fn is_inherited_durability(entry: &DescribeConfigsResourceResult) -> bool {
+    let default = match entry.name.as_str() {
+        MIN_IN_SYNC => "1",
+        UNCLEAN_ELECTION => "false",
+        _ => return false,
+    };
+    entry.config_source != DYNAMIC_TOPIC_CONFIG && entry.value.as_deref() != Some(default)
+}
+
 fn settings(
     result: &DescribeConfigsResult,
     is_wanted: fn(&DescribeConfigsResourceResult) -> bool,
@@ -187,8 +197,8 @@ impl Reader {
         }
     }
 
-    /// Reads each topic's config overrides, plus `min.insync.replicas` and any non-default
-    /// `unclean.leader.election.enable` even if they are inherited.
+    /// Reads each topic's config overrides. Inherited values belong to the brokers, so that a
+    /// planned change to a broker setting reaches the same topics as in the real cluster.
     fn read_topic_settings(&mut self, connection: &mut Connection) {
         let names: Vec<String> = self.snapshot.topics.keys().cloned().collect();
         for names in names.chunks(TOPICS_PER_REQUEST) {
@@ -203,12 +213,9 @@ impl Reader {
                 if let Some(error) = error_name(result.error_code) {
                     self.fail(Part::TopicSettings, name, error);
                 } else if let Some(topic) = self.snapshot.topics.get_mut(&name) {
-                    topic.settings = settings(&result, |entry| {
-                        entry.config_source == DYNAMIC_TOPIC_CONFIG
-                            || entry.name.as_str() == MIN_IN_SYNC
-                            || (entry.name.as_str() == UNCLEAN_ELECTION
-                                && entry.config_source != DEFAULT_CONFIG)
-                    });
+                    topic.settings =
+                        settings(&result, |entry| entry.config_source == DYNAMIC_TOPIC_CONFIG);
+                    self.snapshot.inherited.extend(settings(&result, is_inherited_durability));
                 }
             }
         }

@@ -17,6 +17,9 @@ pub struct Snapshot {
     pub(crate) controllers: BTreeMap<i32, Voter>,
     /// The addresses in the ZooKeeper connect string.
     pub(crate) zookeepers: Vec<String>,
+    /// The broker settings that topics reported as inherited. They are known even without the
+    /// permission to describe brokers.
+    pub(crate) inherited: Settings,
     pub(crate) topics: BTreeMap<String, Topic>,
     /// The consumer groups with their states.
     pub(crate) groups: BTreeMap<String, String>,
@@ -118,7 +121,8 @@ impl Snapshot {
                 lines.extend(entries.into_iter().map(|entry| format!("  {entry}")));
             }
         };
-        let common = self.common_settings();
+        let mut common = self.inherited.clone();
+        common.extend(self.common_settings());
         section(
             "features",
             self.features.iter().map(|(name, level)| format!("{name}: {level}")).collect(),
@@ -164,8 +168,12 @@ impl Broker {
         fields.extend(
             self.disk.map(|(size, free)| format!("disk-bytes: {size}, free-bytes: {free}")),
         );
-        let mut own =
-            self.settings.iter().flatten().filter(|(key, _)| !common.contains_key(*key)).peekable();
+        let mut own = self
+            .settings
+            .iter()
+            .flatten()
+            .filter(|(key, value)| common.get(*key) != Some(value))
+            .peekable();
         if own.peek().is_some() {
             fields.push(format!("settings: {}", mapping(own)));
         }

@@ -21,7 +21,7 @@ use kafka_wire::record_batch::{Record, build_batch};
 use kafka_wire::{Request, Response, decode_response, encode_request, error};
 use tempfile::NamedTempFile;
 
-use crate::{assert_has, command, run};
+use crate::{assert_has, command, rehearsal, run};
 
 /// A `rehearsal up` process that has reported `ready`. It is killed on drop.
 pub struct Up {
@@ -177,6 +177,7 @@ fn fetch(leader: &str) -> Bytes {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn zookeeper_mode_keeps_all_records_after_any_signal() {
     assert_records_survive("--zookeepers", "--controllers");
 }
@@ -250,4 +251,19 @@ fn the_first_init_producer_id_request_succeeds() {
             matches!(response, Response::InitProducerId(body) if body.error_code == error::NONE)
         );
     }
+}
+
+#[test]
+fn a_planned_broker_setting_reaches_the_topics_of_a_snapshot() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let up =
+        Up::start("--brokers 3 --topic orders:1:2 --set min.insync.replicas=1", directory.path());
+    let snapshot = rehearsal(&["snapshot", "--bootstrap-server", up.broker()]).out;
+    drop(up);
+    let file = directory.path().join("snapshot.yaml").display().to_string();
+    std::fs::write(&file, &snapshot).expect("the directory is writable");
+    let plan =
+        rehearsal(&["plan", "set", &file, "--config", "min.insync.replicas=2", "--no-failures"]);
+    assert_eq!(plan.code, Some(1), "{snapshot}{}{}", plan.out, plan.err);
+    assert_has(&plan.out, &["orders"]);
 }
