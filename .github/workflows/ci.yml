@@ -4,16 +4,33 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 jobs:
+  # A change runs the merge tier as one job. The nightly tier has a job for each step.
+  select:
+    runs-on: ubuntu-latest
+    outputs:
+      checks: ${{ steps.nightly.outputs.checks || '["merge"]' }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: nightly
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: |
+          checks=$(.ci/run --list | sed -n 's/^nightly //p' | jq -Rnc '[inputs]')
+          echo "checks=$checks" >> "$GITHUB_OUTPUT"
+
   linux:
+    needs: select
     strategy:
       fail-fast: false
       matrix:
-        script: [run, extended, integration]
+        check: ${{ fromJSON(needs.select.outputs.checks) }}
     runs-on: ubuntu-latest
     # The oldest Rust that we support (`rust-version` in Cargo.toml), on Debian, as root.
     container: rust:1.95-bookworm
@@ -29,7 +46,7 @@ jobs:
           rustup component add clippy rustfmt
           apt-get update -qq
           apt-get install -y -qq python3-venv
-      - run: .ci/${{ matrix.script }}
+      - run: .ci/run ${{ matrix.check }}
 
   newest-rust:
     runs-on: macos-latest

@@ -42,15 +42,31 @@ pub fn seeds_or(few: RangeInclusive<u64>) -> RangeInclusive<u64> {
     std::env::var("REHEARSAL_SEEDS").map_or(few, parse)
 }
 
-/// Returns whether `REHEARSAL_SEEDS` specifies more than one seed. If so, suites that normally run
-/// a sample of their cases run all of them.
-pub fn is_thorough() -> bool {
-    seeds_or(1..=1).count() > 1
+/// The number of the sample that `REHEARSAL_SAMPLE` selects, or `None` for `all`. It is 0 by
+/// default, so plain `cargo test` always runs the same cases.
+pub fn sample_number() -> Option<usize> {
+    match std::env::var("REHEARSAL_SAMPLE").as_deref() {
+        Err(_) => Some(0),
+        Ok("all") => None,
+        Ok(number) => Some(number.parse().expect("REHEARSAL_SAMPLE is a number or `all`")),
+    }
 }
 
-/// Every tenth library scenario, or all of them if [`is_thorough`] is true.
+/// Whether sampled suites run all their cases.
+pub fn is_thorough() -> bool {
+    sample_number().is_none()
+}
+
+/// One in `period` of the cases. That many consecutive sample numbers cover all cases.
+pub fn sample<T>(cases: impl IntoIterator<Item = T>, period: usize) -> Vec<T> {
+    let Some(number) = sample_number() else { return cases.into_iter().collect() };
+    println!("to repeat this sample, set REHEARSAL_SAMPLE={number}");
+    cases.into_iter().skip(number % period).step_by(period).collect()
+}
+
+/// A tenth of the library scenarios; see [`sample`].
 pub fn library_sample() -> Vec<PathBuf> {
-    scenarios("library").into_iter().step_by(if is_thorough() { 1 } else { 10 }).collect()
+    sample(scenarios("library"), 10)
 }
 
 /// The name of a file without its extension.

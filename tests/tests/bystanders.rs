@@ -3,20 +3,20 @@
 //! added. Severe, repeated faults are injected into the spare brokers, and they trigger every kind
 //! of node and partition exemption.
 //!
-//! `REHEARSAL_SEEDS=1..50 cargo test --test main bystanders` runs every scenario.
+//! `REHEARSAL_SAMPLE=all` runs every scenario.
 
 use cluster::Cluster;
 use runner::RunObserver;
 use scenario::Scenario;
 use scenario::plan::{self, Step};
 use tests::defects::FailingScenario;
-use tests::{invariant_named, is_thorough, problems, run_source};
+use tests::{invariant_named, is_thorough, problems, run_source, sample};
 
 /// The spare brokers change the timing and may become the controller, so the violation may need a
 /// different seed.
 const SEEDS_MAX: u64 = 200;
 
-/// The sample that `cargo test` runs skips a scenario that needs more seeds than this even while
+/// A sample skips a scenario that needs more seeds than this even while
 /// the spare brokers are healthy.
 const SAMPLE_SEEDS_MAX: u64 = 5;
 
@@ -76,7 +76,7 @@ fn parse(source: &str) -> Scenario {
 fn faults_on_spare_brokers_and_unused_topics_do_not_mask_violations() {
     let mut hidden = Vec::new();
     let mut tried = 0;
-    let files = FailingScenario::all().into_iter().step_by(if is_thorough() { 1 } else { 9 });
+    let files = sample(FailingScenario::all(), 9);
     for FailingScenario { name, source, .. } in files {
         let scenario = parse(&source);
         let original = scenario.build_cluster(None).expect("the scenario defines its own cluster");

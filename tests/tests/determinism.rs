@@ -8,7 +8,9 @@ use std::path::PathBuf;
 
 use report::run::Verdict;
 use runner::{RequestFilter, RunObserver, ScrapeOptions};
-use tests::{is_thorough, library_sample, problems, run_observed, run_scenario, scenarios, stem};
+use tests::{
+    is_thorough, library_sample, problems, run_observed, run_scenario, sample, scenarios, stem,
+};
 
 /// Scenarios longer than this many simulated seconds run with only one seed.
 const LONG: f64 = 300.0;
@@ -45,8 +47,9 @@ fn tracing_and_recording_do_not_change_violations_or_the_fingerprint() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn scrapes_logs_and_request_logs_do_not_change_the_result() {
-    for path in library_sample().into_iter().step_by(if is_thorough() { 3 } else { 5 }) {
+    for path in sample(scenarios("library"), 50) {
         let source = std::fs::read_to_string(&path).expect("the scenario is readable");
         let mut lines = 0;
         let mut on_log = |_: &logging::Record<'_>| lines += 1;

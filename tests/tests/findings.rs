@@ -1,6 +1,8 @@
 //! Regression tests for the runs saved in `scenarios/findings`, which had an incorrect or
 //! unexplained result.
 
+use std::collections::BTreeSet;
+
 use report::run::Verdict;
 use tests::{problems, run_scenario, scenarios, stem};
 
@@ -29,19 +31,38 @@ fn long_fixed_findings_pass() {
     assert_fixed_findings_pass(|name| LONG.contains(&name));
 }
 
-#[test]
-fn former_false_passes_do_not_pass() {
-    for path in scenarios("findings/false-passes") {
-        assert_ne!(run_scenario(&path, 1).verdict, Verdict::Pass, "{}", stem(&path));
+/// Lists the verdict of each scenario, with its first violation of each invariant or else its
+/// reasons for being inconclusive.
+fn results_in(directory: &str) -> String {
+    let mut text = String::new();
+    for path in scenarios(directory) {
+        let run = run_scenario(&path, 1);
+        assert_ne!(run.verdict, Verdict::Pass, "{}", stem(&path));
+        text += &format!("{}: {:?}\n", stem(&path), run.verdict);
+        let mut invariants = BTreeSet::new();
+        for violation in &run.violations {
+            if invariants.insert(&violation.invariant) {
+                text += &format!("  {}: {}\n", violation.invariant, violation.message);
+            }
+        }
+        if run.verdict == Verdict::Inconclusive {
+            for reason in &run.inconclusive_reasons {
+                text += &format!("  {reason}\n");
+            }
+        }
     }
+    text
 }
 
-/// If an open finding starts to pass, it was either fixed or masked by an unrelated change. Find
-/// out which.
+#[test]
+fn former_false_passes_have_their_exact_results() {
+    insta::assert_snapshot!("false_passes", results_in("findings/false-passes"));
+}
+
+/// If the result of an open finding changes, it was either fixed or masked by an unrelated change.
+/// Find out which.
 #[test]
 #[ignore = "full suite"]
-fn open_findings_do_not_pass() {
-    for path in scenarios("findings/open") {
-        assert_ne!(run_scenario(&path, 1).verdict, Verdict::Pass, "{}", stem(&path));
-    }
+fn open_findings_have_their_exact_results() {
+    insta::assert_snapshot!("open_findings", results_in("findings/open"));
 }

@@ -73,6 +73,7 @@ fn with_all_faults() -> ChaosSource {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn every_step_and_client_option_is_generated_or_documented() {
     let zookeeper = "3.9-zookeeper".parse().expect("the Kafka version is supported");
     let sources = [

@@ -1,8 +1,7 @@
 //! A negligible fault must not disable any invariant: every scenario in `scenarios/failing` still
 //! violates its invariant after such a fault is added.
 //!
-//! `REHEARSAL_SEEDS=1..50 cargo test --test main harmless_changes` runs every scenario with every
-//! fault.
+//! `REHEARSAL_SAMPLE=all` runs every scenario with every fault.
 
 use std::fs;
 
@@ -11,10 +10,13 @@ use runner::RunObserver;
 use scenario::action::{Action, ActionKind, DiskAction};
 use scenario::plan::{self, Plan, Step, Trigger};
 use scenario::selector::Selector;
-use tests::{invariant_named, is_thorough, scenarios, stem};
+use tests::{invariant_named, sample, sample_number, scenarios, stem};
 
 /// An added fault shifts the scenario's timing, so the violation may need a different seed.
 const SEEDS_MAX: u64 = 200;
+
+/// A sample contains one in this many scenarios.
+const PERIOD: usize = 9;
 
 const MILLISECOND: Duration = Duration::from_millis(1);
 
@@ -65,12 +67,16 @@ fn a_negligible_fault_does_not_mask_violations() {
     let faults = negligible_faults();
     let mut hidden = Vec::new();
     let files = scenarios("failing").into_iter().enumerate();
-    for (index, path) in files.step_by(if is_thorough() { 1 } else { 9 }) {
+    for (index, path) in sample(files, PERIOD) {
         let source = fs::read_to_string(&path).expect("the scenario file is readable");
         let scenario = scenario::parse(&source, stem(&path)).expect("the scenario is valid");
         let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
-        let count = if is_thorough() { faults.len() } else { 1 };
-        for number in index..index + count {
+        let numbers = match sample_number() {
+            // The remainder has selected the scenario, so the quotient selects its fault.
+            Some(sample) => vec![index + sample / PERIOD % faults.len()],
+            None => (index..index + faults.len()).collect(),
+        };
+        for number in numbers {
             let (kind, undo) = &faults[number % faults.len()];
             let fails = |seed| {
                 let mut plan = plan::make_plan(&scenario, &cluster, seed);

@@ -1,5 +1,5 @@
 //! Runs scenarios on Kafka versions and modes other than the one they were written for: the whole
-//! library, and the scenarios in `scenarios/comparisons`. Run with `REHEARSAL_SEEDS=1..3
+//! library, and the scenarios in `scenarios/comparisons`. Run with `REHEARSAL_SAMPLE=all
 //! INSTA_UPDATE=always` to update `docs/explanation/zookeeper-and-kraft.md`.
 
 use std::fs;

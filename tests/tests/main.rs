@@ -3,6 +3,7 @@
 
 mod applications;
 mod bystanders;
+mod ci_tiers;
 mod data_and_limits;
 mod determinism;
 mod explanations;

@@ -2,7 +2,7 @@
 
 use rehearsal::build::*;
 use rehearsal::{Run, Scenario, Verdict};
-use tests::{is_thorough, problems, run_source, text_of};
+use tests::{problems, run_source, text_of};
 
 const NODES: [&str; 6] =
     ["controller-1", "controller-2", "controller-3", "kafka-1", "kafka-2", "kafka-3"];
@@ -23,9 +23,10 @@ fn run(scenario: &Builder, seed: u64) -> Run {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_rolling_upgrade_keeps_all_replicas_in_sync_between_its_steps() {
     let releases = ["3.9", "4.0", "4.1", "4.2", "4.3", "4.4"];
-    let neighbours = releases.windows(2).map(|pair| (pair[0], pair[1])).filter(|_| is_thorough());
+    let neighbours = releases.windows(2).map(|pair| (pair[0], pair[1]));
     for (seed, (from, to)) in (1..).zip(neighbours.chain([("3.9", "4.4"); 2])) {
         let mut nodes = NODES;
         if seed % 2 == 0 {

@@ -251,6 +251,7 @@ fn releases_with(verdict: Verdict, scenario: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn the_evidence_for_each_issue_matches_the_recordings() {
     let mut errors = Vec::new();
     for issue in KnownIssue::ALL {
@@ -329,6 +330,7 @@ fn is_documented_upstream(issue: KnownIssue) -> bool {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn each_finding_without_a_ticket_has_a_page() {
     let index = read(&root().join("docs/found-in-kafka/README.md"));
     for issue in KnownIssue::ALL {

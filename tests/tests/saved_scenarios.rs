@@ -16,6 +16,7 @@ fn assert_round_trips(scenario: &Scenario) {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn random_scenarios_round_trip() {
     for source in KafkaVariant::all().map(ChaosSource::KafkaVariant) {
         for seed in seeds_or(1..=40) {

@@ -37,7 +37,7 @@ pub fn read(path: &Path) -> String {
     fs::read_to_string(path).expect("the source file is readable")
 }
 
-fn relative_path(path: &Path) -> String {
+pub fn relative_path(path: &Path) -> String {
     path.strip_prefix(root()).unwrap_or(path).display().to_string()
 }
 
@@ -610,22 +610,6 @@ fn there_are_no_placeholders_or_suppressed_lints() {
         found.extend(mentions(directory, &forbidden));
     }
     assert_none("forbidden constructs", found);
-}
-
-/// `.ci/run` runs every ignored test. No test is ignored for any other reason.
-#[test]
-fn only_the_full_suite_is_ignored() {
-    let attribute = concat!("#[ig", "nore");
-    let mut found = Vec::new();
-    for path in files(&root(), ".rs") {
-        for (line, content) in code(&read(&path)) {
-            if content.contains(attribute) && !content.ends_with(" = \"full suite\"]") {
-                found.push(format!("{}:{line}", relative_path(&path)));
-            }
-        }
-    }
-    assert_none("ignored tests", found);
-    assert!(read(&root().join(".ci/run")).contains("\ncargo test -- --ignored\n"));
 }
 
 #[test]

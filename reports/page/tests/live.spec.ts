@@ -108,7 +108,7 @@ test("each fault offers an action that reverts it", async ({ page }) => {
   }
 });
 
-test("a record is produced and consumed manually", async ({ page }) => {
+test("a record is produced and consumed manually @smoke", async ({ page }) => {
   await wait(page, 1);
   await button(page, "Produce").click();
   await expect(button(page, "you-1: 0 acknowledged")).toBeVisible();

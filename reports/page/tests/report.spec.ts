@@ -12,7 +12,7 @@ async function times(page: Page): Promise<string[]> {
   return texts.map((text) => /[\d.]+ s/.exec(text)![0]);
 }
 
-test("a passing run shows its summary without any interaction", async ({ page }) => {
+test("a passing run shows its summary without any interaction @smoke", async ({ page }) => {
   const requests: string[] = [];
   page.on("request", (request) => requests.push(request.url()));
   await page.goto(address("passing"));
@@ -25,7 +25,7 @@ test("a passing run shows its summary without any interaction", async ({ page })
   expect(requests).toEqual([address("passing")]);
 });
 
-test("the cursor moves all panels", async ({ page }) => {
+test("the cursor moves all panels @smoke", async ({ page }) => {
   await page.goto(address("passing"));
   await open(page, "Replicas");
   const timeline = page.locator(".timeline svg");

@@ -1,6 +1,8 @@
 //! Checks that the TypeScript types of the HTML report's data match the Rust types. As with
 //! snapshots, `INSTA_UPDATE=always` regenerates them.
 
+#![cfg(feature = "typescript")]
+
 use std::collections::BTreeMap;
 use std::fs;
 

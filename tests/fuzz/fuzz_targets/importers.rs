@@ -11,7 +11,15 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
         drop(scenario::parse(&text, "scenario.toml"));
     } else {
         // If the file name is not recognised, the importer detects the format from the content.
-        let name = if text.contains("services") { "docker-compose.yml" } else { "file" };
+        let name = if text.contains("services") {
+            "docker-compose.yml"
+        } else if text.contains("resource \"") {
+            "main.tf"
+        } else if text.contains("hosts:") {
+            "hosts.yml"
+        } else {
+            "file"
+        };
         drop(import_sources(&[Source { name: name.to_owned(), text }]));
     }
 });

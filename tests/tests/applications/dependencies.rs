@@ -9,7 +9,7 @@ use super::*;
 
 const HTTP_OK: &str = "HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n";
 
-/// A server that logs each request as one line.
+/// A server that logs each request as one line. The request `reset` empties the log.
 struct Server {
     address: SocketAddr,
     log: NamedTempFile,
@@ -26,6 +26,10 @@ impl Server {
                 let mut buffer = [0; 256];
                 while let Ok(length @ 1..) = stream.read(&mut buffer) {
                     let request = buffer[..length].escape_ascii().to_string();
+                    if request == "reset" {
+                        file.set_len(0).expect("the file is writable");
+                        break;
+                    }
                     writeln!(file, "{request}").expect("the file is writable");
                     let _ = stream.write_all(respond(&request).as_bytes());
                 }
@@ -46,10 +50,11 @@ impl Server {
     /// An application whose results are the requests that this server has received.
     fn client(&self, arguments: &str, url: &str) -> Application {
         let log = self.log.path().display();
+        let socket = format!("/dev/tcp/127.0.0.1/{}", self.address.port());
         program(arguments)
             .input("orders")
             .dependencies(self.behind(url))
-            .reset(&format!(": > '{log}'"))
+            .reset(&format!("/bin/bash -c 'exec 3<> {socket}; printf reset >&3; ! read <&3'"))
             .results([format!("grep -o '71[0-9]*' '{log}'")])
     }
 }

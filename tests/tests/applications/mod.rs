@@ -158,33 +158,45 @@ fn a_put_can_be_repeated_only_for_the_same_resource() {
 }
 
 #[test]
-fn each_bug_is_diagnosed_and_reproduced_by_the_saved_scenario() {
-    for (application, invariant, reason) in [
+fn each_invariant_detects_a_bug() {
+    assert_diagnosed_and_reproduced(vec![
         (toy("commits-first"), "result-lost", "committed offset"),
+        (sink("prints-in-thread"), "result-at-risk", "committed offset"),
+        (toy("counts-from-zero"), "result-changed", "missing inputs"),
+        (toy("parses").malformed(true), "application-recovers", "exited with code 1"),
+        (payments("charges").guarantee(Guarantee::ExactlyOnce), "result-duplicated", "repeated"),
+        (toy("reverses").in_order(true), "result-reordered", "after a later one"),
+        (toy("").transactional_input(true), "result-of-aborted-input", "read_uncommitted"),
+    ]);
+}
+
+#[test]
+#[ignore = "full suite"]
+fn further_bugs_are_detected() {
+    assert_diagnosed_and_reproduced(vec![
         (toy("ignores-errors"), "result-lost", "NOT_LEADER_OR_FOLLOWER"),
         (toy("skips-seen"), "result-lost", "an earlier process read"),
-        (sink("prints-in-thread"), "result-at-risk", "committed offset"),
         (sink("posts-in-thread"), "result-at-risk", "committed offset"),
         (toy("ships-carelessly"), "result-lost", "to shipments-0"),
-        (toy("counts-from-zero"), "result-changed", "missing inputs"),
         (toy("filters").one_result_per_input(true), "result-lost", "never tried"),
         (toy("reuses-sequence"), "result-lost", "sequence number 14"),
-        (toy("parses").malformed(true), "application-recovers", "exited with code 1"),
         (toy("parses").tombstones(true), "application-recovers", "exited with code 1"),
         (
             payments("charges-carelessly").samples(["other", "important", "important"]),
             "result-lost",
             "`payments: POST /charges/#` failed",
         ),
-        (payments("charges").guarantee(Guarantee::ExactlyOnce), "result-duplicated", "repeated"),
         (payments("refunds-carelessly"), "result-lost", "failed at"),
         (ledger("appends-unseen"), "result-lost", "interrupted at `file: "),
         (endpoint("serves-early"), "result-lost", "NOT_LEADER_OR_FOLLOWER"),
         (toy("gives-up"), "application-recovers", "exited with code 0"),
         (toy("").restart(Restart::Never), "application-recovers", "exited with code 1"),
-        (toy("reverses").in_order(true), "result-reordered", "after a later one"),
-        (toy("").transactional_input(true), "result-of-aborted-input", "read_uncommitted"),
-    ] {
+    ]);
+}
+
+/// Each case is an application, the invariant that it violates, and a part of the reported reason.
+fn assert_diagnosed_and_reproduced(cases: Vec<(Application, &str, &str)>) {
+    for (application, invariant, reason) in cases {
         let Search { run, scenario, headline, .. } = search(application);
         assert_eq!(
             run.violations.first().map(|violation| &*violation.invariant),
@@ -248,6 +260,7 @@ fn skipped_points_do_not_count_towards_the_limit() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn an_application_without_acks_all_is_inconclusive() {
     let found = search(toy("acks-1"));
     assert_eq!(found.verdict, Verdict::Inconclusive, "{}", found.headline);
@@ -268,6 +281,7 @@ fn an_application_that_waits_for_a_slow_side_effect_passes() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_lost_response_duplicates_a_result_on_both_clocks() {
     for clock in [Clock::Simulated, Clock::Real] {
         let application = toy("")

@@ -1,8 +1,8 @@
 //! Measures the project's build and runtime costs, and compares them with `tests/budgets.toml`.
 //!
-//! Counts and sizes are enforced. CPU times depend on the machine, so they are only printed.
+//! Instructions and memory are enforced. CPU times depend on the machine, and are only printed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -37,8 +37,7 @@ pub fn main(args: &CostsArgs) -> Result<ExitCode> {
     let budgets = fs::read_to_string(root().join("tests/budgets.toml"))?;
     let budgets: Budgets = toml::from_str(&budgets).context("tests/budgets.toml is invalid")?;
     let scratch = tempfile::tempdir()?;
-    let mut costs = dependencies()?;
-    costs.extend(binary_costs(scratch.path())?);
+    let costs = run_costs(scratch.path())?;
     println!("{:<42}{:>10}{:>10}", "cost", "measured", "budget");
     let is_within_budget = print(&costs, &budgets.enforced)?;
     if args.times {
@@ -59,49 +58,37 @@ fn print(costs: &Costs, budgets: &BTreeMap<String, f64>) -> Result<bool> {
     Ok(is_within_budget)
 }
 
-fn dependencies() -> Result<Costs> {
-    let command = crates("--package rehearsal-cli --edges normal,build")?;
-    let library = crates("--package rehearsal --edges normal,build")?;
-    let built = crates("--edges normal,build")?;
-    let tested = crates("--edges normal,build,dev")?;
-    Ok(vec![
-        ("crates-in-the-command", command.len() as f64),
-        ("crates-in-the-library", library.len() as f64),
-        ("crates-with-other-features-in-tests", built.difference(&tested).count() as f64),
-    ])
-}
-
-/// The crates that `cargo tree` lists with these arguments, each with its version and features.
-fn crates(arguments: &str) -> Result<BTreeSet<String>> {
-    let mut tree = command::new("cargo");
-    tree.current_dir(root()).args(["tree", "--prefix", "none", "--format", "{p} {f}"]);
-    tree.args(["--target", "x86_64-unknown-linux-gnu"]).args(arguments.split(' '));
-    let lines = command::read(&mut tree)?;
-    let lines = lines.lines().filter(|line| !line.is_empty());
-    Ok(lines.map(|line| line.trim_end_matches(" (*)").to_owned()).collect())
-}
-
-fn binary_costs(scratch: &Path) -> Result<Costs> {
+/// Measures fixed scenarios. Generated ones would change with the generator.
+fn run_costs(scratch: &Path) -> Result<Costs> {
     let rehearsal = command::build_rehearsal(&root())?;
-    let sweep = instructions(&rehearsal, scratch, "sweep --seeds 1..10 --jobs 1")?;
-    // Subtracting two runs of different durations cancels out process and cluster startup.
-    let load = fs::read_to_string(root().join("scenarios/library/reference-load.toml"))?;
-    // Drop the expectations, whose record counts assume the full duration.
-    let (load, _) =
-        load.split_once("[expect]").context("the reference load has no [expect] table")?;
-    let line = load.lines().find(|line| line.starts_with("duration"));
-    let line = line.context("the reference load has no duration")?;
-    let run_load = |seconds: u32| {
-        let shortened = load.replace(line, &format!("duration = \"{seconds}s\""));
-        fs::write(scratch.join("load.toml"), shortened)?;
-        instructions(&rehearsal, scratch, "run --quiet load.toml")
-    };
-    let per_second = (run_load(60)? - run_load(30)?) / 30.0;
+    for (name, file) in [
+        ("load.toml", "scenarios/library/reference-load.toml"),
+        ("idle.toml", "tests/benchmarks/idle-day.toml"),
+    ] {
+        fs::copy(root().join(file), scratch.join(name))?;
+    }
+    let first_example = "run lose-the-leader-broker --seed 42 --jobs 1";
+    let quorum_loss = "run --quiet lose-two-of-three-zookeepers-under-load";
+    let load = "run --quiet load.toml";
     Ok(vec![
-        ("binary-megabytes", fs::metadata(&rehearsal)?.len() as f64 / 1e6),
-        ("sweep-million-instructions", sweep / 1e6),
-        ("load-million-instructions-per-second", per_second / 1e6),
+        (
+            "first-example-million-instructions",
+            instructions(&rehearsal, scratch, first_example)? / 1e6,
+        ),
+        ("quorum-loss-million-instructions", instructions(&rehearsal, scratch, quorum_loss)? / 1e6),
+        ("reference-load-million-instructions", instructions(&rehearsal, scratch, load)? / 1e6),
+        ("reference-load-peak-mebibytes", peak_mebibytes(&rehearsal, scratch, load)?),
+        ("idle-day-peak-mebibytes", peak_mebibytes(&rehearsal, scratch, "run --quiet idle.toml")?),
     ])
+}
+
+/// The peak resident memory of a successful command, as GNU time reports it.
+fn peak_mebibytes(rehearsal: &Path, scratch: &Path, arguments: &str) -> Result<f64> {
+    let mut time = command::new("time");
+    time.current_dir(scratch).args(["--format=%M", "--output=peak"]);
+    command::read(time.arg(rehearsal).args(arguments.split(' ')))?;
+    let kibibytes: f64 = fs::read_to_string(scratch.join("peak"))?.trim().parse()?;
+    Ok(kibibytes / 1024.0)
 }
 
 /// The number of instructions that a successful command executes.
@@ -124,7 +111,7 @@ fn readme_times(scratch: &Path) -> Result<Costs> {
     create_package_with_readme_test(&package, &clone)?;
     Ok(vec![
         ("first-command-cpu-seconds", first),
-        ("both-commands-cpu-seconds", first + test),
+        ("cargo-test-cpu-seconds", test),
         ("library-test-cpu-seconds", cpu_seconds(&mut cargo(&package, "test"))?),
     ])
 }

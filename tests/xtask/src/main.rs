@@ -24,7 +24,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask")]
 enum Task {
-    /// Compare dependencies, binary size, instructions and build times with their budgets
+    /// Compare instructions, peak memory and build times with their budgets
     Costs(costs::CostsArgs),
     /// Verify that every injected bug is detected, and write docs/reference/injected-bugs.md
     Defects(defects::DefectsArgs),

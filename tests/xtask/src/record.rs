@@ -61,7 +61,9 @@ fn record(rehearsal: &Path, file: &Path) -> Result<()> {
         let recording: Recording = serde_json::from_str(line)?;
         let mut confirm = command::new(rehearsal);
         confirm.current_dir(root()).stdin(Stdio::null());
-        confirm.args(recording.command.split_whitespace().skip(1)).arg("--record").arg(&new_file);
+        let arguments = recording.command.split_whitespace().skip(1);
+        confirm.args(arguments.filter(|word| *word != "--wall-clock"));
+        confirm.args(["--wall-clock", "--record"]).arg(&new_file);
         command::run_accepting(&mut confirm, &RESULT_EXIT_CODES)?;
     }
     Ok(fs::rename(new_file, file)?)

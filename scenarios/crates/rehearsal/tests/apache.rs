@@ -1,5 +1,7 @@
 //! Runs Apache Kafka's own code through the library. Requires a JDK and Maven.
 
+#![cfg(feature = "apache")]
+
 use rehearsal::{ApacheOptions, Scenario, ScenarioError, Verdict};
 
 const DISK_FAILS: &str = r#"

@@ -85,7 +85,7 @@ fn misconfigured_brokers_behave_like_real_kafka() {
         let seed = if directory == "wurstmeister-one-address" { 2 } else { 1 };
         let runs = just_started(duration).on(file(directory).as_str()).seed(seed).run();
         let run = runs.expect("the scenario runs").remove(0);
-        assert_ne!(run.verdict, Verdict::Pass, "{directory}: the cluster is misconfigured");
+        assert_eq!(run.verdict, Verdict::Fail, "{directory}: the cluster is misconfigured");
         assert_eq!(brokers(&run), expected, "{directory}");
     }
 }
