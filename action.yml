@@ -26,6 +26,11 @@ inputs:
     description: A baseline file that lists known weaknesses, for `survive` mode.
   junit:
     description: Write a JUnit report to this file.
+  allow-commands:
+    description: >-
+      Set to `true` to run the commands in a scenario's `[application]` table. Anyone who can change
+      the scenario, for example in a pull request, can then run code in this job.
+    default: "false"
 
 runs:
   using: composite
@@ -65,4 +70,5 @@ runs:
         TIME_LIMIT: ${{ inputs.time-limit }}
         LOSS: ${{ inputs.loss }}
         BASELINE: ${{ inputs.baseline }}
+        ALLOW_COMMANDS: ${{ inputs.allow-commands }}
         JUNIT: ${{ inputs.junit }}

@@ -197,6 +197,7 @@ fn run(section: &str, seed: u64, found: &mut Findings) {
             step_id: step.id.as_str().into(),
             command: (&admin.command).into(),
             timeout: Duration::from_secs(5),
+            keeps_payloads: false,
         });
         tools.push(add_client(ClientConfig { id: step.id.clone(), kind, ..workloads[0].clone() }));
     }

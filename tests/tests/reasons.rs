@@ -245,7 +245,7 @@ fn apply_mitigation(advice: &str, run: &Run, plan: &mut Plan, cluster: &mut Clus
         [key, value] => {
             for node in cluster.kafka_nodes_mut() {
                 let origin = Origin::Derived("the test".to_owned());
-                node.properties.push(Property { key: key.into(), value: value.into(), origin });
+                node.properties.push(Property::new(key, value, origin));
             }
         }
         _ => panic!("cannot parse the mitigation `{advice}`"),

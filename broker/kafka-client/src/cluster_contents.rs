@@ -56,9 +56,13 @@ pub struct FetchedBatch {
     pub is_valid: bool,
     /// The record count, which is smaller than the offset range if the batch was compacted.
     pub records: u32,
-    pub bytes: Bytes,
+    /// The encoded size in bytes.
+    pub size: usize,
+    /// The encoded batch, if [`crate::AdminConfig::keeps_payloads`] is set. It is boxed because a
+    /// long run reads back many batches without it.
+    pub payload: Option<Box<Bytes>>,
     pub visibility: Visibility,
-    pub keyed_records: Vec<KeyedRecord>,
+    pub keyed_records: Box<[KeyedRecord]>,
 }
 
 /// How a `read_committed` consumer treats a batch.

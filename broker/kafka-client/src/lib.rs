@@ -194,6 +194,8 @@ pub struct AdminConfig {
     pub command: Command,
     /// `request.timeout.ms` or `default.api.timeout.ms` of the tools.
     pub timeout: Duration,
+    /// Whether [`Command::ReadBack`] keeps each batch, instead of only its size and checksum.
+    pub keeps_payloads: bool,
 }
 
 /// An admin tool command. Quorum commands use `--bootstrap-controller`; all others use

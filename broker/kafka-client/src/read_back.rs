@@ -75,6 +75,7 @@ enum Phase {
 #[derive(Debug)]
 pub struct ReadBack {
     step_id: Arc<str>,
+    keeps_payloads: bool,
     client: NetworkClient<Call>,
     phase: Phase,
     /// Pending calls, keyed by broker. The first call stays queued until its response arrives.
@@ -103,6 +104,7 @@ impl ReadBack {
         let calls = metadata.brokers().keys().map(|id| (*id, [Call::FindBrokers].into()));
         Self {
             step_id: config.step_id,
+            keeps_payloads: config.keeps_payloads,
             calls: calls.collect(),
             client: NetworkClient::new(network, metadata),
             phase: Phase::FindingBrokers,
@@ -368,7 +370,11 @@ impl ReadBack {
                 Visibility::Unstable
             };
             if header.last_offset() >= requested {
-                log.batches.push(fetched_batch(&header, &bytes, visibility, cx));
+                let mut batch = fetched_batch(&header, &bytes, visibility, cx);
+                if self.keeps_payloads {
+                    batch.payload = Some(Box::new(bytes));
+                }
+                log.batches.push(batch);
                 log.end = header.next_offset();
             }
         }
@@ -414,9 +420,10 @@ fn fetched_batch(
         crc: header.crc,
         is_valid: header.is_valid_with(bytes, |bytes| cx.crc32c(bytes)),
         records: header.record_count.unsigned_abs(),
-        bytes: bytes.clone(),
+        size: bytes.len(),
+        payload: None,
         visibility,
-        keyed_records: KeyedRecord::all_of(header, bytes),
+        keyed_records: KeyedRecord::all_of(header, bytes).into(),
     }
 }
 

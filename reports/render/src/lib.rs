@@ -7,6 +7,7 @@ pub mod headline;
 pub mod html;
 pub mod impact;
 pub mod kafka_variants;
+pub mod markdown;
 #[warn(missing_docs)]
 pub mod monitoring;
 pub mod search;

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::impact::{ImpactCounts, ImpactDigest};
+use crate::markdown;
 
 /// The subset of a run's results that a sweep keeps.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -434,28 +435,31 @@ impl SweepSummary {
             text.push_str("| invariant | runs | observed | replay |\n|---|---|---|---|\n");
             for group in self.groups() {
                 let (invariant, message) = group.failure();
-                let message = escape_control_chars(&message).replace('|', "\\|");
-                let runs = group.runs;
-                let command = &group.simplest.reproduce;
-                text.push_str(&format!("| {invariant} | {runs} | {message} | `{command}` |\n"));
+                text.push_str(&markdown::row([
+                    markdown::text(&invariant),
+                    group.runs.to_string(),
+                    markdown::text(&message),
+                    markdown::code(&group.simplest.reproduce),
+                ]));
             }
             text.push('\n');
         }
         for group in self.groups() {
             if let Some(command) = &group.simplest.report_command {
                 let (invariant, _) = group.failure();
-                text.push_str(&format!("**{invariant}**: {UNEXPLAINED} `{command}`\n\n"));
+                let command = markdown::code(command);
+                text.push_str(&format!("**{invariant}**: {UNEXPLAINED} {command}\n\n"));
             }
         }
-        text.extend(self.remarks().map(|remark| format!("{remark}\n\n")));
-        text.extend(self.impact.lines().iter().map(|line| format!("- {line}\n")));
+        text.extend(self.remarks().map(|remark| markdown::text(&remark) + "\n\n"));
+        text.extend(self.impact.lines().iter().map(|line| format!("- {}\n", markdown::text(line))));
         for (issue, group) in self.known.sorted() {
             let name = &issue.name;
             let runs = group.runs_text();
             let description = issue.paragraph();
-            let command = &group.simplest.reproduce;
+            let command = markdown::code(&group.simplest.reproduce);
             text.push_str(&format!(
-                "- Known issue **{name}** ({runs}): {description} Replay: `{command}`\n"
+                "- Known issue **{name}** ({runs}): {description} Replay: {command}\n"
             ));
         }
         text

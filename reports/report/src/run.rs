@@ -218,6 +218,8 @@ pub enum InconclusiveKind {
     RollUnfinished,
     /// The run stopped before the end of its scenario.
     RunAborted,
+    /// The run was stopped because it needed more memory than its limit.
+    MemoryLimit,
     /// The final read-back failed, although the cluster should have served it.
     ReadBackFailed,
     /// The run did not cover the time window of an expectation.

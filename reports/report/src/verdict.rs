@@ -4,6 +4,11 @@ use crate::run::{ExpectationStatus, InconclusiveKind, Run, Verdict};
 use crate::style::format_seconds;
 
 impl Run {
+    /// Whether the run was stopped at the memory limit. A replay would stop at another time.
+    pub fn has_exceeded_memory(&self) -> bool {
+        self.inconclusive_reasons.iter().any(|reason| reason.kind == InconclusiveKind::MemoryLimit)
+    }
+
     /// Sets [`Run::verdict`] from the other fields. Call it again after adding evidence.
     ///
     /// A run passes only if it is complete, no invariant was violated, every expectation was

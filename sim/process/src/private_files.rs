@@ -93,21 +93,6 @@ impl PrivateFiles {
         }
         Ok(())
     }
-
-    /// Creates `view`, in which an ordinary process sees `path` as the program does.
-    pub fn link_view(&self, path: &Path, view: &Path) -> io::Result<()> {
-        if self.is_redirected(path) {
-            let copy = self.copy_of(path);
-            return if copy.exists() { os::symlink(&copy, view) } else { Ok(()) };
-        }
-        if self.below(path).next().is_none() {
-            return os::symlink(path, view);
-        }
-        fs::create_dir(view)?;
-        let entries = fs::read_dir(path)?.chain(fs::read_dir(self.copy_of(path))?);
-        let names: BTreeSet<_> = entries.flatten().map(|entry| entry.file_name()).collect();
-        names.iter().try_for_each(|name| self.link_view(&path.join(name), &view.join(name)))
-    }
 }
 
 /// Copies files, directories and symbolic links, and omits everything else.

@@ -250,5 +250,10 @@ pub fn consumer() -> ConsumerConfig {
 /// An admin tool that runs this command.
 pub fn tool(command: Command) -> ClientKind {
     let step = "the-step".into();
-    ClientKind::Admin(AdminConfig { step_id: step, command, timeout: Duration::from_secs(60) })
+    ClientKind::Admin(AdminConfig {
+        step_id: step,
+        command,
+        timeout: Duration::from_secs(60),
+        keeps_payloads: false,
+    })
 }

@@ -274,7 +274,8 @@ pub fn split_batches(contents: &mut ClusterContents) {
 }
 
 fn split(batch: &FetchedBatch) -> Vec<FetchedBatch> {
-    let records = decompress_records(&batch.bytes).unwrap_or_default();
+    let payload = batch.payload.as_ref().expect("a run with real clients keeps payloads");
+    let records = decompress_records(payload).unwrap_or_default();
     if batch.visibility == Visibility::Marker || !batch.is_valid || records.is_empty() {
         return vec![batch.clone()];
     }
@@ -282,7 +283,16 @@ fn split(batch: &FetchedBatch) -> Vec<FetchedBatch> {
         let (bytes, crc) = batch_of(record);
         let is_here = |record: &&KeyedRecord| record.offset == offset;
         let keyed_records = batch.keyed_records.iter().filter(is_here).cloned().collect();
-        FetchedBatch { base: offset, last: offset, crc, records: 1, bytes, keyed_records, ..*batch }
+        FetchedBatch {
+            base: offset,
+            last: offset,
+            crc,
+            records: 1,
+            size: bytes.len(),
+            payload: None,
+            keyed_records,
+            ..*batch
+        }
     };
     records.into_iter().map(single).collect()
 }

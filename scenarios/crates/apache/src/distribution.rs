@@ -341,8 +341,14 @@ fn download(version: ExactVersion, target: &Path, sandbox: &Sandbox) -> Result<(
         dependencies.concat()
     );
     fs::write(sandbox.dir().join("pom.xml"), pom)?;
+    // Maven takes options and extensions from the nearest `.mvn`, which could otherwise be one that
+    // another user has put into the shared temporary directory.
+    fs::create_dir_all(sandbox.dir().join(".mvn"))?;
     let mut maven = sandbox.command(Path::new("mvn"));
-    maven.args(["--batch-mode", "--quiet", "dependency:copy-dependencies"]);
+    maven.args(["--batch-mode", "--quiet", "--strict-checksums", "dependency:copy-dependencies"]);
+    // Maven verifies only what it downloads, and other builds may have filled the user's repository
+    // without verification.
+    maven.arg(format!("-Dmaven.repo.local={}", cache_dir()?.join("maven").display()));
     maven.arg(format!("-DoutputDirectory={}", target.display()));
     let output = run(&mut maven, "mvn", "install Apache Maven, which is needed to download Kafka")?;
     if output.status.success() {

@@ -4,13 +4,13 @@
 //! are replaced and it has a single client listener without TLS.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use cluster::{Broker, Cluster, ZooKeeper};
+use import::properties;
 use kraft::raft::InitialControllers;
 
 use crate::relay::{Route, relay_address};
@@ -275,7 +275,7 @@ impl Layout {
         {
             listener.add_to(&mut settings, node);
         }
-        properties_text(&settings)
+        properties::format_file(&settings)
     }
 
     /// The content of the `myid` file.
@@ -287,7 +287,7 @@ impl Layout {
         let kept =
             server.properties.iter().filter(|property| ZOOKEEPER_KEYS.contains(&&*property.key));
         let mut settings: BTreeMap<_, _> =
-            kept.map(|property| (property.key.clone(), property.value.clone())).collect();
+            kept.map(|property| (property.key.clone(), property.value.to_string())).collect();
         let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
         set("dataDir", node.data_dir().display().to_string());
         set("clientPortAddress", Ipv4Addr::LOCALHOST.to_string());
@@ -308,7 +308,7 @@ impl Layout {
         let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
         for property in &kafka.properties {
             if !is_replaced(&property.key) && !is_withheld(&property.key, kafka) {
-                set(&property.key, property.value.clone());
+                set(&property.key, property.value.to_string());
             }
         }
         let mut listeners = Vec::new();
@@ -378,16 +378,6 @@ impl Layout {
         }
         Some(arguments)
     }
-}
-
-/// Formats settings as a Java properties file.
-pub fn properties_text(settings: &BTreeMap<String, String>) -> String {
-    let mut text = String::new();
-    for (key, value) in settings {
-        writeln!(text, "{key}={}", value.replace('\\', "\\\\"))
-            .expect("writing to a string cannot fail");
-    }
-    text
 }
 
 fn has_static_voters(kafka: &Broker) -> bool {

@@ -154,7 +154,7 @@ impl Bridge {
         let names =
             BOOTSTRAP_VARIABLES.into_iter().chain(application.bootstrap_variable.as_deref());
         variables.extend(names.map(|name| (name, bootstrap.clone())));
-        let shared = setup.variables(clock == Clock::Simulated);
+        let shared = setup.variables();
         let ca =
             shared.iter().find(|(name, _)| name == "REHEARSAL_CA").map_or("", |(_, path)| path);
         let fill = |text: &str| {

@@ -29,8 +29,8 @@ pub fn obstacle(journal: &Journal) -> Option<String> {
         journal.refused.iter().filter(|(address, _)| !journal.redirected.contains(*address));
     let refused = list(refused.map(|(address, detail)| format!("{address}{detail}"))).map(|names| {
         format!(
-            "connections to {names} were refused. To allow one, use --dependency with postgres://, \
-             http:// or tcp:// and its address"
+            "connections to {names} were refused. To redirect one to a disposable local server, \
+             use --dependency with postgres://, http:// or tcp:// and ADDRESS=localhost:PORT"
         )
     });
     let rejected = list(&journal.rejected_apis).map(|names| {

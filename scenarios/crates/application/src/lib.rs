@@ -32,10 +32,13 @@ mod observation;
 mod output_lines;
 mod projection;
 mod reasons;
+mod remote_hosts;
 mod results;
 mod schemas;
+mod script;
 pub mod security;
 mod setup;
+mod upstream;
 pub mod verdict;
 mod wire;
 
@@ -45,6 +48,7 @@ pub use input::{InputSequence, check_samples};
 pub use journal::Journal;
 pub use observation::{BaselineInput, Expected, Observation};
 pub use process::ProcessCache;
+pub use remote_hosts::{RemoteHost, check_dependencies};
 pub use setup::RunSetup;
 
 /// Lets the compiler remove the code after this call from the browser build, which cannot start

@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kafka_client::cluster_contents::{FetchedLog, Visibility};
+use bytes::Bytes;
+use kafka_client::cluster_contents::{FetchedBatch, FetchedLog, Visibility};
 use kafka_wire::id::{Offset, TopicPartition};
 use kafka_wire::record_batch::{self, RecordBatchHeader};
 use machine::SortedMap;
@@ -47,10 +48,12 @@ fn read_input(topic: &str, logs: &Logs, visibility: Visibility) -> Vec<InputReco
     let mut inputs = BTreeMap::new();
     for (name, log) in logs.iter().filter(|(name, _)| *name.topic == *topic) {
         for batch in log.batches.iter().filter(|batch| batch.visibility == visibility) {
-            let Ok(header) = RecordBatchHeader::read(&batch.bytes) else { continue };
+            let Ok(header) = RecordBatchHeader::read(payload_of(batch)) else { continue };
             // The application may have written copies and other records to its own input.
-            let _ =
-                record_batch::visit_records(&header, &batch.bytes, &mut |offset, record, raw| {
+            let _ = record_batch::visit_records(
+                &header,
+                payload_of(batch),
+                &mut |offset, record, raw| {
                     let Some(id) = ids::locate(record, raw, &location) else { return };
                     let id = ids::display(&id);
                     let input = InputRecord {
@@ -60,7 +63,8 @@ fn read_input(topic: &str, logs: &Logs, visibility: Visibility) -> Vec<InputReco
                         batch: batch.base,
                     };
                     inputs.entry(id).or_insert(input);
-                });
+                },
+            );
         }
     }
     inputs.into_values().collect()
@@ -124,7 +128,7 @@ impl Observation {
             {
                 let TopicPartition { topic, partition } = name;
                 results.extend(ResultItem::of_batch(
-                    &batch.bytes,
+                    payload_of(batch),
                     topic,
                     *partition,
                     application,
@@ -260,4 +264,8 @@ impl Expected {
             && changed.is_empty()
             && self.unprocessed.is_empty()
     }
+}
+
+fn payload_of(batch: &FetchedBatch) -> &Bytes {
+    batch.payload.as_ref().expect("a run with an application keeps payloads")
 }

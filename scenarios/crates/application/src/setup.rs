@@ -3,7 +3,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -18,8 +18,10 @@ use crate::http_input::HttpLoad;
 use crate::ids;
 use crate::input::{InputSequence, InputSource};
 use crate::journal::Journal;
+use crate::remote_hosts::check_dependencies;
 use crate::results::{ResultItem, Sink};
 use crate::schemas::Registry;
+use crate::script;
 use crate::security::{self, CA_FILE, Security};
 
 const STATE_DIRECTORY: &str = "state";
@@ -102,6 +104,7 @@ impl RunSetup {
 
     fn prepare(&mut self, release: &KafkaRelease) -> Result<(), Box<dyn std::error::Error>> {
         let application = &self.application;
+        check_dependencies(application)?;
         let sandbox = Rc::new(Sandbox::new()?);
         let directory = sandbox.private_files().run_directory();
         std::fs::create_dir_all(directory.join(STATE_DIRECTORY))?;
@@ -120,7 +123,7 @@ impl RunSetup {
         let security = security::of(application, release, &directory)?;
         self.resources = Some(Resources { sandbox, source, dependencies, security, env });
         if let Some(script) = &application.reset {
-            self.run_script("reset", script, &std::env::current_dir()?)?;
+            self.run_script("reset", script)?;
         }
         // A command may fail because the application has not created its tables yet.
         for index in 0..application.results.len() {
@@ -175,9 +178,13 @@ impl RunSetup {
 
     /// The environment variables that do not depend on the process. A program that is not contained
     /// needs real paths.
-    pub(crate) fn variables(&self, is_contained: bool) -> Vec<(String, String)> {
+    pub(crate) fn variables(&self) -> Vec<(String, String)> {
         let real = self.resources().sandbox.private_files().run_directory();
-        let directory = if is_contained { PathBuf::from(RUN_DIRECTORY) } else { real.clone() };
+        let directory = if self.application.has_real_clock {
+            real.clone()
+        } else {
+            PathBuf::from(RUN_DIRECTORY)
+        };
         let path = |name| directory.join(name).display().to_string();
         let mut variables = vec![("REHEARSAL_STATE".to_owned(), path(STATE_DIRECTORY))];
         if real.join(CA_FILE).exists() {
@@ -188,31 +195,22 @@ impl RunSetup {
     }
 
     /// Returns the script's standard output.
-    fn run_script(&self, key: &str, script: &str, directory: &Path) -> Result<String, String> {
+    fn run_script(&self, key: &str, script: &str) -> Result<String, String> {
         let sandbox = &self.resources().sandbox;
-        let mut shell = sandbox.command("/bin/sh".as_ref());
-        shell.current_dir(directory).args(["-c", &expand(script)?]).envs(self.variables(false));
-        shell.env("REHEARSAL_FILES", sandbox.private_files().root());
-        let output = shell.output().map_err(|error| error.to_string())?;
-        if !output.status.success() {
-            let printed = self.secrets.mask(String::from_utf8_lossy(&output.stderr).into_owned());
+        let output = script::run(&expand(script)?, self.variables(), &self.application, sandbox)
+            .map_err(|error| format!("the `{key}` command failed: {error}"))?;
+        if output.exit_code != 0 {
             return Err(format!(
-                "the `{key}` command failed ({}): {:.500}",
-                output.status,
-                printed.trim()
+                "the `{key}` command failed with exit code {}: {:.500}",
+                output.exit_code,
+                self.secrets.mask(output.stderr).trim()
             ));
         }
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
     fn read_rows_of(&self, index: usize, last_id: u64) -> Result<Vec<ResultItem>, String> {
-        let sandbox = &self.resources().sandbox;
-        let view = sandbox.dir().join("view");
-        // The view consists of directories and symbolic links, which are not followed.
-        let _ = std::fs::remove_dir_all(&view);
-        let directory = std::env::current_dir().map_err(|error| error.to_string())?;
-        sandbox.private_files().link_view(&directory, &view).map_err(|error| error.to_string())?;
-        let text = self.run_script("results", &self.application.results[index], &view)?;
+        let text = self.run_script("results", &self.application.results[index])?;
         let lines = text.lines().filter(|line| !line.trim().is_empty());
         Ok(lines.map(|line| ResultItem::of_line(Sink::Rows(index), line, last_id)).collect())
     }

@@ -5,13 +5,15 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
+use cluster::diagnostic::Diagnostic;
 use machine::SortedSet;
-use scenario::ScenarioError;
+use scenario::application::{Application, ApplicationOverrides};
+use scenario::{Scenario, ScenarioError};
 
 use crate::check_cluster::{self, InspectionArgs};
 use crate::diagnostics::{self, exit_of};
 use crate::library;
-use crate::load::TargetArgs;
+use crate::load::{self, TargetArgs};
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
@@ -44,6 +46,8 @@ Exit codes:
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
+#[command(mut_arg("allow_commands", |option| option.hide(true)))]
+#[command(mut_arg("allow_host", |option| option.hide(true)))]
 pub struct CheckArgs {
     /// Cluster files or scenarios to check (`-` reads cluster files from stdin)
     #[arg(value_name = "FILE", required = true, value_hint = ValueHint::FilePath)]
@@ -91,13 +95,33 @@ fn inspect(
             return Err(ScenarioError::new("", message, "remove --kafka-version"));
         }
         ([], Some(cluster)) => cluster,
-        ([scenario], imported) => target.load_scenario(scenario, imported.as_ref())?.cluster,
+        ([scenario], imported) => target.load_without_running(scenario, imported.as_ref())?.cluster,
         _ => {
             let message = "settings can only be shown for one cluster at a time";
             return Err(ScenarioError::new("", message, "pass a single scenario"));
         }
     };
     Ok(check_cluster::report(&cluster, &args.files, &args.inspection, args.json))
+}
+
+/// Checks a file with the options of `rehearsal test`. Returns `None` for any other file.
+fn check_options_file(name: &str) -> Option<Vec<Diagnostic>> {
+    let overrides = ApplicationOverrides { default_name: "app", apply: &add_placeholder_command };
+    let text = load::read_text(name).ok()?;
+    let application = match scenario::parse_application_options(&text, name, overrides)? {
+        Ok(application) => application,
+        Err(errors) => return Some(errors),
+    };
+    let mut scenario = Scenario { application: Some(application.into()), ..Scenario::default() };
+    name.clone_into(&mut scenario.source.file);
+    Some(Vec::from_iter(scenario.commands_warning()))
+}
+
+/// An options file may leave the command to the command line.
+fn add_placeholder_command(application: &mut Application) {
+    if application.command.is_empty() {
+        application.command.push("YOUR_COMMAND".to_owned());
+    }
 }
 
 /// Prints the diagnostics to stdout and their counts to stderr.
@@ -111,8 +135,13 @@ fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
     };
     let mut found = Vec::new();
     for file in scenarios {
-        match target.load_scenario(file, imported.as_ref()) {
+        if let Some(diagnostics) = check_options_file(file) {
+            found.extend(diagnostics);
+            continue;
+        }
+        match target.load_without_running(file, imported.as_ref()) {
             Ok(scenario) => {
+                found.extend(scenario.scenario.commands_warning());
                 found.extend(scenario.scenario.lint(&scenario.cluster));
                 found.extend(scenario.scenario.not_simulated_warnings(&scenario.cluster));
             }

@@ -48,7 +48,7 @@ pub fn print(args: &CompletionsArgs) -> Exit {
     completer
         .write_registration("COMPLETE", "rehearsal", "rehearsal", &command, &mut script)
         .expect("writing to memory cannot fail");
-    terminal::print(&String::from_utf8_lossy(&script));
+    terminal::print_verbatim(&String::from_utf8_lossy(&script));
     Exit::Pass
 }
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use apache::{Distribution, ExactVersion, LaunchError, Sandbox};
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
+use cluster::shell::quote;
 use differential::comparison::Agreement;
 use differential::executor::{self, Progress};
 use differential::observation::Observation;
@@ -22,7 +23,7 @@ use crate::diagnostics::exit_of;
 use crate::engine_args::{EngineArgs, EngineName};
 use crate::json::ObjectType;
 use crate::library;
-use crate::load::{LoadedScenario, TargetArgs, quote};
+use crate::load::{LoadedScenario, TargetArgs};
 use crate::options::JobsArgs;
 use crate::output::{Kind, OutputArgs, Outputs};
 use crate::progress;
@@ -42,10 +43,10 @@ Examples:
   rehearsal confirm finding.toml --kafka-version 3.9.2-zookeeper
 
   # Inject a seed's random faults, skipping those unsupported on real Kafka
-  rehearsal confirm --chaos --seed 36 --skip-unsupported
+  rehearsal confirm --chaos --seed 36 --wall-clock --skip-unsupported
 
-Requires a JDK, and Maven for the first download of each Kafka release. Where possible, real Kafka
-runs on the simulated clock, as with `run --engine apache --cold-start`. On the wall clock, the
+Requires a JDK, and Maven for the first download of each Kafka release. Real Kafka runs contained
+and on the simulated clock, as with `run --engine apache --cold-start`. With --wall-clock, the
 command takes about 20 s longer than the scenario.
 
 Exit codes:
@@ -68,8 +69,7 @@ pub struct ConfirmArgs {
     /// reporting an error
     #[arg(long)]
     skip_unsupported: bool,
-    /// Run real Kafka on the wall clock, even if the Apache engine could run the scenario. Implied
-    /// by --record and --keep
+    /// Run real Kafka on the wall clock, as unconfined processes on this machine
     #[arg(long)]
     wall_clock: bool,
     /// Number of simulated runs to compare the real run with
@@ -80,6 +80,7 @@ pub struct ConfirmArgs {
     jobs: JobsArgs,
     /// Append the recording of the real run to this file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    #[arg(requires = "wall_clock")]
     record: Option<PathBuf>,
     /// Compare with the recordings in this file instead of running Kafka. Does not require Java
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
@@ -87,6 +88,7 @@ pub struct ConfirmArgs {
     recorded: Option<PathBuf>,
     /// Keep the configs, logs and data of the real nodes in this new directory
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    #[arg(requires = "wall_clock")]
     keep: Option<PathBuf>,
     /// Print results and errors as JSON, one object per line
     #[arg(long)]
@@ -118,7 +120,7 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
     // If the user requested an exact release, the scenario's expectations apply even if they were
     // written for another version.
     plan.is_moved &= args.exact_release().is_none();
-    let apache_target = select_apache_engine(args, &mut loaded);
+    let apache_target = select_apache_engine(args, &mut loaded)?;
     let mut left_out = Vec::new();
     if apache_target.is_none() {
         reject_unsupported(&reproducible::blockers(&plan, &loaded.cluster), "")?;
@@ -202,22 +204,29 @@ fn reject_unsupported(parts: &[Unreproducible], help: &str) -> Result<(), Scenar
     if diagnostics.is_empty() { Ok(()) } else { Err(diagnostics.into()) }
 }
 
-/// Selects the Apache engine if it can run the scenario, and returns the options that select it.
-fn select_apache_engine(args: &ConfirmArgs, loaded: &mut LoadedScenario) -> Option<TargetArgs> {
-    let files = [&args.record, &args.recorded, &args.keep];
-    if args.wall_clock || files.iter().any(|file| file.is_some()) {
-        return None;
+/// Selects the Apache engine and returns the options that select it, or `None` if the user has
+/// asked for the wall clock.
+fn select_apache_engine(
+    args: &ConfirmArgs,
+    loaded: &mut LoadedScenario,
+) -> Result<Option<TargetArgs>, ScenarioError> {
+    // A cluster without Kafka nodes is rejected later, with the other blockers.
+    if args.wall_clock || args.recorded.is_some() || KafkaVariant::of(&loaded.cluster).is_none() {
+        return Ok(None);
     }
-    KafkaVariant::of(&loaded.cluster)?;
     let mut target = args.run.target.for_replay(loaded);
     target.deny = args.run.deny.clone();
     target.engine = EngineArgs { engine: Some(EngineName::Apache), jars: None, cold_start: true };
     if let Err(error) = target.select_engine(loaded) {
-        let reason = &error.diagnostics()[0].message;
-        terminal::print_warning(&format!("using the wall clock: {reason}"));
-        return None;
+        let mut diagnostics = error.diagnostics().to_vec();
+        let help = diagnostics[0].help.get_or_insert_default();
+        if !help.is_empty() {
+            help.push_str(". ");
+        }
+        help.push_str("If you trust the file, `--wall-clock` runs Kafka as unconfined processes");
+        return Err(diagnostics.into());
     }
-    Some(target)
+    Ok(Some(target))
 }
 
 fn run_on_engine(

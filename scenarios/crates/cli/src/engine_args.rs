@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use apache::EngineOptions;
 use clap::{Args, ValueEnum, ValueHint};
 use cluster::Cluster;
+use cluster::shell::quote;
 use runner::Engine;
 use scenario::{Scenario, ScenarioError};
 
@@ -61,8 +62,8 @@ impl EngineArgs {
         Ok(apache::engine(options.for_scenario(scenario, cluster)?)?)
     }
 
-    /// Formats these options as shell arguments, using `quote` for paths.
-    pub fn words(&self, quote: fn(&str) -> String) -> Vec<String> {
+    /// Formats these options as shell arguments.
+    pub fn words(&self) -> Vec<String> {
         let name = self.engine.and_then(|engine| engine.to_possible_value());
         let mut words = Vec::from_iter(name.map(|name| format!("--engine {}", name.get_name())));
         words.extend(

@@ -147,7 +147,8 @@ fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<Loade
     )
     .ok()?;
     let scenario = shrunk.scenario;
-    let cluster = scenario::TargetCluster::FromScenario.resolve(&scenario).ok()?;
+    let options = loaded.cluster.import_options.permissions();
+    let cluster = scenario::TargetCluster::FromScenario.resolve_with(&scenario, &options).ok()?;
     let (before, after) = shrunk.steps;
     terminal::print_to_stderr(&format!(
         "The run was first shrunk from {before} to {after} steps. Use `rehearsal shrink` to save \

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueHint};
 use cluster::Cluster;
 use cluster::secrets::{MASK, mask_value};
+use cluster::shell::quote;
 use explore::chaos::ChaosSource;
 use import::{ImportOptions, import_files_with};
 use machine::SortedSet;
@@ -170,6 +171,11 @@ pub struct TargetArgs {
     pub kafka_versions: Vec<RequestedKafka>,
     #[command(flatten)]
     pub import: ImportArgs,
+    /// Run the commands in a scenario's `[application]` table. Use it only for files that you trust
+    #[arg(long)]
+    pub allow_commands: bool,
+    #[command(flatten)]
+    pub hosts: HostArgs,
     /// Set by the commands that have [`DenyArgs`].
     #[arg(skip)]
     pub deny: DenyArgs,
@@ -244,8 +250,22 @@ impl TargetArgs {
     }
 
     /// Loads a scenario file or a built-in scenario. It runs on `imported` if given, and otherwise
-    /// on its own cluster.
+    /// on its own cluster. Fails if it has commands or remote hosts that the user has not allowed.
     pub fn load_scenario(
+        &self,
+        name: &str,
+        imported: Option<&Cluster>,
+    ) -> Result<LoadedScenario, ScenarioError> {
+        let mut loaded = self.load_without_running(name, imported)?;
+        if !self.allow_commands {
+            loaded.scenario.reject_commands("if you trust the file, add `--allow-commands`")?;
+        }
+        self.hosts.apply(&mut loaded.scenario)?;
+        Ok(loaded)
+    }
+
+    /// Like [`Self::load_scenario`], for a scenario that is only inspected.
+    pub fn load_without_running(
         &self,
         name: &str,
         imported: Option<&Cluster>,
@@ -346,8 +366,12 @@ impl TargetArgs {
     /// Formats these options as shell arguments.
     pub fn words(&self) -> Vec<String> {
         let mut words = self.import.words();
+        if self.allow_commands {
+            words.push("--allow-commands".to_owned());
+        }
+        words.extend(self.hosts.words());
         words.extend(self.deny.words());
-        words.extend(self.engine.words(quote));
+        words.extend(self.engine.words());
         words.extend(
             self.kafka_versions.iter().map(|requested| format!("--kafka-version {requested}")),
         );
@@ -377,6 +401,51 @@ impl TargetArgs {
     }
 }
 
+/// The remote hosts that an application test may reach.
+#[derive(Args, Clone, Debug, Default)]
+pub struct HostArgs {
+    /// Let an application's dependencies and scripts reach this remote host, whose data they may
+    /// change. Can be repeated
+    #[arg(long, value_name = "HOST")]
+    allow_host: Vec<String>,
+}
+
+impl HostArgs {
+    /// Passes the hosts to the scenario's application. Fails if it depends on any other remote
+    /// host.
+    pub fn apply(&self, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+        let Some(application) = &mut scenario.application else { return Ok(()) };
+        application.value.allowed_hosts.clone_from(&self.allow_host);
+        let help = "to use a local server instead, append `=localhost:PORT` to the dependency";
+        application::check_dependencies(application)
+            .map_err(|error| ScenarioError::new(&scenario.source.file, error.to_string(), help))
+    }
+
+    pub fn words(&self) -> Vec<String> {
+        self.allow_host.iter().map(|host| format!("--allow-host {}", quote(host))).collect()
+    }
+}
+
+/// The directories outside their project that input files may refer to.
+#[derive(Args, Clone, Debug, Default)]
+pub struct ReadArgs {
+    /// Let the input files refer to files in this directory, outside their project. Can be repeated
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    allow_read: Vec<PathBuf>,
+}
+
+impl ReadArgs {
+    pub fn options(&self) -> ImportOptions {
+        ImportOptions { readable: self.allow_read.clone(), ..ImportOptions::default() }
+    }
+
+    pub fn words(&self) -> impl Iterator<Item = String> {
+        self.allow_read
+            .iter()
+            .map(|path| format!("--allow-read {}", quote(&path.to_string_lossy())))
+    }
+}
+
 /// Options for importing cluster files.
 #[derive(Args, Clone, Debug, Default)]
 pub struct ImportArgs {
@@ -389,6 +458,8 @@ pub struct ImportArgs {
     /// Number of brokers, if they all share one server.properties
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_000))]
     brokers: Option<u16>,
+    #[command(flatten)]
+    pub read: ReadArgs,
     /// Whether secrets in `env` are already masked.
     #[arg(skip)]
     is_masked: bool,
@@ -397,7 +468,12 @@ pub struct ImportArgs {
 impl ImportArgs {
     pub fn options(&self) -> ImportOptions {
         let variables = self.env.iter().cloned().collect();
-        ImportOptions { variables, only: self.only.clone(), brokers: self.brokers.map(usize::from) }
+        ImportOptions {
+            variables,
+            only: self.only.clone(),
+            brokers: self.brokers.map(usize::from),
+            ..self.read.options()
+        }
     }
 
     /// Masks the values of the variables that do not affect the simulation of `cluster`.
@@ -413,7 +489,7 @@ impl ImportArgs {
         };
         let only = self.only.iter().map(|node| format!("--only {}", quote(node)));
         let brokers = self.brokers.map(|count| format!("--brokers {count}"));
-        self.env.iter().map(variable).chain(only).chain(brokers).collect()
+        self.env.iter().map(variable).chain(only).chain(brokers).chain(self.read.words()).collect()
     }
 }
 
@@ -490,11 +566,6 @@ pub fn check_saveable(files: &[PathBuf]) -> Result<(), ScenarioError> {
         message,
         "write the cluster configuration to a regular file first",
     ))
-}
-
-/// Quotes a word for a POSIX shell.
-pub fn quote(word: &str) -> String {
-    shlex::try_quote(word).map_or_else(|_| word.to_owned(), std::borrow::Cow::into_owned)
 }
 
 /// The maximum size of a scenario file.

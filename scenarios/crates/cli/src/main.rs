@@ -19,6 +19,7 @@ mod learn;
 mod library;
 mod load;
 mod manual;
+mod memory_guard;
 mod monitoring_args;
 mod options;
 mod output;
@@ -54,8 +55,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// A deterministic cluster simulator and test harness for Apache Kafka
 ///
 /// Runs an independent implementation of the Kafka and ZooKeeper servers on a simulated network,
-/// disk and clock. The same seed always replays the same run, minutes of cluster time take
-/// milliseconds, and invariants are checked after every event.
+/// disk and clock. The same seed always replays the same run, and invariants are checked after
+/// every event.
 #[derive(Debug, Parser)]
 #[command(name = "rehearsal", version, max_term_width = 100, after_help = EXAMPLES)]
 #[command(after_long_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"))]
@@ -181,6 +182,12 @@ fn main() -> ExitCode {
     };
     terminal::set_colour(color);
     application::security::install(up::security_for_application);
+    // A local cluster serves real clients, and has no verdict to end with.
+    if !matches!(command, Command::Up(_))
+        && let Err(error) = memory_guard::start()
+    {
+        return diagnostics::exit_of(Err(error)).into();
+    }
     let exit = match &command {
         Command::WhatIf(args) => what_if::what_if(args),
         Command::Plan(args) => plan::plan(args),

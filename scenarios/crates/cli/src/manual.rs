@@ -49,7 +49,7 @@ fn write_pages(
     outputs.directory(directory)?;
     let mut files = Vec::new();
     for (name, page) in pages {
-        files.push((outputs.file(&directory.join(name), Kind::ManualPage)?, page));
+        files.push((outputs.file_in(directory, name, Kind::ManualPage)?, page));
     }
     files.iter().try_for_each(|(destination, page)| destination.write(page))?;
     let names: Vec<_> = pages.iter().map(|(name, _)| name.as_str()).collect();

@@ -225,7 +225,7 @@ fn rehearse(
     let runbook = args
         .save
         .as_ref()
-        .map(|directory| outputs.file(&directory.join(RUNBOOK), Kind::Runbook))
+        .map(|directory| outputs.file_in(directory, RUNBOOK, Kind::Runbook))
         .transpose()?;
     let progress = progress::start(None, "starting");
     let requested = args.kafka_version.requested();
@@ -274,7 +274,7 @@ fn rehearse(
         // The file names are only known now. Validate all destinations before writing any of them.
         let mut destinations = vec![(runbook, report.to_markdown())];
         for (name, kind, text) in files {
-            destinations.push((outputs.file(&options.directory.join(name), kind)?, text));
+            destinations.push((outputs.file_in(options.directory, &name, kind)?, text));
         }
         destinations.iter().try_for_each(|(destination, text)| destination.write(text))?;
         let [runbook, overview] = [RUNBOOK, OVERVIEW].map(|name| options.directory.join(name));

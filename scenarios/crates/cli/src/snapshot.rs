@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
+use cluster::shell::quote;
 use scenario::ScenarioError;
 use snapshot::{ClientConfig, Snapshot};
 
 use crate::diagnostics::exit_of;
-use crate::load::quote;
 use crate::output::{Kind, OutputArgs, Outputs};
 use crate::progress;
 use crate::terminal::{self, Exit};

@@ -106,8 +106,13 @@ fn stream_style(stream: &impl RawStream) -> Style {
 /// Prints a result to stdout, or to stderr if stdout is reserved. Returns `false` if the reader has
 /// closed the pipe. Any other error, such as a full disk, terminates the process.
 pub fn print(text: &str) -> bool {
+    print_verbatim(&make_inert(text))
+}
+
+/// Like [`print`], for text that is meant for another program and is already escaped for it.
+pub fn print_verbatim(text: &str) -> bool {
     if is_stdout_reserved() {
-        print_to_stderr(text);
+        write_to_stderr(text);
         return true;
     }
     write_to_stdout(text.as_bytes()).unwrap_or_else(|error| {
@@ -130,7 +135,41 @@ pub fn print_json(object_type: ObjectType, content: &impl serde::Serialize) -> b
     print(&json::line(object_type, content))
 }
 
+/// Escapes what a terminal or a CI runner would take for a command: control characters other than
+/// those of colours, GitHub's `::name` at the start of a line, and `##[name]` or `##vso[name]`. Any
+/// message may quote an input file, and wrapping can move any word to the start of a line. JSON and
+/// TOML read the escapes as the original characters.
+fn make_inert(text: &str) -> String {
+    let mut inert = String::with_capacity(text.len());
+    let mut is_line_start = true;
+    for (index, letter) in text.char_indices() {
+        let is_command = match letter {
+            '\n' | '\t' => false,
+            ':' => is_line_start && text[index..].starts_with("::"),
+            '#' => text[index..].starts_with("##[") || text[index..].starts_with("##vso["),
+            '\x1b' => !starts_with_colour(&text[index..]),
+            _ => letter.is_control(),
+        };
+        if is_command {
+            inert += &format!("\\u{:04x}", u32::from(letter));
+        } else {
+            inert.push(letter);
+        }
+        is_line_start = letter == '\n' || is_line_start && letter.is_whitespace();
+    }
+    inert
+}
+
+fn starts_with_colour(text: &str) -> bool {
+    let Some(codes) = text.strip_prefix("\x1b[") else { return false };
+    codes.trim_start_matches(|letter| matches!(letter, '0'..='9' | ';')).starts_with('m')
+}
+
 pub fn print_to_stderr(text: &str) {
+    write_to_stderr(&make_inert(text));
+}
+
+fn write_to_stderr(text: &str) {
     // If stderr is closed, there is nowhere to report the error.
     let _ = std::io::stderr().lock().write_all(text.as_bytes());
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use cluster::Cluster;
+use cluster::shell::{self, quote};
 use explore::search::{self, SearchOptions};
 use render::search::{PointOutcome, Search};
 use render::sweep::{SweepSummary, SweptRun};
@@ -20,7 +21,7 @@ use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant};
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
 use crate::json::ObjectType;
-use crate::load::{self, ImportArgs, quote};
+use crate::load::{self, HostArgs, ImportArgs};
 use crate::options::{DenyArgs, JobsArgs, KafkaVersionArgs};
 use crate::output::{Destination, Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
@@ -82,6 +83,8 @@ pub struct TestArgs {
     jobs: JobsArgs,
     #[command(flatten)]
     import: ImportArgs,
+    #[command(flatten)]
+    hosts: HostArgs,
     #[command(flatten)]
     application: ApplicationArgs,
     /// List every tested injection point
@@ -206,8 +209,8 @@ struct ApplicationArgs {
     /// clock
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     session_timeout: Option<machine::Duration>,
-    /// Shell command to run before each run, for example to empty a database. Disables parallel
-    /// runs
+    /// Shell command to run before each run, for example to empty a database. Like the application,
+    /// it changes only private copies of files. Disables parallel runs
     #[arg(long, value_name = "COMMAND")]
     reset: Option<String>,
     /// Accept TLS connections to the brokers. The CA certificate is at $REHEARSAL_CA and {ca}
@@ -382,7 +385,7 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
             let source = load::read_text(&name)?;
             let scenario = scenario::parse_with_application(&source, &name, overrides)?;
             let section = &scenario.cluster_section;
-            let options = import_options(section, &args.import.options());
+            let options = import_options(&scenario, &args.import.options());
             let imported = load::load_cluster(&cluster_files(section, &name), &options)?;
             target = imported.map_or(target, TargetCluster::from);
             scenario
@@ -451,7 +454,11 @@ impl TestFiles {
     /// overwritten.
     fn default_failure_file(&mut self, name: &str) -> Result<Destination, ScenarioError> {
         let mut open = |suffix: String| {
-            self.outputs.file(Path::new(&format!("{name}.failure{suffix}.toml")), Kind::Scenario)
+            self.outputs.file_in(
+                Path::new(""),
+                &format!("{name}.failure{suffix}.toml"),
+                Kind::Scenario,
+            )
         };
         open(String::new()).or_else(|error| {
             (2..=FAILURE_FILES_MAX).find_map(|number| open(format!("-{number}")).ok()).ok_or(error)
@@ -469,6 +476,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
     let (mut scenario, target, _) = loaded?;
     let files = files?;
     check_program_exists(&scenario)?;
+    args.hosts.apply(&mut scenario)?;
     if let Some(application) = &scenario.application {
         let help = "see docs/how-to/test-your-application.md";
         application::check_samples(application).map_err(|why| ScenarioError::new("", why, help))?;
@@ -524,12 +532,16 @@ fn write_files(
     let secrets =
         Secrets::of(scenario.application.as_ref().expect("the search ran an application"));
     let words = secrets.mask_words(&load::arguments_for_reports(cluster));
-    run.reproduce = words.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ");
+    run.reproduce = shell::join(&words);
     if let Some(save) = &files.save {
         save.write(&found.scenario)?;
     }
     if let Some(path) = files.save.as_ref().and_then(Destination::file) {
-        run.reproduce = format!("rehearsal run {}", quote(&path.to_string_lossy()));
+        let file = quote(&path.to_string_lossy());
+        let mut words = vec![format!("rehearsal run {file} --allow-commands")];
+        words.extend(args.hosts.words());
+        words.extend(args.import.read.words());
+        run.reproduce = words.join(" ");
         if !args.json {
             terminal::print(&format!("  replay   {} --html report.html\n", run.reproduce));
         }

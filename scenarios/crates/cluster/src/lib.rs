@@ -10,7 +10,9 @@ mod nearest;
 mod platform;
 pub mod secrets;
 pub mod setting_origins;
+pub mod shell;
 mod size;
+mod values;
 
 pub use model::{
     Broker, CLUSTER_ID, ClientSettings, Cluster, ClusterState, Container, DOCKER_HOST, Hardware,
@@ -25,3 +27,4 @@ pub use platform::{
 pub use report::inspect::{Finding, IgnoredSetting, Severity};
 pub use report::origin::{Location, Origin};
 pub use size::{parse_data_rate, parse_size};
+pub use values::{Address, HostName, InvalidValue, PropertyValue, TopicName};

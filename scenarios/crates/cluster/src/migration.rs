@@ -6,6 +6,7 @@ use report::origin::Origin;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{Broker, Cluster, Property};
+use crate::values::PropertyValue;
 
 const CONNECT: &str = "zookeeper.connect";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
@@ -103,7 +104,7 @@ pub fn adapt_authorizer(node: &mut Broker) {
     let own = if node.is_kraft() { KRAFT_AUTHORIZER } else { ZK_AUTHORIZER };
     for line in node.properties.iter_mut().filter(|line| line.key == AUTHORIZER) {
         if [ZK_AUTHORIZER, KRAFT_AUTHORIZER].contains(&line.value.trim()) {
-            own.clone_into(&mut line.value);
+            line.value = PropertyValue::new(own);
         }
     }
 }

@@ -3,6 +3,8 @@
 //!
 //! Created by the `import` crate from users' files, or by the scenario language from `[cluster]`.
 
+use std::path::PathBuf;
+
 use broker::config::{
     self as kafka, ConfigWarning as KafkaWarning, KafkaConfig, LISTENERS_MAX, TopicConfig,
 };
@@ -20,6 +22,7 @@ use zookeeper::release::ZooKeeperRelease;
 
 use crate::platform::{KafkaVersion, Platform};
 use crate::secrets::mask_value;
+use crate::values::{PropertyValue, TopicName};
 
 /// The minimum ISR size for acks=all.
 pub const MIN_IN_SYNC: &str = "min.insync.replicas";
@@ -58,7 +61,7 @@ pub struct Cluster {
     pub not_deployed: Vec<String>,
     pub ignored_settings: Vec<IgnoredSetting>,
     /// Every file on disk that the import read, including `.env` and mounted configuration files.
-    pub source_files: SortedSet<std::path::PathBuf>,
+    pub source_files: SortedSet<PathBuf>,
     /// The options that reproduce this cluster from the files. Variables keep their values only if
     /// the simulation depends on them, so these options contain no secrets.
     pub import_options: ImportOptions,
@@ -73,6 +76,18 @@ pub struct ImportOptions {
     pub only: Option<String>,
     /// The number of brokers, if a single file represents all of them.
     pub brokers: Option<usize>,
+    /// Directories outside the project whose files the input may refer to.
+    pub readable: Vec<PathBuf>,
+    /// The scenario file that lists the files to import. `None` if the user has named them.
+    pub listed_in: Option<PathBuf>,
+}
+
+impl ImportOptions {
+    /// The options that a saved scenario does not record, because a file cannot grant permissions.
+    #[must_use]
+    pub fn permissions(&self) -> Self {
+        Self { readable: self.readable.clone(), ..Self::default() }
+    }
 }
 
 impl Cluster {
@@ -116,7 +131,9 @@ impl Cluster {
         let topic = self.topics.iter().find(|known| known.name == topic);
         let own = topic.and_then(|topic| topic.config.get("cleanup.policy"));
         let default = self.brokers.iter().find_map(|broker| broker.property("log.cleanup.policy"));
-        own.or(default.map(|line| &line.value)).is_some_and(|policy| policy.contains("compact"))
+        own.map(String::as_str)
+            .or(default.map(|line| &*line.value))
+            .is_some_and(|policy| policy.contains("compact"))
     }
 
     /// The machine that a host runs on. This is the host itself, unless it is a container and the
@@ -201,8 +218,8 @@ impl Cluster {
 
     /// The topic's override for `key`, falling back to the broker setting with the same name.
     fn topic_setting<'c>(&'c self, topic: &'c Topic, key: &str) -> Option<&'c str> {
-        let default = || Some(&self.deciding_node(key)?.property(key)?.value);
-        topic.config.get(key).or_else(default).map(|value| value.trim())
+        let default = || Some(&*self.deciding_node(key)?.property(key)?.value);
+        topic.config.get(key).map(String::as_str).or_else(default).map(str::trim)
     }
 
     /// The effective configs of each of `topics`, given the defaults of the first broker that can
@@ -245,7 +262,7 @@ impl Cluster {
             config.insert(UNCLEAN_ELECTION.to_owned(), "false".to_owned());
         }
         Some(Topic {
-            name: name.to_owned(),
+            name: name.parse().ok()?,
             partitions: setting("num.partitions")?.parse().ok()?,
             replication_factor: setting("replication.factor")?.parse().ok()?,
             assignment: SortedMap::new(),
@@ -261,7 +278,7 @@ impl Cluster {
         let former = topic.assignment.insert(partition, replicas.clone()).unwrap_or_default();
         let most = topic.assignment.values().map(Vec::len).max().unwrap_or_default();
         topic.replication_factor = i16::try_from(most).unwrap_or(i16::MAX);
-        let states = self.state.partitions.get_mut(&topic.name);
+        let states = self.state.partitions.get_mut(topic.name.as_str());
         let Some(state) = states.and_then(|states| states.get_mut(&partition)) else { return };
         // Without a leader, new replicas cannot catch up.
         if state.leader.is_some() {
@@ -586,7 +603,7 @@ impl ZooKeeper {
         let properties: Vec<_> = self
             .properties
             .iter()
-            .map(|property| (property.key.clone(), property.value.clone()))
+            .map(|property| (property.key.clone(), property.value.to_string()))
             .collect();
         let myid = self.myid.as_ref().map(|myid| &*myid.value);
         QuorumPeerConfig::from_properties_as(self.syntax, &properties, myid, release, mechanisms)
@@ -724,7 +741,7 @@ impl Broker {
             // Use a placeholder, because the broker rejects a configured id in the range reserved
             // for generated ids.
             "broker.id" if self.has_generated_id => ("broker.id".to_owned(), "0".to_owned()),
-            key => (key.to_owned(), property.value.clone()),
+            key => (key.to_owned(), property.value.to_string()),
         };
         let properties: Vec<_> = self.properties.iter().map(pair).collect();
         let (mut config, mut warnings) =
@@ -820,7 +837,7 @@ impl Broker {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Topic {
-    pub name: String,
+    pub name: TopicName,
     pub partitions: i32,
     pub replication_factor: i16,
     /// The replicas of each partition; the first one is the preferred leader. Empty if the cluster
@@ -838,13 +855,13 @@ pub struct Topic {
 pub struct Property {
     /// A key in the file, or [`MYID`].
     pub key: String,
-    pub value: String,
+    pub value: PropertyValue,
     pub origin: Origin,
 }
 
 impl Property {
     /// Creates a property. Secrets are masked, so they never appear in reports or saved files.
     pub fn new(key: &str, value: &str, origin: Origin) -> Self {
-        Self { key: key.to_owned(), value: mask_value(key, value), origin }
+        Self { key: key.to_owned(), value: PropertyValue::new(&mask_value(key, value)), origin }
     }
 }

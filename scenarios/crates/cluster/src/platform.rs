@@ -6,6 +6,8 @@ use std::str::FromStr;
 
 use machine::{SortedMap, SortedSet};
 
+use crate::values::{Address, HostName};
+
 /// How a cluster is deployed, and how an operator reaches it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Platform {
@@ -18,7 +20,7 @@ pub struct Platform {
     /// `deployment_strategy: rolling`.
     pub unsafe_restart_variables: SortedSet<String>,
     /// The Kubernetes namespace, if the files name one.
-    pub namespace: Option<String>,
+    pub namespace: Option<HostName>,
     /// The cluster id that a snapshot recorded.
     pub cluster_id: Option<String>,
     /// The level of `metadata.version` that a snapshot recorded.
@@ -27,7 +29,7 @@ pub struct Platform {
     /// simulation, so that they must not appear in a runbook.
     pub has_generated_addresses: bool,
     /// The `host:port` of each node in a snapshot or an inventory, keyed by node name.
-    pub addresses: SortedMap<String, String>,
+    pub addresses: SortedMap<String, Address>,
     /// The Compose service of each broker and controller, keyed by node name.
     pub services: SortedMap<String, ComposeService>,
 }
@@ -47,7 +49,7 @@ pub enum PlatformKind {
     },
     /// A Strimzi cluster, with the name of its `Kafka` resource.
     Strimzi {
-        name: String,
+        name: HostName,
         has_node_pools: bool,
     },
     Msk,

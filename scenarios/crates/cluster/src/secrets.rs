@@ -101,6 +101,18 @@ pub fn mask_value(name: &str, value: &str) -> String {
     if is_secret(name) && !value.is_empty() { MASK.to_owned() } else { mask_text(value) }
 }
 
+/// The value of one of the user's environment variables, as an input file may see it. More names
+/// count as secret than among Kafka's settings, where `ssl.client.auth` is harmless.
+pub fn mask_environment_value(name: &str, value: &str) -> String {
+    let upper = name.to_uppercase();
+    let has_secret_word = upper.split('_').any(|word| {
+        matches!(word, "AUTH" | "COOKIE" | "CREDS" | "DSN" | "JWT" | "PAT" | "WEBHOOK")
+    });
+    let is_switch =
+        matches!(value, "" | "true" | "false" | "yes" | "no" | "none" | "required" | "requested");
+    if has_secret_word && !is_switch { MASK.to_owned() } else { mask_value(name, value) }
+}
+
 /// Masks passwords in URLs, and the value in `NAME=VALUE` if the name indicates a secret.
 pub fn mask_text(text: &str) -> String {
     mask(text, &find_secrets(text), |_| MASK.to_owned())

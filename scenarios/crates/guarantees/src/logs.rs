@@ -265,8 +265,7 @@ impl LogComparison<'_> {
                 || self.fetched_at(batch.base).is_some_and(|found| found.crc == batch.crc);
             batch.bytes * (batch.attempts - u32::from(is_placed)) as usize
         });
-        let bytes: usize =
-            self.fetched.batches.iter().map(|batch| batch.bytes.len()).chain(unseen).sum();
+        let bytes: usize = self.fetched.batches.iter().map(|batch| batch.size).chain(unseen).sum();
         self.rules.is_compacted || bytes as i64 >= limit
     }
 

@@ -124,9 +124,10 @@ impl Fixture {
             crc,
             is_valid: true,
             records: 1,
-            bytes: bytes.clone(),
+            size: bytes.len(),
+            payload: None,
             visibility: Visibility::Committed,
-            keyed_records,
+            keyed_records: keyed_records.into(),
         });
         self.log().end.0 += 1;
         self.batches_sent += 1;
@@ -200,9 +201,10 @@ impl Fixture {
             crc: 0,
             is_valid: true,
             records: 1,
-            bytes: Bytes::new(),
+            size: 0,
+            payload: None,
             visibility: Visibility::Marker,
-            keyed_records: Vec::new(),
+            keyed_records: Box::new([]),
         });
         self.log().end.0 += 1;
     }

@@ -2,7 +2,7 @@
 //! members of a partly described ensemble, listed KRaft controllers, and the remaining brokers when
 //! only one broker is described.
 
-use cluster::{Broker, MYID, Property, ZooKeeper};
+use cluster::{Broker, MYID, Property, PropertyValue, ZooKeeper};
 use machine::SortedSet;
 use report::inspect::Severity::{Information, Warning};
 use report::origin::Origin;
@@ -142,7 +142,7 @@ pub(super) fn assume_members(
             if let Some((host, ports)) = line.value.split_once(':')
                 && is_wildcard(host)
             {
-                line.value = format!("{}:{ports}", template.host);
+                line.value = PropertyValue::new(&format!("{}:{ports}", template.host));
             }
         }
         names.push(name);

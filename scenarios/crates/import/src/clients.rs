@@ -70,8 +70,8 @@ pub(super) fn add_client_settings(
         };
         // `${NAME:default}` in Spring is `${NAME:-default}` in a shell.
         let shell = if value.starts_with("${") { value.replacen(':', ":-", 1) } else { value };
-        let value =
-            interpolate(&shell, &|name| importer.variable(name)).map_or(shell, |(text, _)| text);
+        let value = interpolate(&shell, &|name| importer.variable(name), &importer.expansion)
+            .map_or(shell, |(text, _)| text);
         let is_unreadable = match &*key {
             "acks" => !matches!(&*value.to_lowercase(), "all" | "-1" | "1" | "0"),
             _ if key == "retries" || key.ends_with("timeout.ms") => value.parse::<u32>().is_err(),

@@ -7,14 +7,17 @@
 use std::cell::RefCell;
 use std::ops::Range;
 use std::path::Path;
+use std::str::FromStr;
 use std::sync::Arc;
 
-use cluster::Topic;
 use cluster::diagnostic::Diagnostic;
 use cluster::secrets::{mask_text, mask_value};
+use cluster::{InvalidValue, Topic};
 use machine::{SortedMap, SortedSet};
 use report::inspect::{Finding, IgnoredSetting, Severity};
 use report::origin::{Location, Origin};
+
+use super::expansion::Expansion;
 
 /// A value with its location.
 #[derive(Clone, Debug)]
@@ -55,6 +58,7 @@ pub(super) struct Environment<'a> {
 pub(super) struct Importer<'a> {
     files: Vec<SourceFile>,
     surroundings: Environment<'a>,
+    pub expansion: Expansion,
     /// The paths that the import has tried to read.
     requested: RefCell<SortedSet<String>>,
     /// The variables from `.env`. Environment variables take precedence.
@@ -99,6 +103,7 @@ impl<'a> Importer<'a> {
         Self {
             files: Vec::new(),
             surroundings,
+            expansion: Expansion::default(),
             requested: RefCell::default(),
             env_file: SortedMap::new(),
             main_file: String::new(),
@@ -128,12 +133,19 @@ impl<'a> Importer<'a> {
     /// Reads a file. The path is relative to the user's working directory.
     pub fn read(&self, path: &str) -> Option<String> {
         self.requested.borrow_mut().insert(normalize_path(path));
-        (self.surroundings.file)(path)
+        if self.expansion.is_exceeded() {
+            return None;
+        }
+        (self.surroundings.file)(path).filter(|text| self.expansion.admit(text.len()))
     }
 
     /// Resolves `${NAME}` from the environment, falling back to `.env`.
     pub fn variable(&self, name: &str) -> Option<String> {
-        (self.surroundings.variable)(name).or_else(|| self.env_file.get(name).cloned())
+        if self.expansion.is_exceeded() {
+            return None;
+        }
+        let value = (self.surroundings.variable)(name).or_else(|| self.env_file.get(name).cloned());
+        value.filter(|value| self.expansion.admit(value.len()))
     }
 
     /// Resolves a path relative to the compose file's directory.
@@ -212,6 +224,21 @@ impl<'a> Importer<'a> {
         let label = label.to_owned();
         let help = Some(mask_text(&help.into()));
         self.errors.push(Diagnostic { label, help, ..error });
+    }
+
+    /// Parses a name or an address. An invalid one aborts the import.
+    pub fn validate<T: FromStr<Err = InvalidValue>>(
+        &mut self,
+        text: &str,
+        span: &Range<usize>,
+    ) -> Option<T> {
+        match T::from_str(text) {
+            Ok(value) => Some(value),
+            Err(error) => {
+                self.refuse("F05", span, error.to_string(), "here", error.help());
+                None
+            }
+        }
     }
 
     /// Adds a finding about a node, or about the whole cluster if `node` is empty.

@@ -8,6 +8,7 @@ use std::ops::Range;
 use machine::SortedMap;
 use report::inspect::Severity::Warning;
 
+use super::expansion::Expansion;
 use super::importer::{Importer, Located, Lookup, join_path};
 use super::yaml::YamlNode;
 
@@ -18,7 +19,8 @@ const DEPTH_MAX: usize = 8;
 pub(super) fn open_project(importer: &mut Importer<'_>, compose_file: &str) {
     compose_file.clone_into(&mut importer.main_file);
     let text = importer.read(&join_path(compose_file, ".env"));
-    importer.env_file = text.map(|text| parse_env_file(&text)).unwrap_or_default();
+    importer.env_file =
+        text.map(|text| parse_env_file(&text, &importer.expansion)).unwrap_or_default();
 }
 
 /// The text of a scalar with its variables resolved; `None` for null and for other types.
@@ -27,7 +29,7 @@ pub(super) fn text_of(importer: &mut Importer<'_>, node: &YamlNode) -> Option<St
         return None;
     }
     let text = node.text()?;
-    match interpolate(text, &|name| importer.variable(name)) {
+    match interpolate(text, &|name| importer.variable(name), &importer.expansion) {
         Ok((resolved, unset)) => {
             for name in unset {
                 // Do not print the variable name: in `pa$sword`, it is part of the secret.
@@ -87,7 +89,14 @@ pub(super) fn empty_variable(importer: &Importer<'_>, span: &Range<usize>) -> Op
 pub(super) fn interpolate(
     text: &str,
     variables: Lookup<'_>,
+    expansion: &Expansion,
 ) -> Result<(String, Vec<String>), String> {
+    let variables = &|name: &str| {
+        if expansion.is_exceeded() {
+            return None;
+        }
+        variables(name).filter(|value| expansion.admit(value.len()))
+    };
     let mut result = Interpolation { variables, text: String::new(), unset: Vec::new() };
     result.add_text(text, 0)?;
     Ok((result.text, result.unset))
@@ -203,7 +212,8 @@ pub(super) struct EnvLine {
 pub(super) fn parse_env_lines(text: &str) -> Vec<EnvLine> {
     let mut start = 0;
     let mut lines = Vec::new();
-    for line in text.split_inclusive('\n') {
+    while start < text.len() {
+        let line = first_entry(&text[start..]);
         let content = line.trim();
         let first = start + (line.len() - line.trim_start().len());
         let span = first..first + content.len();
@@ -236,13 +246,32 @@ pub(super) fn parse_env_lines(text: &str) -> Vec<EnvLine> {
     lines
 }
 
+/// The first line with its line break, and the further lines of a quoted value that starts in it.
+fn first_entry(text: &str) -> &str {
+    let line = text.split_inclusive('\n').next().unwrap_or_default();
+    let Some((name, value)) = line.split_once(['=', ':']) else { return line };
+    let value = value.trim_start();
+    if name.trim_start().starts_with('#') || !value.starts_with(['"', '\'']) {
+        return line;
+    }
+    let opening = line.len() - value.len();
+    let bytes = text.as_bytes();
+    let mut later = opening + 1..bytes.len();
+    let Some(closing) = later.find(|at| bytes[*at] == bytes[opening] && bytes[at - 1] != b'\\')
+    else {
+        return line;
+    };
+    text[closing..].find('\n').map_or(text, |end| &text[..=closing + end])
+}
+
 /// The variables set in an `.env` file.
-fn parse_env_file(text: &str) -> SortedMap<String, String> {
+fn parse_env_file(text: &str, expansion: &Expansion) -> SortedMap<String, String> {
     let mut variables = SortedMap::new();
     for line in parse_env_lines(text) {
         let Some(value) = line.value else { continue };
         let known = |name: &str| variables.get(name).cloned();
-        let resolved = if line.is_literal { None } else { interpolate(&value, &known).ok() };
+        let resolved =
+            if line.is_literal { None } else { interpolate(&value, &known, expansion).ok() };
         variables.insert(line.name, resolved.map_or(value, |(text, _)| text));
     }
     variables

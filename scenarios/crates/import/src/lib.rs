@@ -26,6 +26,7 @@ mod connect_string;
 mod declared;
 mod ensembles;
 mod essentials;
+mod expansion;
 mod file_kind;
 mod image;
 mod images;
@@ -35,6 +36,7 @@ mod interpolate;
 mod kubernetes;
 mod machines;
 mod name_resolution;
+mod project;
 pub mod properties;
 mod server_files;
 mod snapshot_file;
@@ -51,14 +53,17 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use cluster::diagnostic::Diagnostic;
-use cluster::{Cluster, did_you_mean};
+use cluster::secrets::mask_environment_value;
+use cluster::{Cluster, did_you_mean, shell};
 use machine::SortedSet;
 use report::inspect::Severity::{Information, Warning};
 use report::origin::Location;
 
+use expansion::EXPANSION_BYTES_MAX;
 use file_kind::FileKind;
 use importer::{Environment, Importer, normalize_path};
 use kubernetes::Resources;
+use project::Project;
 use tool_output::ToolOutput;
 
 pub use cluster::ImportOptions;
@@ -81,7 +86,7 @@ pub struct Source {
 /// optionally the output of `kafka-topics --describe`. The file name `-` means standard input.
 ///
 /// Also reads any files they reference (`.env`, a mounted `zoo.cfg`, a `myid` next to a `zoo.cfg`)
-/// and any environment variables they use.
+/// within their project, and any environment variables they use. Secrets in those are masked.
 ///
 /// # Errors
 /// Fails if the files cannot be read or parsed, would be rejected by Compose, or contain no
@@ -98,9 +103,17 @@ pub fn import_files_with(
     files: &[PathBuf],
     options: &ImportOptions,
 ) -> Result<Cluster, Vec<Diagnostic>> {
+    let named_files = options.listed_in.as_ref().map_or(files, std::slice::from_ref);
+    let project = Project::new(named_files, &options.readable);
     let mut sources = Vec::new();
     let mut errors = Vec::new();
     for file in files {
+        if let Some(scenario) = &options.listed_in
+            && let Some(outside) = project.location_outside(file)
+        {
+            errors.push(outside_error(scenario, &outside));
+            continue;
+        }
         let name = file.display().to_string();
         match read_limited(file) {
             Ok(text) => sources.push(Source { name, text }),
@@ -121,19 +134,36 @@ pub fn import_files_with(
     // Referenced files must be regular files, because reading a pipe could block forever.
     let is_file = |path: &Path| path.metadata().is_ok_and(|data| data.is_file());
     let source_files = std::cell::RefCell::new(files.to_vec());
+    let first_outside = std::cell::OnceCell::new();
     let find = |path: &str| {
         let path = Some(Path::new(path)).filter(|path| is_file(path))?;
+        if let Some(outside) = project.location_outside(path) {
+            first_outside.get_or_init(|| outside);
+            return None;
+        }
         source_files.borrow_mut().push(path.to_owned());
         read_limited(path).ok()
     };
     // `PWD` is always available to Compose.
     let working_directory = || std::env::current_dir().ok().map(|path| path.display().to_string());
     let variable = |name: &str| {
-        let set = std::env::var(name).ok();
+        // No simulation depends on a secret. Masking it here keeps it out of every output, even if
+        // a file uses it as a rack or a topic name.
+        let set = std::env::var(name).ok().map(|value| mask_environment_value(name, &value));
         set.or_else(|| (name == "PWD").then(working_directory).flatten())
     };
     let cluster = import_with(&sources, Environment { file: &find, variable: &variable }, options);
+    if let Some(outside) = first_outside.get() {
+        return Err(vec![outside_error(&files[0], outside)]);
+    }
     Ok(Cluster { source_files: source_files.take().into_iter().collect(), ..cluster? })
+}
+
+fn outside_error(input: &Path, outside: &Path) -> Diagnostic {
+    let message = format!("the input refers to `{}`, outside its project", outside.display());
+    let directory = shell::quote(&outside.parent().unwrap_or(outside).to_string_lossy());
+    let help = format!("if reports may show that file's content, add `--allow-read {directory}`");
+    Diagnostic { help: Some(help), ..file_error("F01", &input.to_string_lossy(), message) }
 }
 
 /// Imports files from memory, without reading other files or environment variables.
@@ -191,7 +221,7 @@ fn import_with(
     surroundings: Environment<'_>,
     options: &ImportOptions,
 ) -> Result<Cluster, Vec<Diagnostic>> {
-    let used = std::cell::RefCell::new(options.clone());
+    let used = std::cell::RefCell::new(ImportOptions { listed_in: None, ..options.clone() });
     let variable = |name: &str| {
         let value = (surroundings.variable)(name)?;
         // `HOME` and `PWD` are specific to this machine, so they are not recorded.
@@ -339,6 +369,12 @@ fn import_nodes(
             }
         }
         weaknesses::check_weaknesses(&mut importer, &cluster, &Location::line(&first.name, 1));
+    }
+    if importer.expansion.is_exceeded() {
+        let message = format!("the files expand to more than {} MiB", EXPANSION_BYTES_MAX >> 20);
+        let help = "look for variables, templates or included files that repeat each other";
+        let error = file_error("F01", &first.name, message);
+        return Err(vec![Diagnostic { help: Some(help.to_owned()), ..error }]);
     }
     if !importer.errors.is_empty() {
         importer.errors.sort_by_key(|error| (error.span.start, error.code));

@@ -2,7 +2,7 @@
 //! ids. Unlike with `docker compose -f … -f …`, the files are not merged: each describes a machine
 //! with its own services.
 
-use cluster::{Cluster, DOCKER_HOST, Host, Network};
+use cluster::{Cluster, DOCKER_HOST, Host, Network, PropertyValue};
 use machine::SortedMap;
 use report::inspect::Severity::{Error, Information};
 use report::origin::Location;
@@ -68,7 +68,7 @@ fn ids_of_services(importer: &mut Importer<'_>, file: &Source) -> SortedMap<Stri
         let mapped = mapped.filter_map(|(key, value)| Some((&*key.text, value.text()?)));
         let id = listed.chain(mapped).find(|(name, _)| ID_VARIABLES.contains(name));
         if let Some((_, id)) = id
-            && let Ok((id, _)) = interpolate(id, &variable)
+            && let Ok((id, _)) = interpolate(id, &variable, &importer.expansion)
         {
             ids.insert(name.text.to_string(), id);
         }
@@ -162,7 +162,7 @@ fn add_machine(
             broker.broker.host = host;
             broker.broker.container = Some(service.container);
             for line in &mut broker.broker.properties {
-                line.value = line.value.replace(DOCKER_HOST, &machine);
+                line.value = PropertyValue::new(&line.value.replace(DOCKER_HOST, &machine));
             }
             for source in broker.mounts.iter_mut().filter_map(|mount| mount.source.as_mut()) {
                 source.push_str(&format!(" of {machine}"));

@@ -1,5 +1,5 @@
-//! Parses Java properties files the way `java.util.Properties.load` does, and records the location
-//! of each entry.
+//! Writes Java properties files, and parses them the way `java.util.Properties.load` does, with the
+//! location of each entry.
 //!
 //! Supports `#` and `!` comments, `=`, `:` or whitespace as the separator, backslash line
 //! continuations, and `\uXXXX`. Parsing never fails. Java rejects only an invalid `\u` escape,
@@ -21,6 +21,34 @@ pub struct Entry {
 /// All entries in file order, including duplicates.
 pub fn parse(text: &str) -> Vec<Entry> {
     logical_lines(text).map(|line| parse_entry(&line)).collect()
+}
+
+/// Formats one entry, without a line ending. Java reads back exactly this key and value, whichever
+/// encoding it assumes.
+pub fn format_entry(key: &str, value: &str) -> String {
+    let start = if value.starts_with(' ') { "\\" } else { "" };
+    format!("{}={start}{}", escape(key, "\\ =:#!"), escape(value, "\\"))
+}
+
+/// Formats a file; see [`format_entry`].
+pub fn format_file<'a>(entries: impl IntoIterator<Item = (&'a String, &'a String)>) -> String {
+    entries.into_iter().map(|(key, value)| format_entry(key, value) + "\n").collect()
+}
+
+fn escape(text: &str, special: &str) -> String {
+    let mut escaped = String::new();
+    for letter in text.chars() {
+        if special.contains(letter) {
+            escaped.extend(['\\', letter]);
+        } else if matches!(letter, ' '..='~') {
+            escaped.push(letter);
+        } else {
+            for unit in letter.encode_utf16(&mut [0; 2]) {
+                escaped += &format!("\\u{unit:04x}");
+            }
+        }
+    }
+    escaped
 }
 
 /// A line with its continuations.

@@ -57,7 +57,8 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
         for entry in root.items_of(key) {
             let node = add_node(importer, &mut declared, entry, role, &common)?;
             if let Some(address) = entry.text_at("address") {
-                declared.platform.addresses.entry(node.clone()).or_insert(address.to_owned());
+                let address = importer.validate(address, &entry.span)?;
+                declared.platform.addresses.entry(node.clone()).or_insert(address);
             }
             if entry.flag_at("down") == Some(true) {
                 state.down.insert(node);

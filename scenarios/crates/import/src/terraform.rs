@@ -384,7 +384,9 @@ impl Module {
         expression: &Expression,
         depth: usize,
     ) -> Option<Value> {
-        if depth > DEPTH_MAX {
+        // Every value is made of the text of the expressions, variables and files that it uses.
+        let length = expression.span().map_or(0, |span| span.len());
+        if depth > DEPTH_MAX || !importer.expansion.admit(length) {
             return None;
         }
         let evaluate = |inner: &Expression| self.evaluate(importer, inner, depth + 1);

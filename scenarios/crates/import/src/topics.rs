@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 use broker::config::topic_keys;
-use cluster::{Broker, Cluster, PartitionState, Property, Topic, did_you_mean};
+use cluster::{Broker, Cluster, PartitionState, Property, Topic, TopicName, did_you_mean};
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{SortedMap, SortedSet};
 use report::inspect::Severity::{Error, Warning};
@@ -167,10 +167,10 @@ pub(super) fn add_topic_draft(
     }
     adopt_internal_topic(importer, &mut topic, &span, cluster);
     if !states.is_empty() && !topic.assignment.is_empty() {
-        cluster.state.partitions.insert(topic.name.clone(), states);
+        cluster.state.partitions.insert(topic.name.to_string(), states);
     }
     let location = importer.location(&span);
-    importer.topic_locations.insert(topic.name.clone(), location);
+    importer.topic_locations.insert(topic.name.to_string(), location);
     cluster.topics.push(topic);
 }
 
@@ -325,6 +325,7 @@ fn finish_topic(
     brokers: &[Broker],
 ) -> Option<Topic> {
     let TopicDraft { name, partitions, factor, mut assignment, sizes, config, span, .. } = draft;
+    let name: TopicName = importer.validate(&name, &span)?;
     let described = i32::try_from(assignment.len()).unwrap_or(i32::MAX);
     let highest = assignment.keys().max().map_or(0, |number| number.saturating_add(1));
     let partitions = partitions.unwrap_or_default().max(highest);

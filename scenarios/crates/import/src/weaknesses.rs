@@ -14,8 +14,10 @@ use super::importer::{Importer, join_names};
 /// Runs all checks. `start` is the location for findings that do not refer to a specific line.
 pub(super) fn check_weaknesses(importer: &mut Importer<'_>, cluster: &Cluster, start: &Location) {
     check_voters(importer, cluster, start);
-    let described =
-        cluster.topics.iter().filter(|topic| importer.topic_locations.contains_key(&topic.name));
+    let described = cluster
+        .topics
+        .iter()
+        .filter(|topic| importer.topic_locations.contains_key(topic.name.as_str()));
     let described: Vec<&Topic> = described.collect();
     check_replication(importer, cluster, &described);
     check_zones(importer, cluster, &described);
@@ -25,7 +27,7 @@ pub(super) fn check_weaknesses(importer: &mut Importer<'_>, cluster: &Cluster, s
 
 /// Returns a label (`topic orders`, `topics orders and audit`) and the location of the first topic.
 fn describe(importer: &Importer<'_>, topics: &[&Topic]) -> Option<(String, Location)> {
-    let location = importer.topic_locations[&topics.first()?.name].clone();
+    let location = importer.topic_locations[topics.first()?.name.as_str()].clone();
     let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
     let noun = if names.len() == 1 { "topic" } else { "topics" };
     Some((format!("{noun} {}", join_names(&names)), location))
@@ -164,7 +166,9 @@ fn check_state(
     let mut at_limit = 0;
     for topic in topics {
         let before = partitions;
-        for (number, state) in cluster.state.partitions.get(&topic.name).into_iter().flatten() {
+        for (number, state) in
+            cluster.state.partitions.get(topic.name.as_str()).into_iter().flatten()
+        {
             let replicas = &topic.assignment[number];
             if state.isr.len() < replicas.len() {
                 behind.extend(replicas.iter().filter(|id| !state.isr.contains(id)).copied());

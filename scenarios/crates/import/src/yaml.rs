@@ -9,11 +9,10 @@ use std::rc::Rc;
 use granit_parser::{Event, Marker, Parser, ScalarStyle, Span, StructureStyle, Tag, options};
 use machine::{SortedMap, SortedSet};
 
+use crate::expansion::{EXPANSION_BYTES_MAX, Expansion, VALUE_BYTES};
+
 /// The maximum file size. A listing of 100,000 partitions is about a tenth of this.
 pub(super) const BYTES_MAX: usize = 128 << 20;
-/// The maximum number of nodes after resolving aliases and merge keys. The limit is raised for
-/// files large enough to exceed it without aliases.
-const NODES_MAX: usize = 50_000;
 /// The maximum nesting depth after resolving aliases.
 const DEPTH_MAX: usize = 64;
 
@@ -25,7 +24,8 @@ pub struct YamlNode {
     pub is_flow: bool,
     /// `reset` or `override`: how Compose merges the value.
     pub tag: Option<String>,
-    node_count: usize,
+    /// The size in bytes after resolving aliases.
+    size: usize,
     depth: usize,
 }
 
@@ -60,12 +60,15 @@ pub struct YamlError {
 
 impl YamlNode {
     pub fn new(value: YamlValue, span: Range<usize>) -> Self {
-        let (node_count, depth) = match &value {
-            YamlValue::Scalar { .. } => (1, 1),
+        let (size, depth) = match &value {
+            YamlValue::Scalar { text, .. } => (VALUE_BYTES + text.len(), 1),
             YamlValue::List(items) => size_and_depth(items.iter()),
-            YamlValue::Map(entries) => size_and_depth(entries.iter().map(|(_, value)| value)),
+            YamlValue::Map(entries) => {
+                let (size, depth) = size_and_depth(entries.iter().map(|(_, value)| value));
+                (size.saturating_add(entries.iter().map(|(key, _)| key.text.len()).sum()), depth)
+            }
         };
-        Self { value, span, is_flow: false, tag: None, node_count, depth }
+        Self { value, span, is_flow: false, tag: None, size, depth }
     }
 
     pub fn map(entries: Vec<Entry>, span: Range<usize>) -> Rc<Self> {
@@ -229,7 +232,7 @@ struct TreeBuilder<'t> {
     base: usize,
     open: Vec<OpenCollection>,
     anchors: SortedMap<usize, Rc<YamlNode>>,
-    node_count: usize,
+    expansion: Expansion,
     root: Option<Rc<YamlNode>>,
 }
 
@@ -254,7 +257,10 @@ impl TreeBuilder<'_> {
         let Some(target) = self.anchors.get(&id).cloned() else {
             return Err(yaml_error(span.start, "an alias refers to a value that contains it"));
         };
-        self.count_nodes(target.node_count, span.start)?;
+        if !self.expansion.admit(target.size) {
+            let message = format!("aliases expand to more than {} MiB", EXPANSION_BYTES_MAX >> 20);
+            return Err(yaml_error(span.start, &message));
+        }
         self.attach(target, span)
     }
 
@@ -269,19 +275,11 @@ impl TreeBuilder<'_> {
         if node.depth > DEPTH_MAX {
             return Err(yaml_error(span.start, &format!("more than {DEPTH_MAX} levels deep")));
         }
-        self.count_nodes(1, span.start)?;
         let node = Rc::new(node);
         if anchor != 0 {
             self.anchors.insert(anchor, node.clone());
         }
         self.attach(node, span)
-    }
-
-    fn count_nodes(&mut self, count: usize, offset: usize) -> Result<(), YamlError> {
-        self.node_count = self.node_count.saturating_add(count);
-        let message = || format!("aliases expand to more than {NODES_MAX} values");
-        let most = NODES_MAX.max(self.text.len() / 2);
-        if self.node_count > most { Err(yaml_error(offset, &message())) } else { Ok(()) }
     }
 
     /// Adds a finished node as the root, an item, a key or a value.
@@ -315,9 +313,8 @@ impl TreeBuilder<'_> {
         let (merges, mut own): (Vec<Entry>, Vec<Entry>) =
             entries.into_iter().partition(|(key, _)| &*key.text == "<<");
         let mut known: SortedSet<Rc<str>> = own.iter().map(|(key, _)| key.text.clone()).collect();
-        for (key, merge) in &merges {
+        for (_, merge) in &merges {
             for source in merge.one_or_many() {
-                self.count_nodes(source.entries().len(), key.span.start)?;
                 let new = source.entries().iter().filter(|(key, _)| known.insert(key.text.clone()));
                 own.extend(new.cloned());
             }
@@ -338,8 +335,8 @@ impl TreeBuilder<'_> {
 }
 
 fn size_and_depth<'n>(children: impl Iterator<Item = &'n Rc<YamlNode>>) -> (usize, usize) {
-    children.fold((1, 1), |(nodes, depth), child| {
-        (nodes.saturating_add(child.node_count), depth.max(child.depth + 1))
+    children.fold((VALUE_BYTES, 1), |(size, depth), child| {
+        (size.saturating_add(child.size), depth.max(child.depth + 1))
     })
 }
 

@@ -105,7 +105,7 @@ impl Exporter {
         Self {
             naming,
             cluster_name: cluster_name.to_owned(),
-            namespace: platform.namespace.clone().unwrap_or_else(|| "default".to_owned()),
+            namespace: platform.namespace.as_deref().unwrap_or("default").to_owned(),
             zookeepers: cluster.zookeepers.iter().map(|server| server.name.clone()).collect(),
             controllers: cluster.controllers.iter().map(|node| node.name.clone()).collect(),
             user_labels,

@@ -1,6 +1,7 @@
 //! A document that can be rendered as Markdown or as a self-contained HTML page.
 
 use render::html::{escape, overview_header, overview_page, with_code};
+use render::markdown;
 use report::run::Verdict;
 
 /// A web page shows this many items of a long list, and folds the rest.
@@ -42,11 +43,7 @@ pub enum Block {
 
 impl Text {
     fn markdown(&self) -> String {
-        // Outside code, Markdown would read `__consumer_offsets` as emphasis.
-        let part = |(index, part): (usize, &str)| {
-            if index % 2 == 1 { format!("`{part}`") } else { part.replace("__", "\\_\\_") }
-        };
-        let words: String = self.words.split('`').enumerate().map(part).collect();
+        let words = markdown::text(&self.words);
         self.run.as_ref().map_or(words.clone(), |run| format!("[{words}]({run}.html)"))
     }
 
@@ -66,21 +63,24 @@ fn join<T>(items: &[T], separator: &str, format: impl Fn(&T) -> String) -> Strin
 pub fn to_markdown(blocks: &[Block]) -> String {
     let block = |block: &Block| match block {
         Block::Header { title, label, headline, .. } => {
-            format!("# {title}\n\n**{label}: {}**\n", Text::from(headline.clone()).markdown())
+            format!("# {}\n\n**{label}: {}**\n", markdown::text(title), markdown::text(headline))
         }
         Block::Facts(facts) => {
             join(facts, "", |(label, text)| format!("- {label}: {}\n", text.markdown()))
         }
-        Block::Heading(level, title) => format!("{} {title}\n", "#".repeat(*level)),
+        Block::Heading(level, title) => {
+            format!("{} {}\n", "#".repeat(*level), markdown::text(title))
+        }
         Block::Paragraph(text) => format!("{}\n", text.markdown()),
-        Block::Warning(words) => format!("**{}**\n", Text::from(words.clone()).markdown()),
+        Block::Warning(words) => format!("**{}**\n", markdown::text(words)),
         Block::List(items) => join(items, "", |item| format!("- {}\n", item.markdown())),
         Block::Table(columns, rows) => {
             let cell = |lines: &Vec<Text>| join(lines, "<br>", Text::markdown);
-            let rows = join(rows, "", |row| format!("| {} |\n", join(row, " | ", cell)));
-            format!("| {} |\n|{}\n{rows}", columns.join(" | "), "---|".repeat(columns.len()))
+            let rows = join(rows, "", |row| markdown::row(row.iter().map(cell)));
+            let head = markdown::row(columns.iter().map(|column| markdown::text(column)));
+            format!("{head}|{}\n{rows}", "---|".repeat(columns.len()))
         }
-        Block::Code(language, code) => format!("```{language}\n{}\n```\n", code.trim_end()),
+        Block::Code(language, code) => markdown::code_block(language, code),
     };
     join(blocks, "\n", block)
 }

@@ -235,7 +235,8 @@ pub fn pages<'r>(
         let file = options.directory.join(format!("{}.toml", outcome.name));
         let cluster = target.resolve(&outcome.scenario).expect("the scenario was run before");
         let plan = scenario::plan::make_plan(&outcome.scenario, &cluster, outcome.seed);
-        let reproduce_command = format!("rehearsal run {}", file.display());
+        let reproduce_command =
+            format!("rehearsal run {}", cluster::shell::quote(&file.to_string_lossy()));
         let observer = RunObserver { reproduce_command, ..RunObserver::default() };
         let run = runner::run(&plan, &cluster, &mut observer.with_report(&plan));
         (*outcome, render::html::page(&run).expect("the run was recorded"))

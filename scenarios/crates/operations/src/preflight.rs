@@ -118,7 +118,7 @@ fn nodes_with(cluster: &Cluster, predicate: impl Fn(&Broker) -> bool) -> Vec<Str
 }
 
 fn topics_with(topics: &[Topic], predicate: impl Fn(&Topic) -> bool) -> Vec<String> {
-    topics.iter().filter(|topic| predicate(topic)).map(|topic| topic.name.clone()).collect()
+    topics.iter().filter(|topic| predicate(topic)).map(|topic| topic.name.to_string()).collect()
 }
 
 fn broker_id(name: &str, cluster: &Cluster) -> Option<i32> {
@@ -134,7 +134,7 @@ fn health_problems(request: &Request, cluster: &Cluster) -> Vec<Problem> {
     let mut lagging = Vec::new();
     let mut stranded = Vec::new();
     for topic in &cluster.topics {
-        let states = cluster.state.partitions.get(&topic.name);
+        let states = cluster.state.partitions.get(topic.name.as_str());
         for (number, replicas) in &topic.assignment {
             let isr = states.and_then(|all| all.get(number)).map_or(replicas, |state| &state.isr);
             let is_other = |id: &i32| Some(*id) != subject_id;

@@ -3,7 +3,8 @@
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use cluster::Cluster;
+use cluster::shell::quote;
+use cluster::{Cluster, ImportOptions};
 use render::search::Search;
 use report::run::{Run, Verdict};
 use report::run_data;
@@ -51,6 +52,9 @@ pub struct Scenario {
     target: TargetCluster,
     seeds: RangeInclusive<u64>,
     is_chaos: bool,
+    /// Whether the commands of a scenario file may run.
+    allows_commands: bool,
+    import_options: ImportOptions,
     /// The engine is created late, because it depends on the cluster.
     #[cfg(feature = "apache")]
     apache: Option<apache::EngineOptions>,
@@ -91,11 +95,11 @@ impl Scenario {
     ///
     /// let scenario = Scenario::builder("orders-survive-a-broker")
     ///     .duration(secs(30))
-    ///     .cluster(cluster().zookeepers(3).brokers(3).kafka_version("2.5").topic(topic("orders").partitions(1)))
-    ///     .client(client("shop").does(produce("orders").rate(5)))
-    ///     .step(kill("kafka-*").id("down").at(secs(12)))
-    ///     .expect(outage("produce(shop)").begins(time_of("down")..=time_of("down") + secs(1)).never_ends())
-    ///     .build()?;
+    /// .cluster(cluster().zookeepers(3).brokers(3).kafka_version("2.5").topic(topic("orders").partitions(1)))
+    /// .client(client("shop").does(produce("orders").rate(5)))
+    /// .step(kill("kafka-*").id("down").at(secs(12)))
+    /// .expect(outage("produce(shop)").begins(time_of("down")..=time_of("down") +
+    /// secs(1)).never_ends())     .build()?;
     /// # drop(scenario);
     /// # Ok(())
     /// # }
@@ -114,6 +118,8 @@ impl Scenario {
             target: TargetCluster::FromScenario,
             seeds: scenario.seed.map_or(1..=1, |seed| seed..=seed),
             is_chaos: false,
+            allows_commands: false,
+            import_options: ImportOptions::default(),
             #[cfg(feature = "apache")]
             apache: None,
             scenario,
@@ -126,6 +132,30 @@ impl Scenario {
     /// as any cluster, seeds or guest programs set through other methods.
     pub fn to_toml(&self) -> String {
         self.scenario.to_toml()
+    }
+
+    /// Allows the commands in the `[application]` table of a file from [`Self::open`] to run.
+    #[must_use]
+    pub fn allow_commands(mut self) -> Self {
+        self.allows_commands = true;
+        self
+    }
+
+    /// Lets the application's dependencies and scripts reach a remote host, whose data they may
+    /// change.
+    #[must_use]
+    pub fn allow_host(mut self, host: &str) -> Self {
+        if let Some(application) = &mut self.scenario.application {
+            application.value.allowed_hosts.push(host.to_owned());
+        }
+        self
+    }
+
+    /// Lets the scenario and its cluster files refer to files in a directory outside their project.
+    #[must_use]
+    pub fn allow_read(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.import_options.readable.push(directory.into());
+        self
     }
 
     /// Runs the scenario on this cluster instead of its own. Accepts the paths of one or more
@@ -303,15 +333,19 @@ impl Scenario {
     pub fn search(&self) -> Result<Search, ScenarioError> {
         self.cluster()?;
         let seed = *seeds_to_run(&self.seeds)?.start();
+        let imported = self.target.import(&self.scenario, &self.import_options)?;
         search::search(
             &self.scenario,
-            &self.target,
+            &imported.map_or(TargetCluster::FromScenario, TargetCluster::from),
             &SearchOptions { seed, ..SearchOptions::default() },
         )
     }
 
     fn cluster(&self) -> Result<Cluster, ScenarioError> {
-        let cluster = self.target.resolve(&self.scenario)?;
+        if self.path.is_some() && !self.allows_commands {
+            self.scenario.reject_commands("if you trust the file, call `allow_commands()`")?;
+        }
+        let cluster = self.target.resolve_with(&self.scenario, &self.import_options)?;
         if !self.runs_on_model() {
             self.engine(&cluster)?.prepare(&self.plan(&cluster, 1), &cluster)?;
         } else if self.scenario.apache.is_some() {
@@ -402,11 +436,11 @@ impl Scenario {
         if !self.scenario.guests.is_empty() || !self.runs_on_model() {
             return None;
         }
-        let file = self.path.as_ref()?.display();
+        let file = quote(&self.path.as_ref()?.to_string_lossy());
         let cluster = match &self.target {
             TargetCluster::FromScenario => String::new(),
             TargetCluster::Files(files) => {
-                let files = files.iter().map(|file| format!(" {}", file.display()));
+                let files = files.iter().map(|file| format!(" {}", quote(&file.to_string_lossy())));
                 format!(" --cluster{}", files.collect::<String>())
             }
             TargetCluster::Cluster(_) => return None,
@@ -415,12 +449,23 @@ impl Scenario {
         let kafka_variant = self.scenario.cluster_section.kafka_variant;
         let kafka_variant =
             kafka_variant.map(|name| format!(" --kafka-version {name}")).unwrap_or_default();
-        Some(format!("rehearsal run {file}{chaos} --seed {seed}{kafka_variant}{cluster}"))
+        let mut allowed = String::new();
+        if let Some(application) = &self.scenario.application {
+            allowed += " --allow-commands";
+            for host in &application.allowed_hosts {
+                allowed += &format!(" --allow-host {}", quote(host));
+            }
+        }
+        for directory in &self.import_options.readable {
+            allowed += &format!(" --allow-read {}", quote(&directory.to_string_lossy()));
+        }
+        Some(format!("rehearsal run {file}{chaos} --seed {seed}{kafka_variant}{allowed}{cluster}"))
     }
 }
 
 fn observer(plan: &Plan, reproduce_command: String) -> RunObserver<'static> {
-    let observer = RunObserver { reproduce_command, ..RunObserver::default() };
+    let observer =
+        RunObserver { reproduce_command, stops_at_memory_limit: true, ..RunObserver::default() };
     if failure::report_directory().is_some() { observer.with_report(plan) } else { observer }
 }
 

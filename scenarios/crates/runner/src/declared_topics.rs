@@ -24,7 +24,7 @@ impl DeclaredTopics {
         let Ok(index) = deployment.topic_creators.binary_search(&node) else { return };
         let topic = &plan.topics[index];
         self.attempted.insert(index);
-        if plan.best_effort_topics.contains(&topic.name) {
+        if plan.best_effort_topics.iter().any(|name| topic.name == *name) {
             return;
         }
         let Some(difference) = difference(topic, &deployment.history.kafka) else { return };
@@ -38,7 +38,7 @@ impl DeclaredTopics {
     /// Returns the reasons why the run is inconclusive.
     pub fn finish(mut self, plan: &Plan, deployment: &Deployment) -> Vec<InconclusiveReason> {
         let is_missing = |topic: &&Topic| {
-            !plan.best_effort_topics.contains(&topic.name)
+            !plan.best_effort_topics.iter().any(|name| topic.name == *name)
                 && difference(topic, &deployment.history.kafka).is_some()
         };
         let left = (0..plan.topics.len()).filter(|index| !self.attempted.contains(index));

@@ -24,6 +24,7 @@ use crate::deploy::{Deployment, Processes};
 use crate::expectations::{ExpectationResults, ExpectationTracker};
 use crate::impact::PartitionLog;
 use crate::invariant_list::RECOVERY;
+use crate::memory::MemoryExceeded;
 use crate::metadata_loss::MetadataLoss;
 use crate::outages::{self, EvaluatedOutages};
 use crate::read_back::{self, ReadBack};
@@ -42,6 +43,7 @@ pub(crate) struct Evaluator {
     known: KnownCauses,
     /// Whether an assertion in a node has failed, which aborts the run.
     is_cut_short: bool,
+    pub memory_exceeded: Option<MemoryExceeded>,
     /// Set if clients started too late to experience part of the scenario.
     late_start: Option<InconclusiveReason>,
     expectations: ExpectationTracker,
@@ -83,6 +85,7 @@ impl Evaluator {
                 cluster.zookeepers.iter().map(|server| server.release).collect(),
             ),
             is_cut_short: false,
+            memory_exceeded: None,
             late_start: None,
             expectations: ExpectationTracker::new(plan),
             recovery: RecoveryTracker::new(plan),
@@ -155,6 +158,12 @@ impl Evaluator {
             }
             log.add_broken_invariant(failure, attribution, at, is_event);
         }
+    }
+
+    #[cold]
+    pub fn abort_for_memory(&mut self, exceeded: MemoryExceeded) {
+        self.memory_exceeded = Some(exceeded);
+        self.is_cut_short = true;
     }
 
     /// Records a panic and aborts the run. The node stopped while handling an input, so nothing
@@ -466,7 +475,7 @@ fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
         server
             .properties
             .iter()
-            .map(|property| (property.key.clone(), property.value.clone()))
+            .map(|property| (property.key.clone(), property.value.to_string()))
             .collect()
     };
     let mut all = Vec::new();

@@ -17,6 +17,7 @@ pub mod guests;
 mod impact;
 pub mod interactive;
 pub mod invariant_list;
+pub mod memory;
 mod metadata_loss;
 pub mod outages;
 mod overlapping_faults;

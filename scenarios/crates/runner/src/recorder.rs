@@ -55,6 +55,9 @@ pub struct RunObserver<'a> {
     pub requests: Option<RequestFilter>,
     /// What a run with an application may reuse from earlier runs.
     pub application: ApplicationOptions,
+    /// Whether the run ends as inconclusive at [the memory limit](crate::memory). Set it only if the
+    /// run's own verdict is reported: an analysis would mistake a stopped run for a harmless one.
+    pub stops_at_memory_limit: bool,
 }
 
 /// A callback that receives the lines of a run's log.

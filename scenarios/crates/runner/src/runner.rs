@@ -32,6 +32,7 @@ use crate::cluster_view::{ClusterView, SimWorldQuery, StepFiring};
 use crate::deploy::{self, Deployment, Node, Processes};
 use crate::evaluator::{Evaluation, Evaluator};
 use crate::expectations::ExpectationTracker;
+use crate::memory::MemoryWatch;
 use crate::recorder::{Recorder, RunObserver};
 use crate::restart_manager::{self, RestartManager};
 use crate::roller::{RollEffect, Rollers};
@@ -83,6 +84,7 @@ pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
     if recording.servers.len() + recording.brokers.len() + recording.clients.len() > 30
         || recording.partitions.len() > 300
         || !run.is_reproducible()
+        || run.has_exceeded_memory()
         || run.apache.is_some()
     {
         return;
@@ -172,6 +174,7 @@ pub(crate) struct Runner<'w> {
     recorder: Recorder<'w>,
     application: Option<Box<ApplicationRun>>,
     rollers: Rollers,
+    memory: MemoryWatch,
     /// In a real run: the faults that are still to be applied to the real processes.
     pub(crate) real_faults: Option<Vec<Fault>>,
 }
@@ -212,6 +215,7 @@ impl<'w> Runner<'w> {
         for at in ExpectationTracker::evaluation_times(&plan, |_| None) {
             schedule.add(at, ScheduledAction::Evaluate);
         }
+        let stops_at_memory_limit = observer.stops_at_memory_limit;
         let mut log = RunLog::new(&plan, observer.has_log());
         if let Some(unlogged) = &mut log.unlogged {
             let message = Message::verbatim(format!("starts with seed {}", plan.seed));
@@ -233,6 +237,7 @@ impl<'w> Runner<'w> {
             recorder: Recorder::new(observer, &plan, cluster, &deployment),
             application,
             rollers: Rollers::default(),
+            memory: MemoryWatch::start(stops_at_memory_limit),
             real_faults: is_real.then(Vec::new),
             plan,
             deployment,
@@ -281,6 +286,9 @@ impl<'w> Runner<'w> {
     /// Executes one simulation step or one scheduled action, whichever is due first, unless it is
     /// due after `until`.
     pub(crate) fn step(&mut self, until: Instant) -> StepOutcome {
+        if let Err(exceeded) = self.memory.count_step() {
+            self.evaluator.abort_for_memory(exceeded);
+        }
         let is_over = match &self.application {
             Some(application) => self.evaluator.is_cut_short() || application.is_done(),
             None => self.evaluator.ends_early(),
@@ -749,14 +757,22 @@ impl<'w> Runner<'w> {
         let is_complete = self.is_complete();
         let (metrics, requests) = self.recorder.finish_monitoring(&self.deployment);
         let Self { plan, deployment, steps, evaluator, log, .. } = &mut self;
+        let violations_before_end = log.violations.len();
         let Evaluation {
-            expectations,
+            mut expectations,
             exemptions,
             outages,
             losses,
             metadata_loss,
             mut inconclusive,
         } = evaluator.finish(plan, deployment, steps, log, is_complete);
+        if let Some(exceeded) = evaluator.memory_exceeded {
+            inconclusive.insert(0, InconclusiveKind::MemoryLimit.with(exceeded.to_string()));
+            // The run stopped at an arbitrary time, so an outage or a wait that is still open then
+            // is no failure.
+            log.violations.truncate(violations_before_end);
+            expectations.clear();
+        }
         if let Err(error) = self.recorder.write_trace() {
             let message = format!("the trace could not be written: {error}");
             inconclusive.push(InconclusiveKind::TraceNotWritten.with(message));
@@ -767,7 +783,7 @@ impl<'w> Runner<'w> {
         let partitions = std::mem::take(&mut self.evaluator.partitions);
         let history = &self.deployment.history;
         let impact = impact::of(&self.plan, history, outages, partitions, &clients, &readers);
-        if self.plan.expectations.denies_data_loss {
+        if self.plan.expectations.denies_data_loss && self.evaluator.memory_exceeded.is_none() {
             for failure in impact::data_loss_failures(&impact) {
                 self.log.add_violation(failure, end, false);
             }

@@ -212,7 +212,7 @@ impl From<&AdminToolCommand> for Command {
                 Self::UpgradeFeatures { levels: levels.collect() }
             }
             AdminToolCommand::CreateTopic(topic) => Self::CreateTopic {
-                topic: topic.name,
+                topic: topic.name.to_string(),
                 partitions: topic.partitions,
                 replication_factor: topic.replication_factor,
                 assignment: topic.assignment,
@@ -471,10 +471,13 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
         }
     }
     let topic = topic.map(|topic| topic.value);
-    // A missing `topic` has already been reported, so any placeholder value works.
+    // A missing or invalid `topic` has already been reported, so any placeholder value works.
     let name = || topic.clone().unwrap_or_default();
     Some(match verb {
-        "create-topic" => AdminToolCommand::CreateTopic(topic::read_options(name(), fields)?),
+        "create-topic" => {
+            let name = name().parse().or_else(|_| "placeholder".parse()).ok();
+            AdminToolCommand::CreateTopic(topic::read_options(name, fields)?)
+        }
         "delete-topic" => AdminToolCommand::DeleteTopic { topic: name() },
         "describe-topic" => AdminToolCommand::DescribeTopic { topic },
         "add-partitions" => {

@@ -26,6 +26,9 @@ pub struct Application {
     pub bootstrap_variable: Option<String>,
     pub instances: u32,
     pub has_real_clock: bool,
+    /// The remote hosts that dependencies, `reset` and `results` may reach. This is the user's
+    /// consent, so it is neither read from a file nor saved in one.
+    pub allowed_hosts: Vec<String>,
     pub restart: RestartPolicy,
     pub session_timeout: Option<Duration>,
     pub first_effect_takes: Option<Duration>,
@@ -126,6 +129,7 @@ impl Application {
             bootstrap_variable: None,
             instances: 1,
             has_real_clock: false,
+            allowed_hosts: Vec::new(),
             restart: RESTART_POLICIES[0].1,
             session_timeout: None,
             first_effect_takes: None,
@@ -250,6 +254,7 @@ pub(crate) fn read(
         instances: fields
             .number("instances", "The number of instances (default: 1)", limits::INSTANCES)
             .unwrap_or(default.instances),
+        allowed_hosts: Vec::new(),
         has_real_clock: fields
             .word("clock", "The clock that the application runs on (default: `simulated`)", &clocks)
             .unwrap_or(false),

@@ -4,6 +4,7 @@
 use std::ops::Range;
 
 use cluster::secrets::{MASK, find_secrets, find_secrets_in_script, is_secret};
+use cluster::shell;
 
 use crate::application::Application;
 
@@ -93,6 +94,13 @@ impl Secrets {
             }
         }
         text
+    }
+
+    /// Masks only the secrets that a shell could not execute. A file could otherwise hide a command
+    /// from its reviewer by calling it a password.
+    pub fn mask_plain_words(mut self, text: String) -> String {
+        self.values.retain(|value| !value.contains('/') && shell::quote(value) == *value);
+        self.mask(text)
     }
 
     /// Masks the secrets in a command line.

@@ -68,6 +68,15 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
 /// Checks a producer's load settings, which a consumer's `output` does not have.
 pub fn check_load(produce: &ProducerWorkload, fields: &TableReader<'_>) {
     fields.check_range("records", Some(produce.records), limits::BATCH_RECORDS);
+    let total = u64::from(produce.records).saturating_mul(produce.bytes as u64);
+    if total > limits::BATCH_BYTES_MAX {
+        let message = format!(
+            "{} records of {} bytes do not fit in a producer's buffer",
+            produce.records, produce.bytes
+        );
+        let help = format!("keep `records` × `bytes` within {} MiB", limits::BATCH_BYTES_MAX >> 20);
+        fields.cx.error("E0105", &fields.value_span("records"), message).help(help);
+    }
     fields.check_range("batches", produce.batches, limits::POSITIVE);
     if produce.every == Duration::ZERO {
         let message = "`every` must be greater than zero";

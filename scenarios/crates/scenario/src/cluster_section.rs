@@ -202,7 +202,7 @@ impl ClusterSection {
 
     /// Sets `only`, `variables` and `assumed-brokers`.
     pub fn set_import_options(&mut self, options: &ImportOptions) {
-        let ImportOptions { variables, only, brokers } = options.clone();
+        let ImportOptions { variables, only, brokers, .. } = options.clone();
         self.variables = variables.into_iter().map(|(name, value)| (name, value.into())).collect();
         self.only = only.map(Located::from);
         self.assumed_brokers = brokers;
@@ -661,7 +661,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     // Stop if a topic is invalid: otherwise every reference to it would be reported as unknown.
     let entries: Vec<_> = topics.into_iter().collect::<Option<_>>()?;
     let best_effort = entries.iter().filter(|entry| entry.is_best_effort);
-    let best_effort_topics = best_effort.map(|entry| entry.topic.name.clone()).collect();
+    let best_effort_topics = best_effort.map(|entry| entry.topic.name.to_string()).collect();
     let topics: Vec<_> = entries.into_iter().map(|entry| entry.topic).collect();
     check_topic_names(&topics, cx);
     let mut speed = |key, description| fields.number(key, description, limits::SPEED);

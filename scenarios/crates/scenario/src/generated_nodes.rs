@@ -5,7 +5,8 @@
 use broker::config::MIGRATION_ENABLE;
 use cluster::migration::is_only_for_zookeeper;
 use cluster::{
-    Broker, Cluster, Host, MYID, Network, Origin, Property, ZooKeeper, is_node_specific_key,
+    Broker, Cluster, Host, MYID, Network, Origin, Property, PropertyValue, ZooKeeper,
+    is_node_specific_key,
 };
 use kafka_wire::id::{BrokerId, Uuid};
 use kafka_wire::release::KafkaRelease;
@@ -350,7 +351,8 @@ pub fn move_to(cluster: &mut Cluster, kafka_variant: KafkaVariant) {
         let lines = &mut broker.properties;
         lines.retain(|line| !is_only_for_kraft(&line.key));
         for line in lines.iter_mut().filter(|line| line.key.ends_with("listeners")) {
-            line.value = line.value.split(',').filter(is_for_clients).collect::<Vec<_>>().join(",");
+            let listeners: Vec<_> = line.value.split(',').filter(is_for_clients).collect();
+            line.value = PropertyValue::new(&listeners.join(","));
         }
         let from = "run-on in the scenario";
         set_property(lines, "broker.id", &id, from);

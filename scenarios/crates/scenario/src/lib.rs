@@ -46,6 +46,7 @@ mod client_properties;
 mod client_reader;
 pub mod cluster_query;
 pub mod cluster_section;
+mod commands;
 pub mod condition;
 pub mod expect;
 mod file_context;

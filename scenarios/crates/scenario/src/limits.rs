@@ -30,6 +30,8 @@ pub const REPLICAS: Limit = 1..=999;
 /// size and the default `max.request.size`.
 pub const BYTES: Limit = 0..=1_000_000;
 pub const BATCH_RECORDS: Limit = 1..=100_000;
+/// The size of all records that a producer sends at once: the default `buffer.memory`.
+pub const BATCH_BYTES_MAX: u64 = 32 << 20;
 pub const IN_FLIGHT: Limit = 1..=1_000;
 /// The number of distinct keys, or of records between two tombstones.
 pub const KEYS: Limit = 1..=1_000_000;

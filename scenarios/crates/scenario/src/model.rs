@@ -62,9 +62,9 @@ impl Scenario {
             && let Some(others) = &application.other_topics
         {
             cluster.topics.retain(|topic| {
-                others.contains(&topic.name)
+                others.iter().any(|other| topic.name == *other)
                     || topic_names::is_internal(&topic.name)
-                    || application.topics().any(|own| own == topic.name)
+                    || application.topics().any(|own| topic.name == own)
             });
         }
         Some(cluster)

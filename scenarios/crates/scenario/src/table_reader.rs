@@ -579,6 +579,10 @@ pub fn settings(
             };
             check(&name, value);
             if let Some(text) = text {
+                if text.contains(char::is_control) {
+                    let message = format!("`{}` contains a line break or control character", *name);
+                    cx.error("E0105", &value.span(), message).help("write the value on one line");
+                }
                 settings.insert(name.value, Located { value: text, span: name.span });
             }
         }

@@ -7,6 +7,7 @@ use cluster::Cluster;
 use import::{ImportOptions, import_files_with};
 
 use crate::cluster_section::{ClusterSection, ServerSource};
+use crate::file_context::NOWHERE;
 use crate::kafka_variant::KafkaVariant;
 use crate::{Scenario, ScenarioError};
 
@@ -83,22 +84,35 @@ impl TargetCluster {
         scenario: &Scenario,
         options: &ImportOptions,
     ) -> Result<Cluster, ScenarioError> {
+        let imported = self.import(scenario, options)?;
+        let cluster =
+            scenario.build_cluster(imported).ok_or_else(|| no_files(&scenario.source.file))?;
+        let problems = scenario.check(&cluster);
+        if problems.is_empty() { Ok(cluster) } else { Err(problems.into()) }
+    }
+
+    /// The cluster before the scenario's changes, or `None` if the scenario defines it inline.
+    ///
+    /// # Errors
+    /// The files are invalid, or there is no node with the requested name.
+    pub fn import(
+        &self,
+        scenario: &Scenario,
+        options: &ImportOptions,
+    ) -> Result<Option<Cluster>, ScenarioError> {
         let imported = match self {
             Self::Cluster(cluster) => Some((**cluster).clone()),
             Self::Files(files) => Some(import_files_with(files, options)?),
             Self::FromScenario => {
                 let files = cluster_files(&scenario.cluster_section, &scenario.source.file);
-                let options = import_options(&scenario.cluster_section, options);
+                let options = import_options(scenario, options);
                 match files.as_slice() {
                     [] => None,
                     files => Some(import_files_with(files, &options)?),
                 }
             }
         };
-        let cluster =
-            scenario.build_cluster(imported).ok_or_else(|| no_files(&scenario.source.file))?;
-        let problems = scenario.check(&cluster);
-        if problems.is_empty() { Ok(cluster) } else { Err(problems.into()) }
+        Ok(imported)
     }
 }
 
@@ -129,13 +143,23 @@ pub fn cluster_files(section: &ClusterSection, scenario: &str) -> Vec<PathBuf> {
 }
 
 /// The import options of a `[cluster]` table, overridden by the options in `given`.
-pub fn import_options(section: &ClusterSection, given: &ImportOptions) -> ImportOptions {
+pub fn import_options(scenario: &Scenario, given: &ImportOptions) -> ImportOptions {
+    let section = &scenario.cluster_section;
+    // Paths without a location come from the command line or from Rust code.
+    let listed_in = match &section.source {
+        ServerSource::Files(files) if files.iter().any(|file| file.span != NOWHERE) => {
+            Some(PathBuf::from(&scenario.source.file))
+        }
+        _ => None,
+    };
     let of_section = || section.only.as_ref().map(|node| node.value.clone());
     let variables = section.variables.iter().map(|(name, text)| (name.clone(), text.value.clone()));
     ImportOptions {
         variables: variables.chain(given.variables.clone()).collect(),
         only: given.only.clone().or_else(of_section),
         brokers: given.brokers.or(section.assumed_brokers),
+        readable: given.readable.clone(),
+        listed_in,
     }
 }
 

@@ -1,7 +1,7 @@
 //! Topics in `[cluster]` and in admin steps.
 
 use broker::config;
-use cluster::Topic;
+use cluster::{Topic, TopicName};
 use machine::{SortedMap, SortedSet};
 use serde_json::{Value as Json, json};
 
@@ -21,14 +21,12 @@ pub struct TopicEntry {
 
 pub fn read(fields: &mut TableReader<'_>) -> Option<TopicEntry> {
     let name = fields.required_text("name", "The topic name");
-    if let Some(name) = &name {
-        check_name(name, fields.cx);
-    }
+    let valid_name = name.as_ref().and_then(|name| check_name(name, fields.cx));
     let description = "Allow topic creation to fail without making the run inconclusive";
     let is_best_effort = fields.flag("best-effort", description);
     let description = "The initial size of each partition, such as `500MB` or `1GB`";
     let size = read_size(fields, "size", description);
-    let mut topic = read_options(name.as_deref().cloned().unwrap_or_default(), fields)?;
+    let mut topic = read_options(valid_name, fields)?;
     if let Some(size @ 1..) = size {
         topic.sizes = (0..topic.partitions).map(|number| (number, size)).collect();
     }
@@ -37,7 +35,6 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<TopicEntry> {
 
 /// Checks a topic that was not read from a file.
 pub fn check(topic: &Topic, fields: &TableReader<'_>) {
-    check_name(&fields.locate("name", topic.name.clone()), fields.cx);
     fields.check_range("partitions", Some(topic.partitions), limits::PARTITIONS);
     fields.check_range("replication-factor", Some(topic.replication_factor), limits::REPLICAS);
     check_config(&topic.config, fields);
@@ -86,7 +83,7 @@ pub fn read_size(
 }
 
 /// Reads all keys of a topic except its name.
-pub fn read_options(name: String, fields: &mut TableReader<'_>) -> Option<Topic> {
+pub fn read_options(name: Option<TopicName>, fields: &mut TableReader<'_>) -> Option<Topic> {
     let partitions =
         fields.number("partitions", "The number of partitions (default: 1)", limits::PARTITIONS);
     let factor = fields.number(
@@ -111,7 +108,7 @@ pub fn read_options(name: String, fields: &mut TableReader<'_>) -> Option<Topic>
             .help("remove one of the two settings");
     }
     Some(Topic {
-        name,
+        name: name?,
         partitions: i32::try_from(partitions).ok()?,
         replication_factor: i16::try_from(factor).ok()?,
         assignment,
@@ -177,12 +174,13 @@ fn check_replicas(is_new: bool, partitions: &[(Vec<i32>, Span)], cx: &FileContex
 }
 
 /// Reports invalid topic names, like Kafka's `Topic.validate`.
-pub fn check_name(name: &Located<String>, cx: &FileContext) {
-    let legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-');
-    if matches!(name.as_str(), "" | "." | "..") || name.len() > 249 || !name.chars().all(legal) {
-        let message = format!("invalid topic name `{}`", name.value);
-        let report = cx.error("E0305", &name.span, message);
-        report.help("use 1 to 249 characters: ASCII letters, digits, `.`, `_` and `-`");
+pub fn check_name(name: &Located<String>, cx: &FileContext) -> Option<TopicName> {
+    match name.parse::<TopicName>() {
+        Ok(name) => Some(name),
+        Err(error) => {
+            cx.error("E0305", &name.span, error.to_string()).help(error.help());
+            None
+        }
     }
 }
 

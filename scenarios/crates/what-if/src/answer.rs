@@ -183,7 +183,7 @@ impl Answer {
         let (started, never_started): (Vec<Operation>, Vec<_>) = Operation::all(experiment)
             .iter()
             .partition(|operation| operation.had_started(experiment, runs));
-        let name = |topic: usize| experiment.topics[topic].topic.name.clone();
+        let name = |topic: usize| experiment.topics[topic].topic.name.to_string();
         let has_outage = |operation: &Operation| {
             let is_match = |outage: &OperationOutage| {
                 outage.work == operation.work
@@ -334,7 +334,7 @@ fn data_loss_settings(
     let mut topics = experiment.topics.iter();
     if records.lost.contains_key(LossCause::UncleanElection.keyword())
         && let Some(tested) =
-            topics.find(|tested| records.lost_by_topic.contains_key(&tested.topic.name))
+            topics.find(|tested| records.lost_by_topic.contains_key(tested.topic.name.as_str()))
     {
         let effect =
             "an out-of-sync replica becomes leader, and the records it was missing are lost";

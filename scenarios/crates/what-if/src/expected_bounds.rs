@@ -33,12 +33,12 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
     for tested in &experiment.topics {
         let name = &tested.topic.name;
         if acks_all && !has_lost(name) && runs.iter().all(|run| run.unknown_loss.is_none()) {
-            entries.push(finally(NumericExpr::Lost(name.clone()).equals(0)));
+            entries.push(finally(NumericExpr::Lost(name.to_string()).equals(0)));
         }
         let losses = LossCause::ALL.into_iter().filter(|(word, cause)| {
             let may_lose = !acks_all && question.followers_behind.is_some();
             let has_lost =
-                |rule| runs.iter().any(|run| run.lost.contains_key(&(name.clone(), rule)));
+                |rule| runs.iter().any(|run| run.lost.contains_key(&(name.to_string(), rule)));
             has_lost(*word)
                 // Consumers may already have read records that the last replica lost.
                 || *cause == LossCause::LostDiskData && has_lost(LossCause::LastReplica.keyword())

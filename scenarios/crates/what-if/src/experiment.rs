@@ -318,7 +318,7 @@ pub fn absent_nodes(cluster: &Cluster) -> Vec<String> {
     let mut assigned = SortedSet::new();
     let mut in_sync = SortedSet::new();
     for topic in &cluster.topics {
-        let states = cluster.state.partitions.get(&topic.name);
+        let states = cluster.state.partitions.get(topic.name.as_str());
         for (number, replicas) in &topic.assignment {
             let state = states.and_then(|states| states.get(number));
             assigned.extend(replicas.iter().copied());
@@ -344,7 +344,7 @@ pub fn is_state_reproducible(cluster: &Cluster) -> bool {
     cluster.topics.iter().all(|topic| {
         // Replica counts differ within a topic only during a reassignment.
         let sizes: SortedSet<usize> = topic.assignment.values().map(Vec::len).collect();
-        let mut states = cluster.state.partitions.get(&topic.name).into_iter().flatten();
+        let mut states = cluster.state.partitions.get(topic.name.as_str()).into_iter().flatten();
         sizes.len() <= 1
             && states.all(|(number, state)| {
                 let mut running = topic.assignment[number].iter().filter(|id| !absent.contains(id));

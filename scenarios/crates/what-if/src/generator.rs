@@ -96,7 +96,7 @@ fn added_topic(topic: &Topic) -> Topic {
     if let Some(min) = topic.config.get(MIN_IN_SYNC).and_then(|min| min.parse().ok()) {
         added = added.min_insync_replicas(min);
     }
-    added.into()
+    added.try_into().expect("the name is that of a topic")
 }
 
 /// The client settings that determine how a failure affects clients.
@@ -123,7 +123,7 @@ pub const COMMIT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns the settings with the given keys.
 fn select(keys: &[&str], settings: &SortedMap<String, Property>) -> ClientProperties {
-    let line = |key: &&str| Some(((*key).to_owned(), settings.get(*key)?.value.clone()));
+    let line = |key: &&str| Some(((*key).to_owned(), settings.get(*key)?.value.to_string()));
     keys.iter().filter_map(line).collect()
 }
 
@@ -149,8 +149,10 @@ fn add_clients(
         let writes = if experiment.topics.len() > MANY_TOPICS { writes.bytes(10) } else { writes };
         // A simulated group can read only one topic, so only the first topic's consumer joins the
         // group.
-        let group = settings.consumer.get("group.id").filter(|_| index == 0).map(|id| &id.value);
-        let reads = consumer_with(&topic.name, select(&CONSUMER_KEYS, &settings.consumer), group)?;
+        let group =
+            settings.consumer.get("group.id").filter(|_| index == 0).map(|id| id.value.to_string());
+        let reads =
+            consumer_with(&topic.name, select(&CONSUMER_KEYS, &settings.consumer), group.as_ref())?;
         scenario = scenario
             .client(client(producer).start(experiment.clients_start_at).does(writes))
             .client(client(consumer).start(experiment.clients_start_at).does(reads));

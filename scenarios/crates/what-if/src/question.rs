@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use cluster::TopicName;
 use machine::Duration;
 use scenario::build::{self, Step};
 use scenario::client::Acks;
@@ -178,7 +179,7 @@ impl FailureMode {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicSpec {
     /// The name of the topic.
-    pub name: String,
+    pub name: TopicName,
     /// The number of partitions, if given.
     pub partitions: Option<i32>,
     /// The replication factor, if given.
@@ -193,11 +194,8 @@ impl std::str::FromStr for TopicSpec {
     /// `NAME[:PARTITIONS[:REPLICATION-FACTOR[:MIN-ISR]]]`
     fn from_str(text: &str) -> Result<Self, String> {
         let mut parts = text.split(':');
-        let name = parts.next().unwrap_or_default().trim().to_owned();
-        let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
-        if name.is_empty() || !name.chars().all(is_allowed) {
-            return Err(format!("`{name}` is not a valid topic name"));
-        }
+        let name = parts.next().unwrap_or_default().trim();
+        let name = name.parse().map_err(|_| format!("`{name}` is not a valid topic name"))?;
         let mut number = |what: &str, max: i32| match parts.next() {
             None => Ok(None),
             Some(part) => match part.trim().parse::<i32>() {

@@ -103,7 +103,7 @@ fn source_with(
     let section = &base.cluster_section;
     let file = &base.source.file;
     let files = cluster_files(section, file);
-    let options = import_options(section, options);
+    let options = import_options(&base, options);
     let imported = match files.as_slice() {
         [] => None,
         files => Some(import(files, &options)?),

@@ -130,8 +130,8 @@ fn missing_topics<'f>(findings: &'f Findings, experiment: &Experiment, run: &Run
     let operations = BTreeSet::from_iter(lasting.map(|outage| &*outage.operation));
     let stops = |it: &&TestTopic| operations.contains(&*format!("produce({})", it.producer));
     let stopped =
-        BTreeSet::from_iter(experiment.topics.iter().filter(stops).map(|it| &it.topic.name));
-    let missing = findings.stopped_topics.iter().filter(|topic| !stopped.contains(topic));
+        BTreeSet::from_iter(experiment.topics.iter().filter(stops).map(|it| &*it.topic.name));
+    let missing = findings.stopped_topics.iter().filter(|topic| !stopped.contains(topic.as_str()));
     missing.map(String::as_str).collect()
 }
 
@@ -191,7 +191,7 @@ fn run_worst_seed(
             experiment.coordinated.push(CoordinatedClient {
                 name: CoordinatedClient::name_for(is_transactional, 0, 1),
                 is_transactional,
-                topic: tested.topic.name.clone(),
+                topic: tested.topic.name.to_string(),
                 starts_at: experiment.clients_start_at,
             });
         }
@@ -305,7 +305,7 @@ fn with_fewer_topics(
 ) -> (SourceCluster, Option<String>) {
     let mut topics = Vec::from_iter(source.cluster.user_topics());
     let all = topics.len();
-    topics.sort_by_key(|topic| (!preferred.contains(&topic.name), topic.partitions));
+    topics.sort_by_key(|topic| (!preferred.contains(topic.name.as_str()), topic.partitions));
     let mut partitions = 0;
     let dropped = topics.iter().enumerate().filter(|(index, topic)| {
         partitions += topic.partitions;

@@ -195,7 +195,7 @@ impl Test {
         self.kafka.kill(name);
         self.await_partitions(|cluster| {
             cluster.topics.iter().all(|topic| {
-                let states = cluster.state.partitions.get(&topic.name);
+                let states = cluster.state.partitions.get(topic.name.as_str());
                 let mut own =
                     topic.assignment.iter().filter(|(_, replicas)| replicas.contains(&id));
                 own.all(|(number, _)| {

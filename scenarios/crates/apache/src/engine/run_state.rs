@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::Cluster;
+use import::properties;
 use kafka_wire::release::KafkaRelease;
 use machine::address::is_loopback;
 use machine::{Context, Instant};
@@ -22,7 +23,6 @@ use super::launch::{ClusterSetup, Launch, SETTINGS_FILE};
 use super::support;
 use crate::distribution::ExactVersion;
 use crate::engine_options::initial_release;
-use crate::layout::properties_text;
 use crate::observe::observer::Observer;
 
 pub struct RunState {
@@ -122,8 +122,11 @@ impl RunState {
             name,
             known_names,
             listener_names: launch.listener_names,
-            files: [(SETTINGS_FILE.to_owned(), Bytes::from(properties_text(&launch.settings)))]
-                .into(),
+            files: [(
+                SETTINGS_FILE.to_owned(),
+                Bytes::from(properties::format_file(&launch.settings)),
+            )]
+            .into(),
             input: input.into(),
             attributes: self.attributes.entry(node.to_owned()).or_default().clone(),
             trace: self.trace.clone(),

@@ -101,7 +101,8 @@ pub fn needs_transaction_version_1(plan: &Plan, cluster: &Cluster) -> bool {
 pub fn needs_small_segments(plan: &Plan, cluster: &Cluster) -> bool {
     let of_nodes = cluster.kafka_nodes().flat_map(|node| &node.properties);
     let of_topics = plan.topics.iter().flat_map(|topic| &topic.config);
-    let mut settings = of_nodes.map(|setting| (&setting.key, &setting.value)).chain(of_topics);
+    let of_topics = of_topics.map(|(key, value)| (key, value.as_str()));
+    let mut settings = of_nodes.map(|setting| (&setting.key, &*setting.value)).chain(of_topics);
     settings.any(|(key, value)| crate::layout::is_small_segment_size(key, value))
 }
 

@@ -5,7 +5,6 @@
 //! holds. Time then continues, and the response arrives whenever it is ready.
 
 mod postgres;
-mod upstream;
 
 use std::rc::Rc;
 use std::time;
@@ -15,11 +14,11 @@ use machine::{Duration, Instant};
 use scenario::application_io::{CallAction, Dependency, Protocol, Server};
 
 use self::postgres::{PostgresCall, PostgresSession};
-use self::upstream::Upstream;
 use crate::http::{self, HttpRequest, HttpResponse};
 use crate::ids;
 use crate::journal::HANG_TIME;
 use crate::setup::RunSetup;
+use crate::upstream::Upstream;
 
 const CALL_TIME: Duration = Duration::from_millis(1);
 /// Limits the cost of an application that retries without a back-off.

@@ -100,7 +100,9 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
     if !args.json {
         show_change(&source, &text);
     }
-    let changed = LoadedScenario { scenario: scenario::parse(&text, file)?, ..loaded };
+    let mut scenario = scenario::parse(&text, file)?;
+    args.target.hosts.apply(&mut scenario)?;
+    let changed = LoadedScenario { scenario, ..loaded };
     let runs = run_seeds(&changed, &seeds);
     if let Some(violation) = runs.iter().flat_map(|run| &run.violations).next() {
         diagnostics::print_message(

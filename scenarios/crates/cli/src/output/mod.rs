@@ -104,6 +104,25 @@ impl Outputs {
         std::fs::create_dir_all(path).map_err(|cause| error(path, cause, ""))
     }
 
+    /// Like [`Self::file`], for a name that the user has not chosen. The directory may come from
+    /// someone else, so a symbolic link in it is not followed.
+    pub fn file_in(
+        &mut self,
+        directory: &Path,
+        name: &str,
+        kind: Kind,
+    ) -> Result<Destination, ScenarioError> {
+        let path = directory.join(name);
+        if path.is_symlink() {
+            return Err(error(
+                &path,
+                "it is a symbolic link",
+                "remove it, or use another directory",
+            ));
+        }
+        self.file(&path, kind)
+    }
+
     fn take_stdout(&mut self, path: &Path) -> Result<Sink, ScenarioError> {
         if std::mem::replace(&mut self.is_stdout_taken, true) {
             let reason = "--json or another output already uses stdout";

@@ -3,12 +3,13 @@
 
 use apache::ExactVersion;
 use cluster::Cluster;
+use cluster::shell::quote;
 use differential::reproducible;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::Plan;
 
 use super::args::RunArgs;
-use crate::load::{TargetArgs, quote};
+use crate::load::TargetArgs;
 
 pub fn rerun_command(file: &str, seed: u64, is_chaos: bool, target: &TargetArgs) -> String {
     command("run", &[file.to_owned()], options_of_run(seed, is_chaos), target)

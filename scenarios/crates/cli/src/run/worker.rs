@@ -132,6 +132,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
         builds_recording: args.compares_variants(),
         scrapes: args.metrics.is_some().then_some(scrapes),
         logger: jobs.logger.clone(),
+        stops_at_memory_limit: true,
         ..RunObserver::default()
     };
     if args.html.is_some() {
@@ -149,7 +150,8 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
         runner::add_traffic(&mut run, &plan, cluster);
     }
     let replay = || loaded.engine.run(&plan, cluster, &mut RunObserver::default()).fingerprint;
-    let second_fingerprint = args.twice.then(replay);
+    let second_fingerprint = (args.twice && !run.has_exceeded_memory()).then(replay);
+    let saved_fingerprint = saved_fingerprint.filter(|_| !run.has_exceeded_memory());
     add_cluster_errors(&mut run, cluster);
     run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
     run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));

@@ -115,7 +115,9 @@ impl Sweep {
         let loaded = &self.scenarios[index];
         let scenario = loaded.fixed_at(seed);
         let cpu_before = thread_cpu_micros();
-        let mut run = run_once(&scenario, seed);
+        let plan = plan::make_plan(&scenario.scenario, &scenario.cluster, seed);
+        let mut observer = RunObserver { stops_at_memory_limit: true, ..RunObserver::default() };
+        let mut run = scenario.engine.run(&plan, &scenario.cluster, &mut observer);
         let cpu = thread_cpu_micros().saturating_sub(cpu_before);
         run.statistics.cpu_seconds += cpu as f64 / 1e6;
         let target = self.target.for_replay(loaded);
@@ -123,7 +125,9 @@ impl Sweep {
         run.shrink = Some(shrink_command(&loaded.path, seed, true, &target));
         run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
         let replay = || describe_difference(&run, &run_once(&scenario, seed));
-        let difference = seed.is_multiple_of(DETERMINISM_CHECK_INTERVAL).then(replay).flatten();
+        let is_replayed =
+            seed.is_multiple_of(DETERMINISM_CHECK_INTERVAL) && !run.has_exceeded_memory();
+        let difference = if is_replayed { replay() } else { None };
         (SweptRun::from(&run), difference)
     }
 

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
+use cluster::shell::quote;
 use render::sweep::SweepSummary;
 use scenario::ScenarioError;
 use scenario::known_issue::KnownIssue;
@@ -18,7 +19,7 @@ use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
 use crate::engine_args::EngineArgs;
 use crate::json::ObjectType;
-use crate::load::{ImportArgs, LoadedScenario, quote};
+use crate::load::{ImportArgs, LoadedScenario};
 use crate::options::{DenyArgs, JobsArgs, RequestedKafka, SeedArgs, parse_kafka_version};
 use crate::output::{self, Destination, Kind, OutputArgs, Outputs};
 use crate::progress;
@@ -324,7 +325,7 @@ fn finish(
     reports.write(summary)?;
     if std::env::var_os("GITHUB_ACTIONS").is_some() {
         if !args.json {
-            terminal::print(&summary.github_annotations());
+            terminal::print_verbatim(&summary.github_annotations());
         }
         let markdown = reports.markdown.as_ref().and_then(Destination::file);
         if let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from)

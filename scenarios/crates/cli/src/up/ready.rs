@@ -37,7 +37,7 @@ pub struct NewTopic {
 impl NewTopic {
     pub fn of(topic: &cluster::Topic) -> Self {
         Self {
-            name: topic.name.clone(),
+            name: topic.name.to_string(),
             partitions: Some(topic.partitions),
             replicas: topic.replication_factor.try_into().ok(),
             config: topic.config.clone(),

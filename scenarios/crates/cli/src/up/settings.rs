@@ -51,6 +51,8 @@ pub struct SettingsArgs {
     /// Create the topics defined in this scenario or Compose file, ignoring everything else in it
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     topics_from: Option<PathBuf>,
+    #[command(flatten)]
+    read: load::ReadArgs,
 }
 
 fn parse_setting(text: &str) -> Result<(String, String), String> {
@@ -124,7 +126,7 @@ fn options_for(key: &str) -> Option<&'static str> {
 impl SettingsArgs {
     pub fn resolve(&self) -> Result<ClusterSettings, UpError> {
         let options =
-            ImportOptions { brokers: self.brokers.map(usize::from), ..Default::default() };
+            ImportOptions { brokers: self.brokers.map(usize::from), ..self.read.options() };
         let imported = load::load_cluster(&self.cluster, &options)
             .inspect_err(diagnostics::print_error)
             .map_err(|_| "cannot import the cluster files")?;
@@ -149,7 +151,7 @@ impl SettingsArgs {
         let files = other.iter().chain(&imported).flat_map(|cluster| &cluster.source_files);
         settings.input_files = files.chain(&self.topics_from).cloned().collect();
         for topic in other.iter().chain(&imported).flat_map(Cluster::user_topics) {
-            if settings.topics.iter().all(|given| given.name != topic.name) {
+            if settings.topics.iter().all(|given| topic.name != given.name) {
                 settings.topics.push(NewTopic::of(topic));
             }
         }
@@ -190,7 +192,7 @@ impl SettingsArgs {
     fn imported_settings(&self, cluster: &Cluster) -> Result<ClusterSettings, UpError> {
         let own_properties = |node: &Broker| -> Properties {
             let lines = node.properties.iter().filter(|line| options_for(&line.key).is_none());
-            lines.map(|line| (line.key.clone(), line.value.clone())).collect()
+            lines.map(|line| (line.key.clone(), line.value.to_string())).collect()
         };
         let mut brokers = SortedMap::new();
         for broker in &cluster.brokers {
@@ -245,7 +247,7 @@ impl SettingsArgs {
     fn topics_source(&self) -> Result<Option<Cluster>, String> {
         let Some(file) = &self.topics_from else { return Ok(None) };
         let name = file.to_string_lossy();
-        let options = Default::default();
+        let options = self.read.options();
         let cluster = if name.ends_with(".toml") {
             load::load_scenario(&name, None, &options).map(|loaded| Some(loaded.cluster))
         } else {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use cluster::secrets::mask_text;
+use cluster::shell::quote;
 use machine::Duration;
 use monitoring::{FaultCase, Rules};
 use render::html;
@@ -19,7 +20,7 @@ use what_if::{FailureMode, Question, SourceCluster, TopicSpec, WholeRun};
 use crate::ci_reports::JUnitArgs;
 use crate::diagnostics::exit_of;
 use crate::json::ObjectType;
-use crate::load::{self, ImportArgs, quote};
+use crate::load::{self, ImportArgs};
 use crate::monitoring_args::MonitoringArgs;
 use crate::options::{CapacityArgs, JobsArgs, KafkaVersionArgs, SeedArgs};
 use crate::output::{Destination, Kind, OutputArgs, Outputs};
@@ -314,7 +315,8 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     }
     if let Some(path) = saved_file {
         let name = path.display().to_string();
-        terminal::print_to_stderr(&format!("\nto run it: rehearsal run {}\n", quote(&name)));
+        let words: Vec<_> = [quote(&name)].into_iter().chain(args.import.read.words()).collect();
+        terminal::print_to_stderr(&format!("\nto run it: rehearsal run {}\n", words.join(" ")));
     }
     if let Some(html) = &html {
         let run = what_if::run_answer(&answer, &source, first_seed, question.command_line.clone());

@@ -96,8 +96,8 @@ impl ToleranceFiles {
         if let Some(directory) = &args.fix {
             outputs.directory(directory)?;
             fixes = Some([
-                outputs.file(&directory.join("reassignment.json"), Kind::Reassignment)?,
-                outputs.file(&directory.join("configs.sh"), Kind::Script)?,
+                outputs.file_in(directory, "reassignment.json", Kind::Reassignment)?,
+                outputs.file_in(directory, "configs.sh", Kind::Script)?,
             ]);
         }
         let baseline = args.baseline.as_deref().filter(|_| args.update_baseline);

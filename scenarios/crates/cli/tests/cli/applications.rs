@@ -48,8 +48,8 @@ fn a_program_reaches_external_addresses_only_with_the_real_clock() {
     let (directory, file) = scenario(SCENARIO);
     let script = format!("echo invoice > /dev/tcp/127.0.0.1/{}\n", address.port());
     std::fs::write(directory.path().join("shop.sh"), script).expect("the file is writable");
-    for subcommand in ["test", "run"] {
-        let stopped = run_in(directory.path(), &[subcommand, &file], &[]);
+    for args in [&["test", &file][..], &["run", &file, "--allow-commands"]] {
+        let stopped = run_in(directory.path(), args, &[]);
         assert_eq!(listener.accept().err().map(|error| error.kind()), Some(ErrorKind::WouldBlock));
         assert_eq!(stopped.code, Some(2), "{}{}", stopped.out, stopped.err);
         let refused = format!("connections to localhost:{} were refused", address.port());
@@ -90,7 +90,7 @@ fn secrets_stay_out_of_all_files_and_a_failure_can_still_be_replayed() {
     let saved = texts.last().expect("the failure file");
     assert_has(saved, &["REHEARSAL_SECRET_1, DB_PASSWORD, REHEARSAL_SECRET_2"]);
 
-    let replay = ["run", "shop.failure.toml"];
+    let replay = ["run", "shop.failure.toml", "--allow-commands"];
     let incomplete = run_in(directory, &replay, &variables);
     assert_has(&incomplete.out, &["REHEARSAL_SECRET_2 is not set"]);
     assert!(!incomplete.err.contains("matches the saved run"), "{}", incomplete.err);

@@ -187,6 +187,7 @@ fn a_shrunk_run_on_imported_files_runs_in_another_directory() {
     let reduced =
         shrink.current_dir(env!("CARGO_MANIFEST_DIR")).output().expect("the command starts");
     assert_has(&String::from_utf8_lossy(&reduced.stderr), &["Shrunk from "]);
-    let replayed = command(&["run", &shrunk, "--twice"]).current_dir(directory.path()).output();
+    let mut replay = command(&["run", &shrunk, "--twice", "--allow-read"]);
+    let replayed = replay.arg(crate::root()).current_dir(directory.path()).output();
     assert_eq!(replayed.expect("the command starts").status.code(), Some(1));
 }

@@ -340,7 +340,8 @@ fn a_scenario_saved_to_stdout_keeps_its_cluster_files_variables_and_fingerprint(
     assert_has(&saved, &["SESSION = 7000", "fingerprint"]);
     assert!(!saved.contains("hunter2"), "{saved}");
     let (_elsewhere, file) = scenario(&saved);
-    let replay = rehearsal(&["run", &file, "--twice"]);
+    let mut again = command(&["run", &file, "--twice", "--allow-read"]);
+    let replay = run(again.arg(directory.path()));
     assert!(matches!(replay.code, Some(0..=2)), "{}", replay.err);
-    assert_eq!(rehearsal(&["run", &file, "--twice", "--env", "SESSION=8000"]).code, Some(4));
+    assert_eq!(run(again.args(["--env", "SESSION=8000"])).code, Some(4));
 }

@@ -8,6 +8,7 @@ mod debugging;
 mod documents;
 mod files;
 mod help;
+mod hostile_strings;
 mod html;
 mod learn;
 mod many_runs;
@@ -15,6 +16,7 @@ mod outputs;
 mod plan;
 #[path = "../../../scenario/tests/it/schema_validator.rs"]
 mod schema_validator;
+mod untrusted_files;
 mod up;
 mod what_if;
 

@@ -59,7 +59,8 @@ const INPUTS: [(&str, &str); 7] = [
 ];
 
 /// Path arguments that commands only read. Every other path argument needs a row in [`ROWS`].
-const INPUT_ARGUMENTS: [&str; 12] = [
+const INPUT_ARGUMENTS: [&str; 13] = [
+    "--allow-read",
     "--schema",
     "--key-schema",
     "--alerts",
@@ -176,8 +177,8 @@ const ROWS: &[Row] = &[
         &["client.properties"],
         Output::File(""),
     ),
-    ("confirm tiny.toml --record OUT", SCENARIO_INPUTS, Output::FileWithoutRun),
-    ("confirm tiny.toml --keep OUT", SCENARIO_INPUTS, Output::WorkingDirectory),
+    ("confirm tiny.toml --wall-clock --record OUT", SCENARIO_INPUTS, Output::FileWithoutRun),
+    ("confirm tiny.toml --wall-clock --keep OUT", SCENARIO_INPUTS, Output::WorkingDirectory),
     ("up --cluster compose.yml --data OUT", CLUSTER_INPUTS, Output::WorkingDirectory),
     ("up --cluster compose.yml --ready-file OUT", CLUSTER_INPUTS, Output::File("control")),
     ("man OUT", &[], Output::Directory("rehearsal.1")),

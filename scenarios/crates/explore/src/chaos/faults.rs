@@ -533,8 +533,8 @@ impl<'a> FaultGenerator<'a> {
         // Adding partitions to an internal topic would break its mapping of keys to partitions.
         let topics =
             self.names.topics.keys().filter(|name| !broker::topic_names::is_internal(name));
-        let deleted = self.swarm.deleted_topic.as_ref().map(|(topic, _)| &topic.name);
-        let topics: Vec<&String> = topics.filter(|topic| Some(*topic) != deleted).collect();
+        let deleted = self.swarm.deleted_topic.as_ref().map(|(topic, _)| &*topic.name);
+        let topics: Vec<&String> = topics.filter(|topic| Some(topic.as_str()) != deleted).collect();
         let topic = rng.choose(&topics).map(|topic| topic.as_str());
         let is_broker = self.names.brokers.iter().any(|broker| broker == node);
         let target = || Selector::node(node);

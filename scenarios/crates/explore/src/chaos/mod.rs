@@ -495,7 +495,7 @@ fn deleted_topic(base: &Scenario, faults: &[ChaosFault]) -> Option<(cluster::Top
     let topic = &base.cluster_section.topics.last()?.value;
     let users = base.clients.iter().filter(|client| {
         let mut used = client.work.written_topics().chain(client.work.topic());
-        used.any(|name| name == topic.name)
+        used.any(|name| topic.name == name)
     });
     Some((topic.clone(), users.map(|client| client.id.value.clone()).collect()))
 }

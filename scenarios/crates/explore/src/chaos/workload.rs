@@ -66,7 +66,7 @@ pub(super) fn default_scenario(
     let mut broker_count = 3;
     if let Some(imported) = imported {
         section = section.from_files(files);
-        topics.extend(imported.user_topics().map(|topic| topic.name.clone()));
+        topics.extend(imported.user_topics().map(|topic| topic.name.to_string()));
     } else {
         let brokers_rng = &mut stream(seed, "brokers");
         if brokers_rng.random_ratio(1, 5) {

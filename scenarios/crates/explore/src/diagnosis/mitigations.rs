@@ -2,7 +2,7 @@
 //! improves the run and does no harm with other seeds or in a fault-free run. The same changes are
 //! used to verify which settings determine the outage.
 
-use cluster::{Cluster, Origin, Property};
+use cluster::{Cluster, Origin, Property, PropertyValue};
 use invariants::blockers::Blocker;
 use machine::{Duration, SortedMap, SortedSet};
 use report::diagnosis::{Diagnosis, Mitigation, Outcome, Subject};
@@ -305,73 +305,78 @@ fn proposals(
         Some(Change::BrokerSetting { key: setting.key, value })
     };
     let topic =
-        plan.topics.iter().find(|topic| Some(&topic.name) == deciding_blocker.topic.as_ref());
+        plan.topics.iter().find(|topic| Some(&*topic.name) == deciding_blocker.topic.as_deref());
     let topic_setting = |key, value: String| {
-        topic.map(|topic| Change::TopicSetting { topic: topic.name.clone(), key, value })
+        topic.map(|topic| Change::TopicSetting { topic: topic.name.to_string(), key, value })
     };
     let spread = || spread_replicas(&topic?.name, steps, cluster);
-    let changes = match deciding_blocker.blocker {
-        Blocker::BrokerSession(_) => {
-            let is_kill = |step: &&&ExecutedStep| {
-                let mut planned = plan.steps.iter();
-                planned
-                    .any(|planned| planned.id == step.id && planned.action.kind == ActionKind::Kill)
-                    && step.nodes.iter().any(|node| plan.brokers.contains(node))
-            };
-            let stop = steps
-                .iter()
-                .find(is_kill)
-                .map(|step| Change::ControlledShutdown { step: step.id.clone() });
-            vec![stop, halved(rules::session_setting(cluster, None))]
-        }
-        Blocker::ReplicaLag => {
-            vec![halved(rules::broker_setting(REPLICA_LAG, &cluster.brokers[0]))]
-        }
-        Blocker::NotEnoughReplicas { in_sync, .. } => {
-            vec![spread(), topic_setting(MIN_IN_SYNC, in_sync.to_string())]
-        }
-        Blocker::NoInSyncReplica => {
-            vec![spread(), topic_setting(UNCLEAN_ELECTION, "true".to_owned())]
-        }
-        Blocker::NoReplica => vec![spread()],
-        Blocker::OnlyReplica if cluster.brokers.len() > 1 => {
-            let factor = cluster.brokers.len().min(3) as i16;
-            vec![topic.map(|topic| Change::ReplicationFactor { topic: topic.name.clone(), factor })]
-        }
-        Blocker::RequestTimeout if deciding_blocker.topic.is_some() => {
-            vec![Some(Change::RequestTimeout(Duration::from_secs(10)))]
-        }
-        Blocker::NoQuorum { .. } => {
-            let spared = steps.iter().map(|step| spare_a_voter(step, plan));
-            spared.chain([more_voters(plan, cluster)]).collect()
-        }
-        Blocker::DiskFull(_) => {
-            let sizes = cluster.brokers.iter().filter_map(|broker| cluster.volume_of(broker));
-            let sizes = sizes.map(|volume| volume.size);
-            let retention = sizes.clone().min().map(|size| retention_that_fits(size, plan));
-            vec![retention, sizes.max().map(|size| Change::DiskSize(size.saturating_mul(2)))]
-        }
-        Blocker::NetworkSaturated(_) => {
-            vec![cluster.hardware.host_speed.map(|speed| Change::HostSpeed(speed * 2))]
-        }
-        Blocker::LogRecovery(_) => vec![deciding_blocker.kill.map(|kill| match kill {
-            PlatformKill::GracePeriod(period) => {
-                let needed = cluster.hardware.broker_stop_time.max(period).saturating_mul(2);
-                Change::GracePeriod(needed.max(Duration::from_secs(30)))
+    let changes =
+        match deciding_blocker.blocker {
+            Blocker::BrokerSession(_) => {
+                let is_kill = |step: &&&ExecutedStep| {
+                    let mut planned = plan.steps.iter();
+                    planned.any(|planned| {
+                        planned.id == step.id && planned.action.kind == ActionKind::Kill
+                    }) && step.nodes.iter().any(|node| plan.brokers.contains(node))
+                };
+                let stop = steps
+                    .iter()
+                    .find(is_kill)
+                    .map(|step| Change::ControlledShutdown { step: step.id.clone() });
+                vec![stop, halved(rules::session_setting(cluster, None))]
             }
-            PlatformKill::Unresponsive(limit) => {
-                Change::ProbeTimeout(limit.saturating_mul(TIMEOUT_FACTOR))
+            Blocker::ReplicaLag => {
+                vec![halved(rules::broker_setting(REPLICA_LAG, &cluster.brokers[0]))]
             }
-            PlatformKill::SlowStartup(limit) => {
-                Change::StartupTimeout(limit.saturating_mul(TIMEOUT_FACTOR))
+            Blocker::NotEnoughReplicas { in_sync, .. } => {
+                vec![spread(), topic_setting(MIN_IN_SYNC, in_sync.to_string())]
             }
-        })],
-        // If no blocker was found but the rule has an origin, the rule must be `bootstrap.servers`.
-        Blocker::None if deciding_blocker.rule.origin.is_some() => {
-            vec![Some(Change::AllBootstrapServers)]
-        }
-        _ => Vec::new(),
-    };
+            Blocker::NoInSyncReplica => {
+                vec![spread(), topic_setting(UNCLEAN_ELECTION, "true".to_owned())]
+            }
+            Blocker::NoReplica => vec![spread()],
+            Blocker::OnlyReplica if cluster.brokers.len() > 1 => {
+                let factor = cluster.brokers.len().min(3) as i16;
+                vec![topic.map(|topic| Change::ReplicationFactor {
+                    topic: topic.name.to_string(),
+                    factor,
+                })]
+            }
+            Blocker::RequestTimeout if deciding_blocker.topic.is_some() => {
+                vec![Some(Change::RequestTimeout(Duration::from_secs(10)))]
+            }
+            Blocker::NoQuorum { .. } => {
+                let spared = steps.iter().map(|step| spare_a_voter(step, plan));
+                spared.chain([more_voters(plan, cluster)]).collect()
+            }
+            Blocker::DiskFull(_) => {
+                let sizes = cluster.brokers.iter().filter_map(|broker| cluster.volume_of(broker));
+                let sizes = sizes.map(|volume| volume.size);
+                let retention = sizes.clone().min().map(|size| retention_that_fits(size, plan));
+                vec![retention, sizes.max().map(|size| Change::DiskSize(size.saturating_mul(2)))]
+            }
+            Blocker::NetworkSaturated(_) => {
+                vec![cluster.hardware.host_speed.map(|speed| Change::HostSpeed(speed * 2))]
+            }
+            Blocker::LogRecovery(_) => vec![deciding_blocker.kill.map(|kill| match kill {
+                PlatformKill::GracePeriod(period) => {
+                    let needed = cluster.hardware.broker_stop_time.max(period).saturating_mul(2);
+                    Change::GracePeriod(needed.max(Duration::from_secs(30)))
+                }
+                PlatformKill::Unresponsive(limit) => {
+                    Change::ProbeTimeout(limit.saturating_mul(TIMEOUT_FACTOR))
+                }
+                PlatformKill::SlowStartup(limit) => {
+                    Change::StartupTimeout(limit.saturating_mul(TIMEOUT_FACTOR))
+                }
+            })],
+            // If no blocker was found but the rule has an origin, the rule must be
+            // `bootstrap.servers`.
+            Blocker::None if deciding_blocker.rule.origin.is_some() => {
+                vec![Some(Change::AllBootstrapServers)]
+            }
+            _ => Vec::new(),
+        };
     changes.into_iter().flatten().collect()
 }
 
@@ -449,7 +454,7 @@ fn proposals_against_losses(plan: &Plan) -> Vec<Change> {
     }
     for topic in &plan.topics {
         if topic.config.get(UNCLEAN_ELECTION).is_some_and(|value| value == "true") {
-            let topic = topic.name.clone();
+            let topic = topic.name.to_string();
             let value = "false".to_owned();
             changes.push(Change::TopicSetting { topic, key: UNCLEAN_ELECTION, value });
         }
@@ -480,7 +485,7 @@ impl Change {
                     let origin = Origin::Derived("mitigation".to_owned());
                     node.properties.push(Property {
                         key: (*key).to_owned(),
-                        value: value.to_string(),
+                        value: PropertyValue::new(&value.to_string()),
                         origin,
                     });
                 }

@@ -52,6 +52,9 @@ pub fn diagnose(
     deployment: Deployment,
     engine: &Engine,
 ) {
+    if run.has_exceeded_memory() {
+        return;
+    }
     let subjects = subjects(run);
     let deciding_blockers: Vec<_> = subjects
         .iter()

@@ -598,7 +598,7 @@ pub fn topic_setting(
 /// A broker setting from its `server.properties`, or the default of its version.
 pub fn broker_setting(key: &'static str, broker: &Broker) -> Setting {
     if let Some(line) = broker.property(key) {
-        return Setting { key, value: line.value.clone(), origin: line.origin.clone() };
+        return Setting { key, value: line.value.to_string(), origin: line.origin.clone() };
     }
     let value =
         broker_key_default(key, broker.release).expect("the settings of rules have defaults");
@@ -608,7 +608,7 @@ pub fn broker_setting(key: &'static str, broker: &Broker) -> Setting {
 
 fn server_setting(key: &'static str, server: &ZooKeeper) -> Setting {
     match line(key, &server.properties) {
-        Some(line) => Setting { key, value: line.value.clone(), origin: line.origin.clone() },
+        Some(line) => Setting { key, value: line.value.to_string(), origin: line.origin.clone() },
         None => {
             let value = if key == "tickTime" { "3000" } else { "" }.to_owned();
             Setting { key, value, origin: Origin::Default("ZooKeeper".to_owned()) }

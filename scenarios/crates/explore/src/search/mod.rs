@@ -303,14 +303,16 @@ impl Searcher<'_> {
 
     /// Adds the topics that the application expects to exist. Returns whether there are any.
     fn add_topics(&mut self, missing: &[String]) -> bool {
-        if missing.is_empty() {
+        let replicas = self.cluster.brokers.len().clamp(1, 3) as i16;
+        // A topic with an invalid name cannot exist in the user's cluster either.
+        let topics: Vec<cluster::Topic> =
+            missing.iter().flat_map(|name| default_topic(name, replicas).try_into()).collect();
+        if topics.is_empty() {
             return false;
         }
-        let replicas = self.cluster.brokers.len().clamp(1, 3) as i16;
-        let topics =
-            missing.iter().map(|name| cluster::Topic::from(default_topic(name, replicas)).into());
-        self.base.cluster_section.topics.extend(topics);
-        self.notes.push(format!("added to the cluster: {}", missing.join(", ")));
+        let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
+        self.notes.push(format!("added to the cluster: {}", names.join(", ")));
+        self.base.cluster_section.topics.extend(topics.into_iter().map(Into::into));
         true
     }
 

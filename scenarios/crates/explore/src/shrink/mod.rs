@@ -12,7 +12,6 @@ mod edits;
 use std::path::PathBuf;
 
 use cluster::Cluster;
-use import::{ImportOptions, import_files_with};
 use machine::Duration;
 
 use report::run::{Run, Violation};
@@ -21,7 +20,6 @@ use runner::{Engine, RunObserver};
 use scenario::action::ActionKind;
 use scenario::expect::Expectations;
 use scenario::step::{StepEntry, StepTime, default_id};
-use scenario::target_cluster::{cluster_files, import_options};
 use scenario::time::{Anchor, Window};
 use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 
@@ -102,9 +100,11 @@ pub fn shrink_on(
     if first.violations.is_empty() {
         best.expect.known.clear();
     }
+    let imported =
+        TargetCluster::FromScenario.import(&best, &cluster.import_options.permissions())?;
     let mut shrinker = Shrinker {
         engine,
-        target: import_cluster(&best)?,
+        target: imported.map_or(TargetCluster::FromScenario, TargetCluster::from),
         seed,
         invariant: violation.invariant.clone(),
         runs: 1,
@@ -134,17 +134,6 @@ pub fn shrink_on(
         ..best
     };
     Ok(ShrunkScenario { scenario, violation, steps, runs })
-}
-
-/// The cluster that a scenario imports, before the scenario's overrides are applied.
-fn import_cluster(scenario: &Scenario) -> Result<TargetCluster, ScenarioError> {
-    let section = &scenario.cluster_section;
-    let files = cluster_files(section, &scenario.source.file);
-    if files.is_empty() {
-        return Ok(TargetCluster::FromScenario);
-    }
-    let options = import_options(section, &ImportOptions::default());
-    Ok(import_files_with(&files, &options)?.into())
 }
 
 struct Shrinker<'a> {
@@ -297,7 +286,7 @@ impl Shrinker<'_> {
         }
         for index in (0..self.best.cluster_section.topics.len()).rev() {
             let name = self.best.cluster_section.topics[index].name.clone();
-            if self.try_edit(|scenario| scenario.cluster_section.retain_topics(|own| own != name)) {
+            if self.try_edit(|scenario| scenario.cluster_section.retain_topics(|own| name != own)) {
                 continue;
             }
             for edit in SIMPLER_TOPIC {

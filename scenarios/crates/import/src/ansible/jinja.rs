@@ -2,7 +2,6 @@
 //! Kafka roles commonly use. A value that cannot be determined becomes [`UNKNOWN`].
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 
 use minijinja::syntax::SyntaxConfig;
@@ -11,12 +10,12 @@ use minijinja::{Environment, Error, ErrorKind, State, UndefinedBehavior, Value};
 use regex_lite::Regex;
 
 use super::inventory::{Variables, entries_of};
+use crate::expansion::Expansion;
 
 /// Stands for a secret, a lookup, or a variable that none of the files defines.
 pub const UNKNOWN: &str = "<unknown>";
-/// Variables may refer to each other in circles, so their nesting and number are limited.
+/// Variables may refer to each other in circles, so their nesting is limited.
 const DEPTH_MAX: usize = 12;
-const LOOKUPS_MAX: usize = 2_000_000;
 /// The limit on the instructions for one template.
 const FUEL: u64 = 1_000_000;
 
@@ -139,7 +138,7 @@ pub struct Hosts {
     undefined: Mutex<BTreeSet<String>>,
     /// The last variable that was looked up in vain.
     last_miss: Mutex<Option<String>>,
-    lookups: AtomicUsize,
+    pub expansion: Expansion,
 }
 
 /// The variables of one host, which are evaluated when they are looked up.
@@ -181,15 +180,25 @@ impl Scope {
     /// The evaluated variable, or `None` if it is not defined.
     pub fn get(&self, name: &str) -> Option<Value> {
         let written = self.hosts.variables.get(&self.host)?.get(name)?;
-        if self.depth > DEPTH_MAX
-            || self.hosts.lookups.fetch_add(1, Ordering::Relaxed) > LOOKUPS_MAX
-        {
+        if self.depth > DEPTH_MAX {
             return Some(UNKNOWN.into());
         }
         Some(Self { depth: self.depth + 1, ..self.clone() }.evaluate(written))
     }
 
     fn evaluate(&self, written: &Value) -> Value {
+        if self.hosts.expansion.is_exceeded() {
+            return UNKNOWN.into();
+        }
+        let value = self.expand(written);
+        if self.hosts.expansion.admit(value.as_str().map_or(0, str::len)) {
+            value
+        } else {
+            UNKNOWN.into()
+        }
+    }
+
+    fn expand(&self, written: &Value) -> Value {
         match (written.kind(), written.as_str()) {
             (_, Some(text)) if text.starts_with("$ANSIBLE_VAULT") => UNKNOWN.into(),
             (_, Some(text)) if text.contains("{{") || text.contains("{%") => {
@@ -228,7 +237,8 @@ impl Scope {
                 result.as_ref().is_err_and(|error| error.kind() == ErrorKind::UndefinedError);
             let mut undefined = self.hosts.undefined.lock().expect("no thread panics");
             if !is_undefined || missing.is_none_or(|name| !undefined.insert(name)) {
-                return result;
+                let length = result.as_ref().map_or(0, String::len);
+                return if self.hosts.expansion.admit(length) { result } else { Ok(String::new()) };
             }
         }
     }

@@ -8,7 +8,8 @@ mod templates;
 
 use std::sync::Arc;
 
-use cluster::Cluster;
+use cluster::diagnostic::Diagnostic;
+use cluster::{Address, Cluster};
 use minijinja::Value;
 use minijinja::value::ValueKind;
 use report::origin::Location;
@@ -83,8 +84,15 @@ fn build(
             node.name = format!("{machine}-{role}");
             guests.push((node.name.clone(), machine));
         }
-        let address = address.unwrap_or_else(|| format!("{host}:9092"));
-        declared.platform.addresses.insert(node.name.clone(), address);
+        // A listener may depend on a variable that only Ansible knows.
+        let address = address.filter(|address| !address.contains(jinja::UNKNOWN));
+        match address.unwrap_or_else(|| format!("{host}:9092")).parse::<Address>() {
+            Ok(address) => _ = declared.platform.addresses.insert(node.name.clone(), address),
+            Err(error) => importer.errors.push(Diagnostic {
+                help: Some(error.help().to_owned()),
+                ..crate::file_error("F05", &node.location.path, error.to_string())
+            }),
+        }
         declared.nodes.push(node);
     }
     let mut cluster = declared.build(importer);
@@ -137,6 +145,7 @@ fn hosts_with(
     let names = inventory.group_names().chain(["all"]);
     let groups = Value::from_pairs(names.map(|group| (group, inventory.hosts_in(group))));
     let mut hosts = Hosts::default();
+    hosts.expansion = importer.expansion.clone();
     for host in inventory.hosts() {
         let short = host.split('.').next().unwrap_or_default();
         let address = Value::from_pairs([("address", "{{ ansible_host }}")]);

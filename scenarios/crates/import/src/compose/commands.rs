@@ -74,8 +74,9 @@ impl ShellScript {
                 .find(|variable| variable.name == name)
                 .map(|variable| variable.value.clone())
         };
+        let expansion = importer.expansion.clone();
         let substitute =
-            |word: String| interpolate(&word, &variable).map_or(word, |(text, _)| text);
+            |word: String| interpolate(&word, &variable, &expansion).map_or(word, |(text, _)| text);
         // For `sh -c "…"`, split the quoted script into words.
         let commands = split_words(&text).into_iter().flat_map(|mut words| {
             let is_option = |word: &String| word.starts_with('-') && word.ends_with('c');
@@ -345,16 +346,15 @@ fn read_created_topic(
     let partitions = after("--partitions").and_then(|count| count.parse().ok());
     let factor = after("--replication-factor").and_then(|factor| factor.parse().ok());
     let (Some(name), Some(partitions @ 1..=10_000), Some(replication_factor @ 1..=1_000)) =
-        (name, partitions, factor)
+        (name.and_then(|name| name.parse().ok()), partitions, factor)
     else {
         let reason = "the topic is not created in the simulation: its name, partition count or \
-             replication factor is unknown";
+             replication factor is unknown or invalid";
         let name = name.map_or("", |name| name);
         return importer.ignore(&service.name, "kafka-topics --create", name, span, reason);
     };
     let options = command.windows(3).filter(|words| words[0] == "--config");
     let config = options.map(|words| (words[1].clone(), words[2].clone())).collect();
-    let name = name.clone();
     let assignment = SortedMap::new();
     let sizes = SortedMap::new();
     let topic = Topic { name, partitions, replication_factor, assignment, sizes, config };

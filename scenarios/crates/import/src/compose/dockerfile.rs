@@ -4,6 +4,7 @@
 use machine::SortedMap;
 
 use super::Variable;
+use crate::expansion::Expansion;
 use crate::image::{Image, Vendor};
 use crate::importer::Importer;
 use crate::interpolate::{interpolate, text_of};
@@ -44,7 +45,8 @@ pub(super) fn read_build(importer: &mut Importer<'_>, node: &YamlNode) -> Option
         arguments.extend(text.split_once('=').map(|(name, value)| (name.into(), value.into())));
     }
     let base = importer.add_file(&name, &text);
-    let dockerfile = Dockerfile { text: &text, base, arguments };
+    let dockerfile =
+        Dockerfile { expansion: importer.expansion.clone(), text: &text, base, arguments };
     dockerfile.read(target.as_deref())
 }
 
@@ -54,6 +56,7 @@ struct Dockerfile<'t> {
     base: usize,
     /// Build arguments. Values from `build.args` override the Dockerfile's defaults.
     arguments: SortedMap<String, String>,
+    expansion: Expansion,
 }
 
 impl Dockerfile<'_> {
@@ -95,7 +98,8 @@ impl Dockerfile<'_> {
 
     fn substitute(&self, text: &str) -> String {
         let known = |name: &str| self.arguments.get(name).cloned();
-        interpolate(text, &known).map_or_else(|_| text.to_owned(), |(text, _)| text)
+        interpolate(text, &known, &self.expansion)
+            .map_or_else(|_| text.to_owned(), |(text, _)| text)
     }
 
     fn add_argument(&mut self, text: &str) {

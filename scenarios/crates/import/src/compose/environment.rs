@@ -141,7 +141,7 @@ fn read_env_file(
         } else {
             // A dollar sign that does not start a variable is kept.
             let known = |name: &str| known.get(name).cloned().or_else(|| importer.variable(name));
-            interpolate(&value, &known).map_or(value, |(text, _)| text)
+            interpolate(&value, &known, &importer.expansion).map_or(value, |(text, _)| text)
         };
         known.insert(line.name.clone(), value.clone());
         let variable = Variable { name: line.name.clone(), value, span };

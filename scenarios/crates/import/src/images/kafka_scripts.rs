@@ -33,7 +33,7 @@ pub(super) fn start(
             read_configuration(&mut script, start, "zookeeper.properties");
             let directories: Vec<String> = ["dataDir", "dataLogDir"]
                 .iter()
-                .filter_map(|key| script.line(key).map(|line| line.value.clone()))
+                .filter_map(|key| script.line(key).map(|line| line.value.to_string()))
                 .collect();
             let directories: Vec<&str> = directories.iter().map(|directory| &**directory).collect();
             script.check_storage(&directories, &[]);

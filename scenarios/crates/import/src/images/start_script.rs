@@ -337,10 +337,12 @@ impl<'r, 'a> StartScript<'r, 'a> {
         let items = variable.value.split(|letter| separator.contains(letter)).map(str::trim);
         for item in items.filter(|item| !item.is_empty()) {
             let mut parts = item.split(':').map(str::trim);
-            let name = parts.next().unwrap_or_default().to_owned();
+            let name = parts.next().unwrap_or_default().parse();
             let partitions = parts.next().and_then(|count| count.parse().ok());
             let replicas = parts.next().and_then(|count| count.parse().ok());
-            let (Some(partitions), Some(replication_factor)) = (partitions, replicas) else {
+            let (Ok(name), Some(partitions), Some(replication_factor)) =
+                (name, partitions, replicas)
+            else {
                 let message = format!(
                     "`{item}` is not a valid topic specification, so kafka-topics.sh rejects it"
                 );

@@ -8,6 +8,7 @@
 //! there are advertised listeners but no listeners, which is the most common mistake.
 
 use cluster::DOCKER_HOST;
+use cluster::PropertyValue;
 use report::inspect::Severity::{Error, Information, Warning};
 
 use super::start_script::{StartScript, dotted_key};
@@ -28,7 +29,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
         script.set_from_table("wurstmeister/zookeeper");
         script.set_default("dataDir", &format!("{home}/data"));
     }
-    let data = script.line("dataDir").map_or(format!("{home}/data"), |line| line.value.clone());
+    let data = script.line("dataDir").map_or(format!("{home}/data"), |line| line.value.to_string());
     script.read_mounted_myid(&format!("{data}/myid"));
     if let Some(first) = service.environment.iter().find(|variable| is_for_ensemble(variable)) {
         let message = "wurstmeister/zookeeper ignores all environment variables, so ZooKeeper \
@@ -94,7 +95,9 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     script.set_prefixed("KAFKA_", |name| others.contains(&name), dotted_key);
     for line in &mut script.properties {
         for (pattern, output) in &command_outputs {
-            line.value = line.value.replace(pattern, output);
+            if script.importer.expansion.admit(line.value.matches(pattern).count() * output.len()) {
+                line.value = PropertyValue::new(&line.value.replace(pattern, output));
+            }
         }
     }
     script.report_unused_variables(&[]);

@@ -8,7 +8,7 @@ mod workloads;
 
 use std::rc::Rc;
 
-use cluster::Cluster;
+use cluster::{Cluster, HostName};
 
 use super::Source;
 use super::declared::SNAPSHOT_HELP;
@@ -91,4 +91,9 @@ impl Resources {
 
 fn name_of(resource: &YamlNode) -> &str {
     resource.text_at("metadata.name").unwrap_or("kafka")
+}
+
+fn namespace_of(importer: &mut Importer<'_>, resource: &YamlNode) -> Option<HostName> {
+    let node = resource.at("metadata.namespace").filter(|node| !node.is_null())?;
+    importer.validate(node.text().filter(|text| !text.is_empty())?, &node.span)
 }

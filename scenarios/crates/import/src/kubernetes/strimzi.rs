@@ -6,7 +6,7 @@ use report::inspect::Severity::Warning;
 use report::origin::Origin;
 
 use super::pods::{PodTemplate, Pods, is_zone_label};
-use super::{Resources, name_of};
+use super::{Resources, name_of, namespace_of};
 use crate::declared::{
     DeclaredCluster, DeclaredNode, NODES_MAX, Role, is_generated_key, read_count, read_number,
     read_settings,
@@ -83,9 +83,10 @@ pub(super) fn import(
         add_zookeepers(importer, &mut pods, kafka, zookeeper);
     }
     let mut declared = DeclaredCluster::new(version, location);
-    declared.platform.kind =
-        PlatformKind::Strimzi { name: name.to_owned(), has_node_pools: !pools.is_empty() };
-    declared.platform.namespace = kafka.text_at("metadata.namespace").map(str::to_owned);
+    if let Some(name) = importer.validate(name, &kafka.at("metadata").unwrap_or(kafka).span) {
+        declared.platform.kind = PlatformKind::Strimzi { name, has_node_pools: !pools.is_empty() };
+    }
+    declared.platform.namespace = namespace_of(importer, kafka);
     let mut rack = kafka.at("spec.kafka.rack");
     if let Some(other) = rack.take_if(|rack| !is_zone_label(rack.text_at("topologyKey"))) {
         let message =

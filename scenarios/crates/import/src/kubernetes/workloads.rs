@@ -10,7 +10,7 @@ use machine::SortedMap;
 use report::origin::Origin;
 
 use super::pods::{PodTemplate, Pods};
-use super::{Resources, name_of};
+use super::{Resources, name_of, namespace_of};
 use crate::declared::{
     DeclaredCluster, DeclaredNode, GENERATED_ID, Role, SNAPSHOT_HELP, is_generated_key, read_count,
     read_settings,
@@ -78,7 +78,7 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
     };
     let mut declared = DeclaredCluster::new(version, location.clone());
     declared.platform.kind = PlatformKind::Workloads;
-    declared.platform.namespace = first.resource.text_at("metadata.namespace").map(str::to_owned);
+    declared.platform.namespace = namespace_of(importer, first.resource);
     declared.has_dynamic_voters = version.is_at_least(3, 9)
         && setting("controller.quorum.voters").is_none()
         && setting("controller.quorum.bootstrap.servers").is_some();

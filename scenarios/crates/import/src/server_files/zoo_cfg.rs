@@ -112,7 +112,7 @@ impl<'s> ZooCfg<'s> {
 
     /// The address in the server's own `server.N` line.
     pub fn address(&self) -> Option<&str> {
-        let id = &self.myid.as_ref()?.value;
+        let id = self.myid.as_ref()?.value.as_str();
         let host = server_lines(&self.file).find(|line| line.id == id)?.host;
         Some(host).filter(|host| !is_loopback(host) && !is_wildcard(host))
     }

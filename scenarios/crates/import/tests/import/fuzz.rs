@@ -134,12 +134,12 @@ fn aliases_that_expand_to_huge_files_are_rejected() {
         let found = import_sources(&[Source { name, text: text.to_owned() }]).expect_err("refused");
         found.iter().map(|error| error.message.clone()).collect::<Vec<_>>().join("; ")
     };
-    insta::assert_snapshot!(refused(&bomb), @"not valid YAML: aliases expand to more than 50000 values");
+    insta::assert_snapshot!(refused(&bomb), @"not valid YAML: aliases expand to more than 64 MiB");
     let mut merges = "m0: &m0 { a: 1, b: 2, c: 3, d: 4 }\n".to_owned();
     for level in 1..2_000 {
         merges.push_str(&format!("m{level}: &m{level} {{ <<: *m{}, k{level}: 1 }}\n", level - 1));
     }
-    insta::assert_snapshot!(refused(&merges), @"not valid YAML: aliases expand to more than 50000 values");
+    insta::assert_snapshot!(refused(&merges), @"not valid YAML: aliases expand to more than 64 MiB");
     let mut chain = "c0: &c0 [[[[[[[[[[[[[[[[[[[[x]]]]]]]]]]]]]]]]]]]]\n".to_owned();
     for level in 1..400 {
         chain.push_str(&format!("c{level}: &c{level} [[[[*c{}]]]]\n", level - 1));

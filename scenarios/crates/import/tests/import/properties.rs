@@ -34,6 +34,17 @@ fn separators_comments_continuations_and_escapes() {
 
 proptest! {
     #[test]
+    fn a_written_entry_is_read_back_unchanged(
+        key in "[a-z =:#!\\\\\n\r\té]{1,8}",
+        value in "[a-z =:#!\\\\\n\r\té]{0,12}",
+    ) {
+        let line = import::properties::format_entry(&key, &value);
+        prop_assert!(line.is_ascii());
+        let entries = parse(&line).into_iter().map(|entry| (entry.key, entry.value));
+        prop_assert_eq!(Vec::from_iter(entries), [(key, value)]);
+    }
+
+    #[test]
     fn any_text_can_be_parsed(text in "[\\PC\\n\\r\\\\:= #u0d8\\t]{0,200}") {
         let entries = parse(&text);
         let size: usize = entries.iter().map(|entry| entry.key.len() + entry.value.len()).sum();

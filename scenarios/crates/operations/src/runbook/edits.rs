@@ -1,11 +1,13 @@
 //! Describes a change of broker settings or software in the terms of the user's platform:
 //! properties, Compose variables, Helm values, a Strimzi resource, Terraform or Ansible variables.
 
+use cluster::shell::quote;
 use cluster::{Broker, KafkaVersion, PlatformKind, Property};
+use import::properties::format_entry;
 use report::style::first_names;
 use serde_json::{Value, json};
 
-use super::{Instruction, Writer, quote};
+use super::{Instruction, Writer};
 use crate::request::Request;
 use crate::tool::Tool;
 
@@ -70,10 +72,6 @@ impl Edit {
         let removed = self.removed.iter().map(|(key, _)| (key.clone(), Value::Null));
         removed.chain(self.added.iter().map(|(key, value)| (key.clone(), json!(value)))).collect()
     }
-}
-
-fn as_property(key: &str, value: &str) -> String {
-    format!("{key}={value}")
 }
 
 fn as_yaml(indent: usize) -> impl Fn(&str, &str) -> String {
@@ -160,7 +158,7 @@ impl Writer<'_> {
                 (format!("the Compose service of {names}"), edit.diff("environment:", line))
             }
             (PlatformKind::Helm { .. }, _) if matches!(self.request, Request::Migrate { .. }) => {
-                (format!("the Kafka settings of {names}"), edit.diff("", as_property))
+                (format!("the Kafka settings of {names}"), edit.diff("", format_entry))
             }
             (PlatformKind::Helm { chart }, _) => {
                 (format!("the Helm values for {names}"), helm_diff(*chart, node, edit))
@@ -171,13 +169,13 @@ impl Writer<'_> {
             }
             (PlatformKind::Msk, _) => {
                 let place = "the `server_properties` of the MSK configuration".to_owned();
-                (place, edit.diff("", as_property))
+                (place, edit.diff("", format_entry))
             }
             (PlatformKind::Workloads, _) => {
                 let place = format!("the ConfigMap or environment that configures {names}");
-                (place, edit.diff("", as_property))
+                (place, edit.diff("", format_entry))
             }
-            _ => (format!("the properties file of {names}"), edit.diff("", as_property)),
+            _ => (format!("the properties file of {names}"), edit.diff("", format_entry)),
         };
         [Instruction::Text(format!("Change {place}:")), diff]
     }
@@ -240,7 +238,7 @@ fn helm_diff(chart: u32, node: &Broker, edit: &Edit) -> Instruction {
     match chart {
         32.. => edit.diff(&format!("{role}:\n  overrideConfiguration:"), as_yaml(4)),
         24..32 => edit.diff(&format!("{role}:\n  extraConfig: |"), |key, value| {
-            format!("    {}", as_property(key, value))
+            format!("    {}", format_entry(key, value))
         }),
         ..24 => edit.diff("", |key, value| match import::old_chart_value(key) {
             Some(name) => as_yaml(0)(name, value),

@@ -1,8 +1,9 @@
 //! The condition of each gate, and the command that waits for it.
 
+use cluster::shell::quote;
 use explore::runbook::Safeguard;
 
-use super::{Writer, quote};
+use super::Writer;
 use crate::request::Request;
 
 pub fn rule_of(safeguard: Safeguard, request: &Request) -> &'static str {
@@ -62,7 +63,7 @@ impl Writer<'_> {
                 _ if self.cluster.platform.has_generated_addresses => "\"${LOG_DIR:?}\"".to_owned(),
                 written => quote(written.unwrap_or("/tmp/kafka-logs")),
             };
-            format!("on_node {} grep -x version=0 {directory}/meta.properties", broker.name)
+            format!("on_node {} grep -x version=0 -- {directory}/meta.properties", broker.name)
         };
         self.cluster.brokers.iter().map(check).collect::<Vec<_>>().join(" &&\n  ")
     }

@@ -8,6 +8,7 @@ mod setup;
 mod steps;
 mod strimzi;
 
+use cluster::shell::quote;
 use cluster::{Broker, Cluster, KafkaVersion, PlatformKind};
 use explore::runbook::{Safeguard, Stage};
 use serde::Serialize;
@@ -65,15 +66,6 @@ impl Instruction {
     fn shell(commands: impl Into<String>) -> Self {
         Self::Shell(commands.into())
     }
-}
-
-/// Quotes a word for the shell, if necessary.
-fn quote(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.,:/=@".contains(letter);
-    if word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 #[derive(Clone)]

@@ -1,11 +1,12 @@
 //! The instructions that create new brokers on each platform.
 
+use cluster::shell::quote;
 use cluster::{Broker, PlatformKind};
 use report::style::first_names;
 use serde_json::json;
 
 use super::edits::Edit;
-use super::{Instruction, Writer, quote};
+use super::{Instruction, Writer};
 use crate::request::split_pod_name;
 
 impl Writer<'_> {

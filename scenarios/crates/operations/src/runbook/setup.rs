@@ -3,10 +3,12 @@
 
 use std::fmt::Write;
 
-use cluster::{Broker, Cluster, PlatformKind};
+use cluster::shell::quote;
+use cluster::{Address, Broker, Cluster, HostName, PlatformKind};
 use machine::SortedSet;
+use report::style::escape_control_chars;
 
-use super::{Writer, quote};
+use super::Writer;
 use crate::request::Request;
 use crate::tool::Tool;
 
@@ -14,7 +16,8 @@ use crate::tool::Tool;
 const BOOTSTRAP_BROKERS: usize = 3;
 
 const ON_MACHINES: &str = r#"
-on_node() { local host; host=$(field "$1" 3); shift; ssh "$host" "$@"; }
+# ssh passes its arguments to a second shell, so they are quoted again.
+on_node() { local host; host=$(field "$1" 3); shift; ssh -- "$host" "$(printf '%q ' "$@")"; }
 # Allow a controlled shutdown six minutes (TimeoutStopSec=360), as the simulation does.
 stop_node() { local unit; unit=$(unit_of "$1") && on_node "$1" sudo systemctl stop "$unit"; }
 start_node() { local unit; unit=$(unit_of "$1") && on_node "$1" sudo systemctl start "$unit"; }
@@ -102,7 +105,7 @@ impl Writer<'_> {
         let mut text = format!(
             "# The values and functions for {}.\n# Load them into bash with `. ./setup.sh`. A \
              variable that is already set keeps its value.\n\n",
-            self.request.describe()
+            escape_control_chars(&self.request.describe())
         );
         for Variable { name, meaning, value } in self.variables() {
             let assignment = match value {
@@ -114,9 +117,10 @@ impl Writer<'_> {
         text += "# COMMAND_CONFIG: a client properties file with your TLS and SASL settings\n\
                  COMMAND_CONFIG=${COMMAND_CONFIG:-$(mktemp)}\n";
         text += if self.cluster.is_kraft() { "USES_KRAFT=yes\n" } else { "USES_KRAFT=no\n" };
-        text += "\n# Each node's name, id, place and broker address.\nNODES='\n";
-        text.extend(self.cluster.kafka_nodes().map(|node| self.node_line(node)));
-        text += "'\n\n# How to reach, stop and start a node. Adapt these to your site.";
+        let nodes: String = self.cluster.kafka_nodes().map(|node| self.node_line(node)).collect();
+        text += "\n# Each node's name, id, place and broker address.\nNODES=";
+        text += &quote(&format!("\n{nodes}"));
+        text += "\n\n# How to reach, stop and start a node. Adapt these to your site.";
         text += &self.platform_functions();
         text += concat!("\n", include_str!("functions.sh"));
         if matches!(self.request, Request::Migrate { .. }) {
@@ -158,24 +162,25 @@ impl Writer<'_> {
     /// The node's Compose service, pod or host name.
     fn place_of(&self, node: &Broker) -> String {
         let platform = &self.cluster.platform;
-        if let Some(service) = platform.services.get(&node.name) {
-            return service.name.clone();
+        if let Some(service) = platform.services.get(&node.name)
+            && let Ok(name) = service.name.parse::<HostName>()
+        {
+            return name.to_string();
         }
-        let written = || node.controller_address().filter(|_| !platform.has_generated_addresses);
+        let written = controller_address(node).filter(|_| !platform.has_generated_addresses);
         let recorded = platform.addresses.get(&node.name).cloned();
-        match recorded.or_else(|| broker_address(node, self.cluster)).or_else(written) {
-            Some(address) => {
-                address.rsplit_once(':').map_or(&*address, |(host, _)| host).to_owned()
-            }
+        match recorded.or(broker_address(node, self.cluster)).or(written) {
+            Some(address) => address.host.to_string(),
             None => node.host.clone(),
         }
     }
 
     fn node_line(&self, node: &Broker) -> String {
         let place = self.place_of(node);
-        let address = broker_address(node, self.cluster).unwrap_or_default();
+        let address =
+            broker_address(node, self.cluster).map_or(String::new(), |address| address.to_string());
         let line = format!("{} {} {place} {address}", node.name, node.id().unwrap_or(-1));
-        format!("{}\n", line.trim_end().replace('\'', ""))
+        format!("{}\n", line.trim_end())
     }
 
     fn variables(&self) -> Vec<Variable> {
@@ -223,7 +228,8 @@ impl Writer<'_> {
         let cluster = self.cluster;
         let is_real = !cluster.platform.has_generated_addresses;
         let mut all = Vec::new();
-        let connect = Some(cluster.connect_string.clone()).filter(|_| is_real);
+        let connect =
+            Some(cluster.connect_string.clone()).filter(|text| is_real && !text.starts_with('-'));
         let meaning = "the brokers' zookeeper.connect, including any chroot";
         let formats_controller = matches!(self.request, Request::Migrate { .. })
             || self.request.subject().is_some_and(|name| !self.node(name).is_broker());
@@ -239,7 +245,7 @@ impl Writer<'_> {
         match self.request {
             Request::Migrate { .. } if self.tool == Tool::Strimzi => {}
             Request::Migrate { .. } => {
-                let controllers = cluster.controllers.iter().filter_map(Broker::controller_address);
+                let controllers = cluster.controllers.iter().filter_map(controller_address);
                 all.extend([
                     Variable::new("ZOOKEEPER", meaning, connect),
                     Variable::new("CONTROLLERS", "the controllers' addresses", join(controllers)),
@@ -270,22 +276,27 @@ impl Writer<'_> {
     }
 }
 
-/// The real address of a broker, if the input has it.
-fn broker_address(node: &Broker, cluster: &Cluster) -> Option<String> {
-    let is_real =
-        !cluster.platform.has_generated_addresses && !cluster.new_nodes.contains(&node.name);
-    let written = || is_real.then(|| node.client_address());
-    cluster
-        .platform
-        .addresses
-        .get(&node.name)
-        .cloned()
-        .or_else(written)
-        .filter(|_| node.is_broker())
+/// The real address of a broker, if the input has a valid one.
+fn broker_address(node: &Broker, cluster: &Cluster) -> Option<Address> {
+    if !node.is_broker() {
+        return None;
+    }
+    if let Some(address) = cluster.platform.addresses.get(&node.name) {
+        return Some(address.clone());
+    }
+    if cluster.platform.has_generated_addresses || cluster.new_nodes.contains(&node.name) {
+        return None;
+    }
+    node.client_address().parse().ok()
 }
 
-fn join(addresses: impl Iterator<Item = String>) -> Option<String> {
-    Some(addresses.collect::<Vec<_>>().join(",")).filter(|list| !list.is_empty())
+fn controller_address(node: &Broker) -> Option<Address> {
+    node.controller_address()?.parse().ok()
+}
+
+fn join(addresses: impl Iterator<Item = Address>) -> Option<String> {
+    Some(addresses.map(|address| address.to_string()).collect::<Vec<_>>().join(","))
+        .filter(|list| !list.is_empty())
 }
 
 /// The Compose file, if there is only one. The order of several files is not recorded.

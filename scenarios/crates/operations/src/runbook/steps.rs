@@ -1,12 +1,13 @@
 //! The instructions for each stage, on every platform where the user performs the stages.
 
 use broker::config::PROTOCOL_VERSION;
+use cluster::shell::quote;
 use cluster::{Broker, KafkaVersion, Origin, PlatformKind, Property};
 use explore::runbook::{Stage, StageAction, TO_KRAFT};
 use report::style::first_names;
 
 use super::edits::Edit;
-use super::{Instruction, REASSIGNMENT_FILE, Writer, quote};
+use super::{Instruction, REASSIGNMENT_FILE, Writer};
 use crate::request::{Request, split_pod_name};
 use crate::settings;
 use crate::tool::Tool;

@@ -253,7 +253,7 @@ fn a_template_can_use_the_old_name_of_ansible_host() {
                     zookeeper.connect=z1:2181";
     let hosts = ("hosts.ini", "[kafka]\nk1 ansible_host=192.0.2.1");
     let cluster = source(&[hosts, ("server.properties.j2", template)]).cluster;
-    assert_eq!(cluster.platform.addresses["k1"], "192.0.2.1:9093");
+    assert_eq!(cluster.platform.addresses["k1"].to_string(), "192.0.2.1:9093");
 }
 
 #[test]

@@ -3,7 +3,6 @@
 use machine::{Duration, SortedSet};
 use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
-use proptest::test_runner::RngSeed;
 use report::run::Verdict;
 use runner::RunObserver;
 use scenario::build::{self, Builder, secs};
@@ -225,7 +224,7 @@ fn config() -> ProptestConfig {
         ProptestConfig { max_shrink_iters: 0, failure_persistence: None, ..Default::default() };
     match std::env::var("PROPTEST_CASES") {
         Ok(_) => random,
-        Err(_) => ProptestConfig { cases: 8, rng_seed: RngSeed::Fixed(1), ..random },
+        Err(_) => ProptestConfig { cases: 8, ..random },
     }
 }
 

@@ -34,7 +34,7 @@ impl GeneratedIds {
         let id = SharedId::new(Cell::new(id));
         self.0.push(GeneratedId {
             broker: broker.name.clone(),
-            connect: connect.unwrap_or_default(),
+            connect: connect.unwrap_or_default().to_string(),
             id: id.clone(),
             is_lost: false,
         });

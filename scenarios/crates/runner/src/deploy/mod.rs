@@ -883,6 +883,10 @@ impl Deployment {
             step_id: Arc::from(&*name),
             command: (&admin.command).into(),
             timeout: admin.timeout.unwrap_or(self.release.client_defaults.admin_timeout),
+            // The model's batches are identified by their checksums. Those of real clients are not.
+            keeps_payloads: self.site.is_some()
+                || self.external.is_some()
+                || self.real_exits.is_some(),
         };
         self.add_kafka_client(ClientConfig {
             id: name,

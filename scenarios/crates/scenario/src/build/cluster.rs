@@ -162,7 +162,7 @@ impl Cluster {
         if topic.is_best_effort {
             self.section.best_effort_topics.push(topic.name.clone());
         }
-        self.section.topics.push(topic.finish().into());
+        self.section.topics.extend(topic.finish(&mut self.errors).map(Into::into));
         self
     }
 
@@ -310,23 +310,27 @@ impl Topic {
         self
     }
 
-    pub(super) fn finish(self) -> cluster::Topic {
+    pub(super) fn finish(self, errors: &mut Errors) -> Option<cluster::Topic> {
+        let name = collect_errors(errors, |cx| crate::topic::check_name(&self.name.into(), cx))?;
         let assigned = self.assignment.values().next().map_or(1, Vec::len);
         let partitions = self.partitions.unwrap_or(self.assignment.len().max(1) as i32);
         let sized = if self.size > 0 { 0..partitions } else { 0..0 };
-        cluster::Topic {
-            name: self.name,
+        Some(cluster::Topic {
+            name,
             partitions,
             replication_factor: self.replication_factor.unwrap_or(assigned as i16),
             assignment: self.assignment,
             sizes: sized.map(|number| (number, self.size)).collect(),
             config: self.config,
-        }
+        })
     }
 }
 
-impl From<Topic> for cluster::Topic {
-    fn from(topic: Topic) -> Self {
-        topic.finish()
+impl TryFrom<Topic> for cluster::Topic {
+    type Error = crate::ScenarioError;
+
+    fn try_from(topic: Topic) -> Result<Self, Self::Error> {
+        let mut errors = Errors::new();
+        topic.finish(&mut errors).ok_or_else(|| errors.into())
     }
 }

@@ -234,7 +234,12 @@ fn tool<Kind>(command: AdminToolCommand) -> Step<Kind> {
 /// `kafka-topics --create`
 pub fn create_topic(topic: Topic) -> Step<Admin> {
     let is_best_effort = topic.is_best_effort;
-    tool(AdminToolCommand::CreateTopic(topic.finish())).best_effort(is_best_effort)
+    let mut errors = Vec::new();
+    // A step with errors is never built, so any command can stand in for an invalid one.
+    let command = topic.finish(&mut errors).map(AdminToolCommand::CreateTopic);
+    let mut step = tool(command.unwrap_or(AdminToolCommand::ReadBack));
+    step.errors.extend(errors);
+    step.best_effort(is_best_effort)
 }
 
 /// `kafka-topics --delete`

@@ -70,10 +70,11 @@ pub fn table(section: &ClusterSection) -> Table {
     table.unless_empty("leave-out", Value::texts(&section.left_out));
     table.flag("only-these-topics", section.has_only_own_topics);
     let topics = section.topics.iter().map(|topic| {
-        let mut entry = Table::from_iter([("name", &topic.name)]);
+        let mut entry = Table::from_iter([("name", topic.name.as_str())]);
         add_topic_options(topic, &mut entry);
         entry.optional("size", topic.sizes.values().next().map(|bytes| size(*bytes)));
-        entry.flag("best-effort", section.best_effort_topics.contains(&topic.name));
+        entry
+            .flag("best-effort", section.best_effort_topics.iter().any(|name| topic.name == *name));
         entry
     });
     table.unless_empty("topics", Value::list(topics));

@@ -33,7 +33,8 @@ fn reported(source: &str) -> Vec<Diagnostic> {
         |scenario| {
             let cluster = scenario.build_cluster(None).expect("the cluster is defined inline");
             let not_simulated = scenario.not_simulated_warnings(&cluster);
-            [scenario.lint(&cluster), not_simulated].concat()
+            let commands = Vec::from_iter(scenario.commands_warning());
+            [commands, scenario.lint(&cluster), not_simulated].concat()
         },
     )
 }

@@ -90,6 +90,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "full suite"]
     fn typing_errors_in_scenarios_never_panic(
         which in any::<prop::sample::Index>(),
         (at, letter, keep) in typing_error(),
@@ -111,6 +112,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "full suite"]
     fn typing_errors_in_clusters_never_panic(
         which in any::<prop::sample::Index>(),
         file in any::<prop::sample::Index>(),

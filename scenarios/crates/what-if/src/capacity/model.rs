@@ -10,6 +10,9 @@ use scenario::selector::matches_pattern;
 
 use super::CapacityInputs;
 
+/// The name of the topic that stands for all data if the input lists no topics. It is never shown.
+const PLACEHOLDER_TOPIC: &str = "__all_data";
+
 /// Kafka's default retention time, which is assumed for data that has no time limit.
 const WEEK: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// How long an expired segment stays on disk by default: `log.retention.check.interval.ms` plus
@@ -112,14 +115,14 @@ impl LoadModel {
     }
 
     fn add_topic(&mut self, cluster: &Cluster, topic: &Topic, config: &TopicConfig, rates: &[f64]) {
-        self.first_partitions.insert(topic.name.clone(), self.partitions.len());
+        self.first_partitions.insert(topic.name.to_string(), self.partitions.len());
         for (number, &rate) in (0..).zip(rates) {
             let (replicas, wanted) = match topic.assignment.get(&number) {
                 Some(ids) => (self.indices_of(ids), ids.len()),
                 None => (self.spread(topic.replication_factor), topic.replication_factor as usize),
             };
             self.has_all_replicas &= replicas.len() == wanted;
-            let states = cluster.state.partitions.get(&topic.name);
+            let states = cluster.state.partitions.get(topic.name.as_str());
             let mut candidates = replicas.clone();
             if let Some(state) = states.and_then(|states| states.get(&number)) {
                 candidates.retain(|index| state.isr.contains(&self.brokers[*index].id));
@@ -147,9 +150,9 @@ impl LoadModel {
     fn note_topics(&mut self, topics: &[Topic], configs: &[TopicConfig], inputs: &CapacityInputs) {
         let names = |has: &dyn Fn(&Topic, &TopicConfig) -> bool| {
             let found = topics.iter().zip(configs).filter(|(topic, config)| {
-                !is_internal(&topic.name) && !topic.name.is_empty() && has(topic, config)
+                !is_internal(&topic.name) && topic.name != PLACEHOLDER_TOPIC && has(topic, config)
             });
-            first_names(&Vec::from_iter(found.map(|(topic, _)| &topic.name)), 3)
+            first_names(&Vec::from_iter(found.map(|(topic, _)| &*topic.name)), 3)
         };
         let has_rate = |topic: &Topic| rate_index(topic, inputs).is_some();
         for (names, assumption) in [
@@ -214,7 +217,7 @@ impl LoadModel {
 /// An unnamed topic that uses every broker equally.
 fn default_topic(cluster: &Cluster, brokers: usize) -> Topic {
     Topic {
-        name: String::new(),
+        name: PLACEHOLDER_TOPIC.parse().expect("the name is valid"),
         partitions: (brokers * brokers.saturating_sub(1).max(1)) as i32,
         replication_factor: cluster.default_replication_factor(),
         assignment: SortedMap::new(),
@@ -266,7 +269,8 @@ fn write_rates(
 }
 
 fn unused_rate(pattern: Option<&str>, topics: &[Topic]) -> ScenarioError {
-    let names = || topics.iter().map(|topic| &*topic.name).filter(|name| !name.is_empty());
+    let names =
+        || topics.iter().map(|topic| &*topic.name).filter(|name| *name != PLACEHOLDER_TOPIC);
     let (message, help) = match pattern {
         Some(pattern) if !names().any(|name| matches_pattern(pattern, name)) => {
             (format!("there is no topic `{pattern}`"), did_you_mean(pattern, names()))

@@ -1,5 +1,6 @@
 //! Renders a fault-tolerance analysis for the terminal and as Markdown.
 
+use render::markdown;
 use report::style::{Paint, Style, first_names, pad_to};
 
 use super::verdict::seconds;
@@ -282,21 +283,21 @@ impl ToleranceMatrix {
 
     /// Renders the report as Markdown, for a pull request or a CI job summary.
     pub fn to_markdown(&self, before: Option<&Self>) -> String {
-        let escape = |text: &str| text.replace("__", "\\_\\_");
         let list = |items: &[(&str, String)]| -> String {
-            items.iter().map(|(label, text)| format!("- **{label}:** {}\n", escape(text))).collect()
+            items
+                .iter()
+                .map(|(label, text)| format!("- **{label}:** {}\n", markdown::text(text)))
+                .collect()
         };
-        let mut text = format!("### Fault-tolerance analysis\n\n{}\n\n", self.inventory());
+        let mut text =
+            format!("### Fault-tolerance analysis\n\n{}\n\n", markdown::text(&self.inventory()));
         text += &list(&before.map(|before| self.changes_since(before)).unwrap_or_default());
         text += &list(&self.verdict());
         let columns = self.shown_columns(false);
-        let headings: Vec<&str> =
-            columns.iter().map(|index| &*self.columns[*index].class.heading).collect();
-        text += &format!(
-            "\n| if you lose | | {} |\n|---|---|{}\n",
-            headings.join(" | "),
-            "---|".repeat(columns.len())
-        );
+        let headings = columns.iter().map(|index| &*self.columns[*index].class.heading);
+        text += "\n";
+        text += &markdown::row(["if you lose", ""].into_iter().chain(headings).map(markdown::text));
+        text += &format!("|---|---|{}\n", "---|".repeat(columns.len()));
         for row in &self.rows {
             let labels = [self.title(row), self.replication(row)]
                 .into_iter()
@@ -304,7 +305,8 @@ impl ToleranceMatrix {
             for (label, MatrixLine { operation, cells }) in
                 labels.zip(self.matrix_lines(row, &columns))
             {
-                text += &format!("| {} | {operation} | {} |\n", escape(&label), cells.join(" | "));
+                let cells = [label, operation.to_string()].into_iter().chain(cells);
+                text += &markdown::row(cells.map(|cell| markdown::text(&cell)));
             }
         }
         text += &format!("\n#### Legend\n\n{}", list(&self.legend()));
@@ -316,7 +318,7 @@ impl ToleranceMatrix {
         }
         for (number, fix) in (1..).zip(&self.fixes) {
             let [change, before, after] =
-                [&fix.describe(), &fix.before, &fix.after].map(|text| escape(text));
+                [&fix.describe(), &fix.before, &fix.after].map(|text| markdown::text(text));
             text += &format!("\n{number}. {change}\n   - before: {before}\n   - after: {after}\n");
         }
         format!("{text}\n#### Notes\n\n{}", list(&self.notes_and_method()))

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use cluster::{Broker, Cluster, MIN_IN_SYNC, Topic};
+use cluster::{Broker, Cluster, MIN_IN_SYNC, Topic, shell};
 use import::join_names;
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use scenario::cluster_section::add_voters;
@@ -26,7 +26,9 @@ pub fn propose(
 ) -> (SourceCluster, Vec<Fix>) {
     let mut fixed = source.clone();
     let cluster = &mut fixed.cluster;
-    cluster.topics.extend(topics.iter().filter(|topic| assumed.contains(&topic.name)).cloned());
+    cluster.topics.extend(
+        topics.iter().filter(|topic| assumed.iter().any(|name| topic.name == *name)).cloned(),
+    );
     let mut fixes: Vec<Fix> = recover(cluster, tolerance).into_iter().collect();
     fixes.extend(fix_quorum(cluster, tolerance));
     let mut placer = Placer::new(&fixed);
@@ -45,7 +47,7 @@ fn names_of<'s>(tolerance: &ToleranceMatrix, rows: impl Iterator<Item = &'s Row>
 /// Brings back the nodes that are down, and puts lagging replicas back in sync.
 fn recover(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix> {
     let is_behind = |topic: &&Topic| {
-        let mut states = cluster.state.partitions.get(&topic.name).into_iter().flatten();
+        let mut states = cluster.state.partitions.get(topic.name.as_str()).into_iter().flatten();
         states.any(|(number, state)| state.isr.len() < topic.assignment[number].len())
     };
     let mut subjects: Vec<Arc<str>> =
@@ -167,8 +169,9 @@ impl Placer {
             if lowers_minimum {
                 topic.config.insert(MIN_IN_SYNC.to_owned(), needed.to_string());
                 fix.commands.push(format!(
-                    "kafka-configs.sh --bootstrap-server \"$BOOTSTRAP\" --alter --topic {name} \
-                     --add-config {MIN_IN_SYNC}={needed}"
+                    "kafka-configs.sh --bootstrap-server \"$BOOTSTRAP\" --alter --topic {} \
+                     --add-config {MIN_IN_SYNC}={needed}",
+                    shell::quote(&name)
                 ));
             }
             if topic.assignment.is_empty() {
@@ -183,7 +186,7 @@ impl Placer {
                 };
                 let copies = replicas.iter().filter(|id| !old.contains(id)).count();
                 fix.moves.push(Move {
-                    topic: name.clone(),
+                    topic: name.to_string(),
                     partition,
                     replicas: replicas.clone(),
                     copies,

@@ -234,7 +234,7 @@ impl<'a> Partitions<'a> {
             kinds: Vec::new(),
         };
         for topic in topics {
-            let states = cluster.state.partitions.get(&topic.name);
+            let states = cluster.state.partitions.get(topic.name.as_str());
             let mut placed = Vec::new();
             for (number, replicas) in &topic.assignment {
                 let state = states.and_then(|states| states.get(number));

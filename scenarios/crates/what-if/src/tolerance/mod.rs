@@ -334,7 +334,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         let assumed = chosen
             .iter()
             .filter(|(_, is_added)| *is_added)
-            .map(|(topic, _)| topic.name.clone())
+            .map(|(topic, _)| topic.name.to_string())
             .collect();
         Ok((chosen.into_iter().map(|(topic, _)| topic).collect(), assumed))
     }
@@ -526,7 +526,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         // The cluster with the fixes applied already contains the assumed topic.
         let question = Question { topic: None, ..self.question.clone() };
         let options = ToleranceOptions {
-            topics: topics.into_iter().map(|topic| topic.name).collect(),
+            topics: topics.into_iter().map(|topic| topic.name.to_string()).collect(),
             ..self.options.clone()
         };
         let options = if self.question.topic.is_some() { &options } else { self.options };

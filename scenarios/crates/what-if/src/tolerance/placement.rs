@@ -173,7 +173,7 @@ impl Mover {
         let describe = |(&(index, partition), &copies): (&(usize, i32), &usize)| {
             let topic = &self.cluster.topics[index];
             let replicas = topic.assignment[&partition].clone();
-            Move { topic: topic.name.clone(), partition, replicas, copies }
+            Move { topic: topic.name.to_string(), partition, replicas, copies }
         };
         let moves = self.moved.iter().map(describe).collect();
         (source.in_state(self.cluster), moves)

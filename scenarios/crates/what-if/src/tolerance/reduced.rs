@@ -433,7 +433,7 @@ fn add_partition(
 ) -> TopicPartition {
     if cluster.topics.iter().all(|topic| topic.name != name) {
         cluster.topics.push(Topic {
-            name: name.to_owned(),
+            name: name.parse().expect("the name is that of a topic, or generated"),
             partitions: 0,
             replication_factor: replicas.len() as i16,
             assignment: SortedMap::new(),

@@ -140,7 +140,7 @@ impl StandInKind {
             ring.rotate_left(1);
         }
         Topic {
-            name,
+            name: name.parse().expect("the name is that of a topic, or generated"),
             partitions: assignment.len() as i32,
             replication_factor: self.replicas as i16,
             assignment,

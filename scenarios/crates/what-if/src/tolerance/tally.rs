@@ -54,13 +54,13 @@ impl Tally {
             replication_factor: topic.replication_factor as usize,
             min_insync_replicas: cluster.min_insync_replicas(topic),
             is_placed: !topic.assignment.is_empty(),
-            is_assumed: assumed.contains(&topic.name),
+            is_assumed: assumed.iter().any(|name| topic.name == *name),
         };
         let mut subjects: Vec<Subject> = topics.iter().map(subject).collect();
         let mut groups: SortedMap<i32, Vec<String>> = SortedMap::new();
         if let Some(offsets) = subjects.iter().find(|subject| subject.kind == SubjectKind::Groups) {
-            let own = cluster.clients.consumer.get("group.id").map(|line| &line.value);
-            for group in cluster.state.groups.iter().chain(own).collect::<SortedSet<_>>() {
+            let own = cluster.clients.consumer.get("group.id").map(|line| line.value.to_string());
+            for group in cluster.state.groups.iter().chain(&own).collect::<SortedSet<_>>() {
                 groups
                     .entry(partition_for(group, offsets.partitions))
                     .or_default()

@@ -8,7 +8,6 @@ use kafka_wire::id::TopicPartition;
 use machine::{Duration, SortedMap, SortedSet};
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
-use proptest::test_runner::RngSeed;
 use report::run::Verdict;
 
 use super::{ToleranceAnalyzer, ToleranceOptions};
@@ -109,14 +108,14 @@ fn affected(loss: &LossOutcome, impact: ImpactLevel) -> SortedSet<String> {
     subjects.filter(|name| name.starts_with('t')).collect()
 }
 
-/// Uses a few fixed cases, unless `PROPTEST_CASES` requests random ones.
+/// Uses few cases, unless `PROPTEST_CASES` requests more.
 fn cases(cases: u32) -> ProptestConfig {
     let config =
         ProptestConfig { max_shrink_iters: 0, failure_persistence: None, ..Default::default() };
     if std::env::var("PROPTEST_CASES").is_ok() {
         return config;
     }
-    ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), ..config }
+    ProptestConfig { cases, ..config }
 }
 
 proptest! {
@@ -156,11 +155,11 @@ proptest! {
             };
             let has_started = |client| run.started_clients.contains(client);
             if !has_started(&tested.producer) || open(&run.produce_waits).is_some() {
-                unwritable.insert(tested.topic.name.clone());
+                unwritable.insert(tested.topic.name.to_string());
             }
             let cannot_read = open(&run.consume_waits).is_some_and(|wait| wait.cannot_read);
             if !has_started(&tested.consumer) || cannot_read {
-                unreadable.insert(tested.topic.name.clone());
+                unreadable.insert(tested.topic.name.to_string());
             }
         }
         let shown =

@@ -15,14 +15,26 @@ pub struct Upstream {
     pub is_closed: bool,
 }
 
+fn open_stream(address: &str) -> io::Result<TcpStream> {
+    #[cfg(unix)]
+    if address.starts_with('/') {
+        // `Upstream` uses only the calls that all stream sockets support.
+        let socket = std::os::unix::net::UnixStream::connect(address)?;
+        return Ok(std::os::fd::OwnedFd::from(socket).into());
+    }
+    let mut result = Err(ErrorKind::NotFound.into());
+    for address in address.to_socket_addrs()? {
+        result = result.or_else(|_| TcpStream::connect_timeout(&address, TIMEOUT));
+    }
+    let stream = result?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
 impl Upstream {
+    /// `address` is `host:port`, or the path of a Unix socket.
     pub fn connect(address: &str) -> io::Result<Self> {
-        let mut result = Err(ErrorKind::NotFound.into());
-        for address in address.to_socket_addrs()? {
-            result = result.or_else(|_| TcpStream::connect_timeout(&address, TIMEOUT));
-        }
-        let stream = result?;
-        stream.set_nodelay(true)?;
+        let stream = open_stream(address)?;
         stream.set_write_timeout(Some(TIMEOUT))?;
         Ok(Self { stream, received: BytesMut::new(), is_closed: false })
     }
