@@ -112,9 +112,9 @@ fn check_options_file(name: &str) -> Option<Vec<Diagnostic>> {
         Ok(application) => application,
         Err(errors) => return Some(errors),
     };
-    let mut scenario = Scenario { application: Some(application.into()), ..Scenario::default() };
-    name.clone_into(&mut scenario.source.file);
-    Some(Vec::from_iter(scenario.commands_warning()))
+    let scenario = Scenario { application: Some(application.into()), ..Scenario::default() };
+    let warning = scenario.commands_warning()?;
+    Some(vec![Diagnostic { file: name.to_owned(), source: text.into(), span: 0..0, ..warning }])
 }
 
 /// An options file may leave the command to the command line.

@@ -44,27 +44,26 @@ pub fn essential_options(
     import: &dyn Fn(&ImportOptions) -> Option<Cluster>,
 ) -> ImportOptions {
     let mut essential = options.clone();
-    if options.variables.is_empty() {
-        return essential;
-    }
-    let keys = modelled_keys(cluster);
-    // Errors must be preserved too, because an error in the files fails every run.
-    let relevant = |cluster: Cluster| {
-        let errors: Vec<_> = cluster.errors().map(|finding| finding.rule).collect();
-        (errors, simulated_part(cluster, &keys))
-    };
-    let expected = Some(relevant(cluster.clone()));
     for (name, value) in &options.variables {
         for masked in [MASK.to_owned(), mask_text(value)] {
             let mut trial = essential.clone();
             trial.variables.insert(name.clone(), masked);
-            if trial == essential || import(&trial).map(relevant) == expected {
+            if trial == essential
+                || import(&trial).is_some_and(|other| is_same_simulation(cluster, &other))
+            {
                 essential = trial;
                 break;
             }
         }
     }
     essential
+}
+
+/// Whether two clusters behave alike. That includes their errors, which fail every run.
+pub fn is_same_simulation(first: &Cluster, second: &Cluster) -> bool {
+    let keys = modelled_keys(first);
+    first.errors().map(|error| error.rule).eq(second.errors().map(|error| error.rule))
+        && simulated_part(first.clone(), &keys) == simulated_part(second.clone(), &keys)
 }
 
 fn simulated(sources: &[Source], keys: &SortedSet<String>) -> Option<Cluster> {
@@ -75,6 +74,7 @@ fn simulated(sources: &[Source], keys: &SortedSet<String>) -> Option<Cluster> {
 fn simulated_part(mut cluster: Cluster, keys: &SortedSet<String>) -> Cluster {
     cluster.findings.clear();
     cluster.not_deployed.clear();
+    cluster.import_options = ImportOptions::default();
     cluster.ignored_settings.clear();
     cluster.platform = Platform::default();
     // The playground uses its own clients.

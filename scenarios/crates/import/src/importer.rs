@@ -235,7 +235,8 @@ impl<'a> Importer<'a> {
         match T::from_str(text) {
             Ok(value) => Some(value),
             Err(error) => {
-                self.refuse("F05", span, error.to_string(), "here", error.help());
+                let help = format!("{}. If the file is a template, render it first", error.help());
+                self.refuse("F05", span, error.to_string(), "here", help);
                 None
             }
         }

@@ -54,7 +54,7 @@ use std::path::{Path, PathBuf};
 
 use cluster::diagnostic::Diagnostic;
 use cluster::secrets::mask_environment_value;
-use cluster::{Cluster, did_you_mean, shell};
+use cluster::{Cluster, HostName, did_you_mean, shell};
 use machine::SortedSet;
 use report::inspect::Severity::{Information, Warning};
 use report::origin::Location;
@@ -144,19 +144,45 @@ pub fn import_files_with(
         source_files.borrow_mut().push(path.to_owned());
         read_limited(path).ok()
     };
-    // `PWD` is always available to Compose.
-    let working_directory = || std::env::current_dir().ok().map(|path| path.display().to_string());
-    let variable = |name: &str| {
-        // No simulation depends on a secret. Masking it here keeps it out of every output, even if
-        // a file uses it as a rack or a topic name.
-        let set = std::env::var(name).ok().map(|value| mask_environment_value(name, &value));
-        set.or_else(|| (name == "PWD").then(working_directory).flatten())
+    // Masking a secret here keeps it out of every output, wherever a file uses it.
+    let secret_names = std::cell::RefCell::new(SortedSet::new());
+    let masked_variable = |name: &str| {
+        let value = environment_variable(name)?;
+        let masked = mask_environment_value(name, &value);
+        if masked != value {
+            secret_names.borrow_mut().insert(name.to_owned());
+        }
+        Some(masked)
     };
-    let cluster = import_with(&sources, Environment { file: &find, variable: &variable }, options);
+    let cluster =
+        import_with(&sources, Environment { file: &find, variable: &masked_variable }, options);
     if let Some(outside) = first_outside.get() {
         return Err(vec![outside_error(&files[0], outside)]);
     }
+    // A name only suggests a secret. If the value matters, the masked cluster is not the user's.
+    let secret_names = Vec::from_iter(secret_names.take());
+    let unmasked = Environment { file: &find, variable: &environment_variable };
+    if !secret_names.is_empty()
+        && let Ok(real) = import_chosen_cluster(&sources, unmasked, options)
+        && !cluster.as_ref().is_ok_and(|masked| essentials::is_same_simulation(&real, masked))
+    {
+        let names = join_names(&secret_names);
+        let message = format!("the cluster depends on a variable that may be a secret: {names}");
+        let help = "if reports may show its value, pass it with `--env NAME=VALUE`".to_owned();
+        return Err(vec![Diagnostic {
+            help: Some(help),
+            ..file_error("F01", &sources[0].name, message)
+        }]);
+    }
     Ok(Cluster { source_files: source_files.take().into_iter().collect(), ..cluster? })
+}
+
+fn environment_variable(name: &str) -> Option<String> {
+    match std::env::var(name) {
+        // `PWD` is always available to Compose.
+        Err(_) if name == "PWD" => Some(std::env::current_dir().ok()?.display().to_string()),
+        value => value.ok(),
+    }
 }
 
 fn outside_error(input: &Path, outside: &Path) -> Diagnostic {
@@ -379,6 +405,13 @@ fn import_nodes(
     if !importer.errors.is_empty() {
         importer.errors.sort_by_key(|error| (error.span.start, error.code));
         return Err(importer.errors);
+    }
+    // Runbooks use these names as shell words, whichever importer has chosen them.
+    for name in cluster.nodes().flat_map(|(node, host)| [node, host]) {
+        if let Err(invalid) = name.parse::<HostName>() {
+            let error = file_error("F05", &first.name, format!("a node has the {invalid}"));
+            return Err(vec![Diagnostic { help: Some(invalid.help().to_owned()), ..error }]);
+        }
     }
     cluster.findings = importer.take_findings();
     let ignored = std::mem::take(&mut importer.ignored).into_iter();

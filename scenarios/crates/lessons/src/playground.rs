@@ -340,7 +340,8 @@ fn reject_application(scenario: &Scenario) -> Result<(), ScenarioError> {
     if scenario.application.is_none() {
         return Ok(());
     }
-    let help = "if you trust its command, use `rehearsal run FILE --html report.html`";
+    let help =
+        "if you trust its command, use `rehearsal run FILE --allow-commands --html report.html`";
     Err(ScenarioError::new(
         &scenario.source.file,
         "the web UI cannot run a scenario with an [application]",

@@ -64,7 +64,10 @@ fn commands_run_only_when_they_are_allowed() {
         application.replace("'touch ran; false'", "\"#\\nid\""),
     )
     .expect("ours");
-    assert_has(&project.run("check options.toml", &[], 0), &["`#\\nid`", "without containment"]);
+    assert_has(
+        &project.run("check options.toml", &[], 0),
+        &["`#\\nid`", "without containment", "warning[W0613]"],
+    );
     project.run("check s.toml --settings", &[], 0);
     assert!(!project.path("ran").exists());
     project.run("run s.toml --allow-commands", &[], 2);
@@ -79,6 +82,7 @@ fn invalid_names_addresses_and_values_are_rejected() {
         "[[clients]]\nid = 'p'\nproduce = { topic = 'orders', records = 99999, bytes = 99999 }";
     for (name, text, error) in [
         ("main.tf", msk_with_topic("\"a$(id)\""), "invalid topic name"),
+        ("compose.yml", COMPOSE.replace(" k:", " k;id:"), "invalid name `k;id`"),
         ("snapshot.yaml", snapshot.to_owned(), "invalid address"),
         ("s.toml", format!("{CLUSTER}kafka-config.broker.rack = \"a\\nb=c\""), "line break"),
         ("s.toml", format!("{CLUSTER}{load}"), "do not fit"),
@@ -120,15 +124,18 @@ fn files_outside_the_project_are_read_only_when_they_are_allowed() {
 }
 
 #[test]
-fn a_secret_from_the_environment_is_masked_under_any_key() {
+fn a_secret_from_the_environment_is_masked_or_rejected() {
     let project = Project::with(&[
-        ("compose.yml", &format!("{COMPOSE}    hostname: $API_TOKEN\n    restart: $API_TOKEN")),
-        ("main.tf", &msk_with_topic("var.API_TOKEN")),
+        ("compose.yml", &format!("{COMPOSE}    restart: $CI_JOB_JWT")),
+        ("main.tf", &msk_with_topic("var.CI_JOB_JWT")),
     ]);
-    for (line, code) in [("check compose.yml --json", 0), ("check main.tf", 3)] {
-        let output = project.run(line, &[("API_TOKEN", "hunter2")], code);
-        assert!(output.contains("******") && !output.contains("hunter2"), "{output}");
+    for (line, code, expected) in
+        [("check compose.yml --json", 0, "******"), ("check main.tf", 3, "a secret: CI_JOB_JWT")]
+    {
+        let output = project.run(line, &[("CI_JOB_JWT", "hunter2")], code);
+        assert!(output.contains(expected) && !output.contains("hunter2"), "{output}");
     }
+    assert_has(&project.run("check main.tf --env CI_JOB_JWT=public", &[], 0), &["public"]);
 }
 
 #[test]

@@ -83,7 +83,7 @@ pub(super) fn import(
         add_zookeepers(importer, &mut pods, kafka, zookeeper);
     }
     let mut declared = DeclaredCluster::new(version, location);
-    if let Some(name) = importer.validate(name, &kafka.at("metadata").unwrap_or(kafka).span) {
+    if let Some(name) = importer.validate(name, &kafka.at("metadata.name").unwrap_or(kafka).span) {
         declared.platform.kind = PlatformKind::Strimzi { name, has_node_pools: !pools.is_empty() };
     }
     declared.platform.namespace = namespace_of(importer, kafka);
