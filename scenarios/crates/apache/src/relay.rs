@@ -1,4 +1,4 @@
-//! Relays that can partition and delay the links between processes, without root.
+//! Relays that can partition and delay the links between processes.
 //!
 //! Node *a* reaches node *b* at `127.a.0.b`, where a relay listens. A network partition attaches a
 //! filter to the relay's sockets that drops every packet. The kernel therefore behaves as on a real
@@ -51,6 +51,7 @@ pub struct Relays {
 impl Relays {
     pub fn start(routes: impl IntoIterator<Item = Route>) -> io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
+        check_packet_filters()?;
         let links = watch::Sender::default();
         for route in routes {
             let address = (relay_address(route.from, route.to), route.port);
@@ -194,14 +195,29 @@ fn reset(stream: &TcpStream) {
     let _ = SockRef::from(stream).set_linger(Some(Duration::ZERO));
 }
 
+/// Recent kernels let only privileged processes filter a TCP socket.
+fn check_packet_filters() -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = drop_all_packets(&std::net::TcpListener::bind("127.0.0.1:0")?.into()) {
+        let message = "network faults on the wall clock need CAP_NET_ADMIN on this system; \
+            omit `--wall-clock` to use the Apache engine";
+        return Err(io::Error::new(error.kind(), message));
+    }
+    Ok(())
+}
+
+#[cfg(target_os = "linux")]
+fn drop_all_packets(socket: &socket2::Socket) -> io::Result<()> {
+    /// `BPF_RET | BPF_K`, whose operand is the number of bytes to accept.
+    const RETURN: u16 = 0x06;
+    socket.attach_filter(&[socket2::SockFilter::new(RETURN, 0, 0, 0)])
+}
+
 /// Sets whether the kernel drops all incoming packets for this socket.
 #[cfg(target_os = "linux")]
 fn set_dropping(socket: &socket2::Socket, is_dropping: bool) {
-    /// `BPF_RET | BPF_K`, whose operand is the number of bytes to accept.
-    const RETURN: u16 = 0x06;
     if is_dropping {
-        let program = [socket2::SockFilter::new(RETURN, 0, 0, 0)];
-        socket.attach_filter(&program).expect("any user may filter their own sockets");
+        drop_all_packets(socket).expect("the permission was checked at the start");
     } else {
         // This fails harmlessly if no filter is attached.
         let _ = socket.detach_filter();
@@ -220,7 +236,9 @@ mod tests {
 
     use super::*;
 
+    /// This needs the permission that [`check_packet_filters`] tests for.
     #[test]
+    #[ignore = "full suite"]
     fn a_partition_stalls_connections_and_loses_no_bytes() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
         let port = listener.local_addr().expect("the listener is bound").port();

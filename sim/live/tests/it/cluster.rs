@@ -141,8 +141,9 @@ fn run_until_signal_ends_with_sigterm() {
             return live.restart("node").is_ok();
         }
         let pid = std::process::id().to_string();
-        let kill = std::process::Command::new("kill").args(["-TERM", &pid]).status();
-        kill.expect("`kill` is installed").success()
+        let kill =
+            std::process::Command::new("/bin/sh").args(["-c", "kill -TERM $0", &pid]).status();
+        kill.expect("a shell is installed").success()
     });
     assert!(result.is_ok());
     assert_eq!(exits, 2);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 
@@ -208,8 +208,8 @@ fn a_log_shows_progress_and_sigterm_gives_a_partial_report() {
         log.read_line(&mut first_line).expect("the log is text");
         // Send the signal twice, as the `timeout` command does.
         let id = child.id().to_string();
-        let killed = Command::new("kill").args(["-TERM", &id, &id]).status();
-        assert!(killed.expect("kill is installed").success());
+        let killed = crate::kill().args(["-TERM", &id, &id]).status();
+        assert!(killed.expect("a shell is installed").success());
         let report = report.join().expect("no panic").expect("the report is text");
         assert_eq!(child.wait().expect("the command exits").code(), Some(143), "{line}");
         assert_has(&first_line, &["progress: ", "00000000000 runs"]);

@@ -252,6 +252,9 @@ impl Effects {
             bash.env(&groups[1], "given");
         }
         let log = run(bash.env("COMMAND_CONFIG", "/dev/null")).err;
+        // Unquoted text can also break the syntax, and then nothing in it is executed.
+        self.hazards
+            .extend(log.lines().find(|line| line.contains("syntax error")).map(str::to_owned));
         self.stub_calls += log.lines().filter(|line| *line == "CALLED").count();
         self.hazards.extend(log.lines().find(|line| line.starts_with("HAZARD")).map(str::to_owned));
     }

@@ -67,6 +67,13 @@ fn command(args: &[&str]) -> Command {
     command
 }
 
+/// The shell's `kill`, because minimal systems lack the program of that name.
+fn kill() -> Command {
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", "kill \"$@\"", "kill"]);
+    shell
+}
+
 fn rehearsal(args: &[&str]) -> Finished {
     run(&mut command(args))
 }
@@ -375,7 +382,7 @@ fn up_prints_addresses_and_serves_until_sigterm() {
     stream.shutdown(std::net::Shutdown::Write).expect("the connection is open");
     assert_eq!(std::io::read_to_string(stream).expect("the server responds"), "imok");
     let id = child.id().to_string();
-    let killed = Command::new("kill").args(["-TERM", &id]).status().expect("kill is installed");
+    let killed = kill().args(["-TERM", &id]).status().expect("a shell is installed");
     assert!(killed.success());
     assert_eq!(child.wait().expect("the process exits").code(), Some(0));
 }

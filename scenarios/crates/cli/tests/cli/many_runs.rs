@@ -99,7 +99,7 @@ fn started(mut command: Command) -> Child {
 
 fn interrupt(child: &Child) {
     let id = child.id().to_string();
-    let killed = Command::new("kill").args(["-INT", &id]).status().expect("kill is installed");
+    let killed = crate::kill().args(["-INT", &id]).status().expect("a shell is installed");
     assert!(killed.success());
 }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use bytes::Bytes;
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
@@ -194,7 +194,7 @@ fn assert_records_survive(servers: &str, other_servers: &str) {
         let mut up = Up::start(&format!("{servers} 1 --topic orders"), directory.path());
         assert_eq!(produce(&leader(up.broker())), round, "all earlier records survived");
         let id = up.child.id().to_string();
-        let sent = Command::new("kill").args([signal, &id]).status().expect("kill is installed");
+        let sent = crate::kill().args([signal, &id]).status().expect("a shell is installed");
         assert!(sent.success());
         up.child.wait().expect("the process exits");
     }

@@ -1,7 +1,7 @@
 //! Imports Strimzi's `Kafka`, `KafkaNodePool` and `KafkaTopic` resources, and creates pods the way
 //! the operator does (`KafkaCluster`, `KafkaBrokerConfigurationBuilder`, `NodeIdAssignor`).
 
-use cluster::{Cluster, PlatformKind, Property};
+use cluster::{Cluster, HostName, PlatformKind, Property};
 use report::inspect::Severity::Warning;
 use report::origin::Origin;
 
@@ -62,6 +62,8 @@ pub(super) fn import(
     let mut pools = Vec::new();
     for pool in resources.of_kind("KafkaNodePool").filter(|pool| belongs_to(pool, kafka)) {
         if cluster_label(pool).is_some() {
+            let span = &pool.at("metadata.name").unwrap_or(pool).span;
+            importer.validate::<HostName>(name_of(pool), span);
             pools.push(pool);
         } else {
             let message = format!(
