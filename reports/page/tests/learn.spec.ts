@@ -121,7 +121,7 @@ test("in a split brain, neither side is behind or has lost anything", async ({ p
   await expect(page.locator("figure")).not.toContainText(/behind|entries lost/);
 });
 
-test("a challenge opens on a healthy cluster @smoke", async ({ page }) => {
+test("a challenge opens on a healthy cluster", async ({ page }) => {
   await page.evaluate(() => (location.hash = "#lesson/fencing/end"));
   await expect(button(page, /^shop: [1-9]\d* acknowledged/)).toBeVisible();
 });
