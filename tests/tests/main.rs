@@ -6,6 +6,7 @@ mod bystanders;
 mod ci_tiers;
 mod data_and_limits;
 mod determinism;
+mod expectation_oracle;
 mod explanations;
 mod failing_scenarios;
 mod failure_identity;

@@ -73,7 +73,7 @@ fn mentions(directory: &str, words: &[&str]) -> Vec<String> {
 
 /// The workspace crates from the lowest layer to the highest, each with its directory and the
 /// workspace crates that it may depend on. A dependency may name a group: see [`is_in_group`].
-const CRATES: [(&str, &str, &[&str]); 40] = [
+const CRATES: [(&str, &str, &[&str]); 41] = [
     ("locales-macro", "reports/locales-macro", &[]),
     ("locales", "reports/locales", &["locales-macro"]),
     ("machine", "sim/machine", &[]),
@@ -97,6 +97,8 @@ const CRATES: [(&str, &str, &[&str]); 40] = [
     ("scenario", "scenarios/crates/scenario", &["input"]),
     // The client guarantee model must not depend on any server crate.
     ("guarantees", "scenarios/crates/guarantees", &["machine", "kafka-wire", "kafka-client"]),
+    // Neither the history nor the invariants, so that nothing can waive an expectation.
+    ("expectations", "scenarios/crates/expectations", &["input"]),
     ("history", "scenarios/crates/history", &["input", "world", "guarantees"]),
     ("invariants", "scenarios/crates/invariants", &["input", "world", "guarantees", "history"]),
     ("application", "scenarios/crates/application", &["input", "process", "history", "invariants"]),
@@ -147,6 +149,7 @@ fn is_in_group(package: &str, group: &str) -> bool {
             "logging",
             "process",
             "guarantees",
+            "expectations",
             "history",
             "invariants",
             "application",

@@ -52,6 +52,8 @@ pub fn headline(run: &Run) -> String {
     if impact.outages.is_empty() && !run.clients.is_empty() {
         let text = if run.has_idle_clients() {
             "No Kafka client completed a request."
+        } else if !impact.commit_outages.is_empty() {
+            "Reads and writes continued."
         } else {
             "No client had an outage."
         };

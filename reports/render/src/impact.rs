@@ -35,16 +35,45 @@ impl From<&Impact> for ImpactDigest {
     }
 }
 
+/// A number of runs, with a seed that shows one of them. In JSON, it is only the number.
+#[derive(Clone, Copy, Debug, Default, Serialize)]
+#[serde(transparent)]
+pub(crate) struct SeedCount {
+    pub runs: u64,
+    #[serde(skip)]
+    first_seed: Option<u64>,
+}
+
+impl SeedCount {
+    pub fn add(&mut self, seed: u64) {
+        self.runs += 1;
+        self.first_seed = Some(self.first_seed.unwrap_or(seed).min(seed));
+    }
+
+    fn add_if(&mut self, seed: u64, counts: bool) {
+        if counts {
+            self.add(seed);
+        }
+    }
+}
+
+impl std::fmt::Display for SeedCount {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&pluralize(self.runs, "run", "runs"))?;
+        self.first_seed.map_or(Ok(()), |seed| write!(f, " (first: seed {seed})"))
+    }
+}
+
 /// The number of runs in which each kind of impact occurred.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct ImpactCounts {
-    data_loss: u64,
-    metadata_loss: u64,
-    outage: u64,
-    lasting_outage: u64,
-    duplicated: u64,
-    skipped: u64,
-    redelivered: u64,
+    data_loss: SeedCount,
+    metadata_loss: SeedCount,
+    outage: SeedCount,
+    lasting_outage: SeedCount,
+    duplicated: SeedCount,
+    skipped: SeedCount,
+    redelivered: SeedCount,
     /// The seed and lost record count of each affected run, keyed by loss cause.
     #[serde(skip)]
     losses: BTreeMap<String, Vec<(u64, u64)>>,
@@ -52,13 +81,13 @@ pub(crate) struct ImpactCounts {
 
 impl ImpactCounts {
     pub fn add(&mut self, seed: u64, impact: &ImpactDigest) {
-        self.data_loss += u64::from(!impact.lost.is_empty() || impact.lost_old_data);
-        self.metadata_loss += u64::from(impact.lost_metadata);
-        self.outage += u64::from(impact.has_outage);
-        self.lasting_outage += u64::from(impact.has_lasting_outage);
-        self.duplicated += u64::from(impact.duplicated > 0);
-        self.skipped += u64::from(impact.skipped > 0);
-        self.redelivered += u64::from(impact.redelivered > 0);
+        self.data_loss.add_if(seed, !impact.lost.is_empty() || impact.lost_old_data);
+        self.metadata_loss.add_if(seed, impact.lost_metadata);
+        self.outage.add_if(seed, impact.has_outage);
+        self.lasting_outage.add_if(seed, impact.has_lasting_outage);
+        self.duplicated.add_if(seed, impact.duplicated > 0);
+        self.skipped.add_if(seed, impact.skipped > 0);
+        self.redelivered.add_if(seed, impact.redelivered > 0);
         let mut by_cause: BTreeMap<&str, u64> = BTreeMap::new();
         for loss in &impact.lost {
             *by_cause.entry(&loss.cause).or_default() += loss.records;
@@ -84,15 +113,18 @@ impl ImpactCounts {
                 "{runs} lost {range} acknowledged records ({cause}): {label} {seeds}"
             ));
         }
-        for (runs, what) in [
-            (self.metadata_loss, "lost committed metadata"),
-            (self.outage, "had an outage"),
-            (self.lasting_outage, "ended during an outage"),
-            (self.skipped, "had a consumer that skipped records"),
-            (self.duplicated, "stored duplicate records"),
-            (self.redelivered, "redelivered records to a consumer group"),
+        for (count, what) in [
+            (&self.metadata_loss, "lost committed metadata"),
+            (&self.outage, "had an outage"),
+            (&self.lasting_outage, "ended during an outage"),
+            (&self.skipped, "had a consumer that skipped records"),
+            (&self.duplicated, "stored duplicate records"),
+            (&self.redelivered, "redelivered records to a consumer group"),
         ] {
-            lines.extend((runs > 0).then(|| format!("{} {what}", pluralize(runs, "run", "runs"))));
+            if let Some(seed) = count.first_seed {
+                let runs = pluralize(count.runs, "run", "runs");
+                lines.push(format!("{runs} {what} (first: seed {seed})"));
+            }
         }
         lines
     }
@@ -107,8 +139,8 @@ impl ImpactCounts {
 
     /// The warning that follows the verdict if any run lost data.
     pub fn data_loss_text(&self) -> Option<String> {
-        let runs = pluralize(self.data_loss, "run", "runs");
-        (self.data_loss > 0).then(|| {
+        let runs = pluralize(self.data_loss.runs, "run", "runs");
+        (self.data_loss.runs > 0).then(|| {
             format!("{runs} lost acknowledged records. Use `--deny data-loss` to fail such runs.")
         })
     }

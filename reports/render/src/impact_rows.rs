@@ -150,15 +150,15 @@ impl Facts<'_> {
         let is_similar = |a: &Outage, b: &Outage| {
             // A ZooKeeper client's session and its requests are interrupted together.
             let has_same_symptom = a.symptom == b.symptom || a.work == Work::ZooKeeper;
-            (a.work, a.to.is_none(), run.is_failure(a), a.longest_stretch.is_some())
-                == (b.work, b.to.is_none(), run.is_failure(b), b.longest_stretch.is_some())
+            (a.work, a.to.is_none(), a.is_rejected, a.longest_stretch.is_some())
+                == (b.work, b.to.is_none(), b.is_rejected, b.longest_stretch.is_some())
                 && has_same_symptom
                 && a.is_closing == b.is_closing
                 && b.from - a.from < SIMULTANEOUS
         };
         for group in groups(outages, is_similar) {
             let members: Vec<&Outage> = group.iter().map(|index| &outages[*index]).collect();
-            let rank = if run.is_failure(members[0]) {
+            let rank = if members[0].is_rejected {
                 Rank::Lasting
             } else if members.iter().all(|outage| outage.is_brief()) {
                 Rank::Detail
@@ -166,7 +166,7 @@ impl Facts<'_> {
                 Rank::Other
             };
             let subjects: Vec<_> = group.into_iter().map(Subject::Outage).collect();
-            self.add(&subjects, rank, client_outage(&members, run));
+            self.add(&subjects, rank, client_outage(&members));
         }
     }
 
@@ -379,7 +379,7 @@ pub fn quorum_outage(outage: &QuorumOutage) -> String {
 }
 
 /// Describes similar outages that start at about the same time.
-fn client_outage(outages: &[&Outage], run: &Run) -> String {
+fn client_outage(outages: &[&Outage]) -> String {
     let first = outages[0];
     let victims = distinct(outages.iter().map(|outage| outage.victim()));
     let who = match (victims.len(), first.work) {
@@ -424,7 +424,7 @@ fn client_outage(outages: &[&Outage], run: &Run) -> String {
         let more = if errors.len() > NAMES_MAX { ", …" } else { "" };
         text += &format!(" ({}{more})", errors[..errors.len().min(NAMES_MAX)].join(", "));
     }
-    if run.is_failure(first) {
+    if first.is_rejected {
         text += ": NOT EXPECTED";
     }
     text
@@ -508,7 +508,9 @@ fn missing_records(run: &Run) -> Vec<String> {
     let mut parts = Vec::new();
     for loss in &impact.lost {
         let is_allowed = run.losses.iter().any(|own| own.topic == loss.topic && own.records > 0);
-        let allowed = if is_allowed { ", allowed by the scenario" } else { "" };
+        let is_denied = !loss.is_internal
+            && run.violations.iter().any(|one| one.is_expectation() && !one.is_about_outages());
+        let allowed = if is_allowed && !is_denied { ", allowed by the scenario" } else { "" };
         let records = group_digits(loss.records);
         parts.push(format!("{records} LOST from {} ({}{allowed})", loss.topic, loss.cause));
     }

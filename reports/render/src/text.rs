@@ -3,8 +3,8 @@
 
 use report::known::UNEXPLAINED;
 use report::run::{
-    ClientSummary, ExemptPeriod, Expectation, ExpectationStatus, ReaderSummary, Run, Verdict,
-    Violation, Work,
+    ClientSummary, ExemptPeriod, Expectation, ExpectationKind, ExpectationStatus, ReaderSummary,
+    Run, Verdict, Violation, Work,
 };
 use report::run_data;
 use report::style::{
@@ -272,7 +272,13 @@ impl<'r> TextReport<'r> {
             let more = violations.len() - VIOLATIONS_MAX;
             rows.push(Row::new("", format!("and {more} more (--verbose)")));
         }
-        if violations.iter().any(Violation::is_about_outages) {
+        // `accept` lists outages, and never raises a limit.
+        let exceeds_limit = self
+            .run
+            .expectations
+            .iter()
+            .any(|one| one.kind == ExpectationKind::OutageLimit && !one.has_held());
+        if violations.iter().any(Violation::is_about_outages) && !exceeds_limit {
             let hint = "if these outages are intended, `rehearsal accept FILE` records them";
             rows.push(Row::new("", hint.to_owned()));
         }

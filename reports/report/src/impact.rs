@@ -125,6 +125,11 @@ impl PartitionOutage {
         Self { partition, state, from, to: None }
     }
 
+    /// The topic of the partition.
+    pub fn topic(&self) -> &str {
+        self.partition.rsplit_once('-').map_or("", |(topic, _)| topic)
+    }
+
     /// The period of the outage.
     pub fn period(&self) -> Period {
         Period { from: self.from, to: self.to }

@@ -38,6 +38,7 @@ pub mod service;
 pub mod style;
 #[warn(missing_docs)]
 pub mod subject;
+pub mod sweep_scope;
 pub mod time;
 pub mod timeline;
 pub mod traffic;

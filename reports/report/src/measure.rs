@@ -311,7 +311,7 @@ impl Run {
     }
 
     fn is_minor(&self, outage: &Outage) -> bool {
-        outage.is_brief() && !self.is_failure(outage)
+        outage.is_brief() && !outage.is_rejected
     }
 
     /// Whether a subject starts well before, or lasts well beyond, the client outages and the
@@ -382,7 +382,7 @@ impl Run {
         let outages = self.impact.outages.iter().enumerate().rev();
         let outage = outages.max_by_key(|(_, outage)| {
             (
-                self.is_failure(outage),
+                outage.is_rejected,
                 outage.to.is_none(),
                 !self.is_minor(outage),
                 outage.topic.is_some(),

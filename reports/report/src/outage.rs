@@ -45,6 +45,9 @@ pub struct Outage {
     pub topic_partitions: usize,
     /// The scenario expectation that matches this outage, if any.
     pub expected: Option<String>,
+    /// Whether the outage fails the run.
+    #[serde(skip)]
+    pub is_rejected: bool,
 }
 
 /// An outage that an analysis of many runs found, and that no client of one run need have seen.
@@ -79,6 +82,7 @@ impl Outage {
             partitions: Vec::new(),
             topic_partitions: 0,
             expected: None,
+            is_rejected: false,
         }
     }
 

@@ -228,6 +228,8 @@ pub enum InconclusiveKind {
     ReadBackFailed,
     /// The run did not cover the time window of an expectation.
     ExpectationNotEvaluated,
+    /// The run did not show whether the `recovery` invariant holds.
+    RecoveryNotEvaluated,
     /// Repeated faults kept resetting the timer for an invariant's time limit.
     TimeLimitRestarted,
     /// A client started too late to observe the steps, or not at all.
@@ -319,6 +321,11 @@ impl Violation {
     /// Whether the violation only reports that outages did not match the scenario's expectations.
     pub fn is_about_outages(&self) -> bool {
         self.invariant == "outage"
+    }
+
+    /// Whether this is an unmet expectation, as opposed to a violated invariant.
+    pub fn is_expectation(&self) -> bool {
+        ["expect", "outage", "data-loss"].contains(&self.invariant.as_str())
     }
 
     /// Whether this is an error in the cluster's files. Its `invariant` is then a diagnostic code.
@@ -497,9 +504,6 @@ pub struct Expectation {
     pub condition: String,
     /// Whether the expectation was met.
     pub status: ExpectationStatus,
-    /// Whether the expectation was violated only by known issues that the scenario accepts.
-    #[serde(rename = "accepted")]
-    pub is_accepted: bool,
     /// For `eventually` and `recovers`, the time from the start of the window until the expectation
     /// was met.
     #[serde(skip)]
@@ -514,10 +518,14 @@ pub struct Expectation {
 pub enum ExpectationKind {
     /// `eventually`
     Eventually,
-    /// `always`, `never`, `finally`, `sometimes`, or the result of an admin tool.
+    /// `always`, `never`, `finally`, `sometimes`, `no-duplicates`, or the result of an admin tool.
     Condition,
-    /// An `outage` that must happen.
+    /// `outage`
     Outage,
+    /// `max-outage`
+    OutageLimit,
+    /// `no-data-loss`
+    DataLoss,
     /// `recovers`
     Recovery,
 }
@@ -535,14 +543,14 @@ pub enum ExpectationStatus {
 }
 
 impl Expectation {
-    /// Creates an expectation result that is not attributed to an accepted known issue.
+    /// Creates an expectation result.
     pub fn new(
         kind: ExpectationKind,
         condition: String,
         status: ExpectationStatus,
         explanation: String,
     ) -> Self {
-        Self { kind, condition, status, is_accepted: false, after: None, explanation }
+        Self { kind, condition, status, after: None, explanation }
     }
 
     /// Whether the expectation was evaluated and met.
@@ -695,15 +703,6 @@ impl Run {
             .iter()
             .any(|violation| violation.kind == ViolationKind::Unexplained)
             .then_some(command)
-    }
-
-    /// Whether an outage fails the run. Outages never fail a scenario that has no expectations.
-    pub fn is_failure(&self, outage: &Outage) -> bool {
-        outage.expected.is_none()
-            && self
-                .violations
-                .iter()
-                .any(|violation| violation.is_about_outages() && violation.at <= outage.from)
     }
 
     /// Whether a run that did not go as planned has Kafka clients, of which none completed a

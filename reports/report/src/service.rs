@@ -98,6 +98,19 @@ pub struct CommitOutage {
     /// From the time by which the commit was due, until a commit succeeded or the member rejoined.
     #[serde(flatten)]
     pub period: Period,
+    /// The member's `auto.commit.interval.ms`.
+    #[serde(serialize_with = "seconds")]
+    pub interval: Duration,
+    /// Whether an entry of `outage` allows it.
+    #[serde(skip)]
+    pub is_expected: bool,
+}
+
+impl CommitOutage {
+    /// The name of the operation in `outage`: `commit(c1)`.
+    pub fn operation(&self) -> String {
+        format!("commit({})", self.member)
+    }
 }
 
 /// A step whose admin tool reported an error, or a rolling restart that gave up.

@@ -24,7 +24,7 @@ impl Run {
         for expectation in &self.expectations {
             match expectation.status {
                 ExpectationStatus::Held => {}
-                ExpectationStatus::Violated => has_failed |= !expectation.is_accepted,
+                ExpectationStatus::Violated => has_failed = true,
                 ExpectationStatus::NotEvaluated => {
                     let message =
                         format!("`{}`: {}", expectation.condition, expectation.explanation);

@@ -262,7 +262,8 @@ fn detect_with_own_clients(bug: &Bug, seeds: RangeInclusive<u64>) -> Option<Dete
     let FailingScenario { name, source: with, .. } = bug.scenarios.first()?;
     let without = with.replace(&format!("[\"{}\"]", bug.word), "[]");
     let failed = |source: &str, seed| {
-        let (scenario, cluster) = parse(source);
+        let (mut scenario, cluster) = parse(source);
+        scenario.expect = Default::default();
         let generated = ChaosSource::Scenario(scenario.into(), cluster.into()).generate(seed);
         generated
             .map(|(scenario, cluster)| run(&scenario, &cluster, seed, &[bug]))

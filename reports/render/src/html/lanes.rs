@@ -229,8 +229,7 @@ fn split_at_repairs(mut bar: Bar, step: &Step, recording: &Recording) -> Vec<Bar
 fn clients(run: &Run, recording: &Recording) -> Vec<Lane> {
     let rows = client_groups::rows(run, recording);
     let groups = client_groups::groups(&rows);
-    let mut lanes: Vec<_> =
-        groups.iter().map(|group| client_group(group, run, recording)).collect();
+    let mut lanes: Vec<_> = groups.iter().map(|group| client_group(group, recording)).collect();
     let names_topics = client_groups::has_several_topics(&rows);
     for row in &rows {
         let name = match row.topic {
@@ -239,11 +238,7 @@ fn clients(run: &Run, recording: &Recording) -> Vec<Lane> {
         };
         let operation = Some(row.operation.to_owned());
         let is_folded = !groups.is_empty();
-        lanes.push(Lane {
-            operation,
-            is_folded,
-            ..lane(CLIENTS, &name, client(row, run, recording))
-        });
+        lanes.push(Lane { operation, is_folded, ..lane(CLIENTS, &name, client(row, recording)) });
     }
     lanes
 }
@@ -259,10 +254,10 @@ fn works(row: &ClientRow<'_>, recording: &Recording) -> Option<Bar> {
     ))
 }
 
-fn stopped(outage: &Outage, run: &Run, recording: &Recording) -> Bar {
+fn stopped(outage: &Outage, recording: &Recording) -> Bar {
     let from = outage.from.micros();
     let to = outage.to.map_or(recording.end, Micros::micros);
-    let look = if run.is_failure(outage) { "unexpected" } else { "stopped" };
+    let look = if outage.is_rejected { "unexpected" } else { "stopped" };
     let length = format_length(to - from);
     let text = match outage.to {
         Some(_) => message!("bar-outage", "outage {length}"),
@@ -275,24 +270,24 @@ fn lasting_outage(length: &str) -> Message {
     message!("bar-lasting-outage", "outage {length}, to the end")
 }
 
-fn client(row: &ClientRow<'_>, run: &Run, recording: &Recording) -> Vec<Bar> {
+fn client(row: &ClientRow<'_>, recording: &Recording) -> Vec<Bar> {
     let known = recording.clients.iter().find(|client| client.operation == row.operation);
     let expected = known.into_iter().flat_map(|client| &client.expected);
     // An expected-outage window that covers the whole run is not worth showing.
     let expected = expected.filter(|(from, to)| *from > 0 || *to < recording.end);
     let expected = expected.map(|(from, to)| Bar::new(*from, *to, "expected", Message::default()));
-    let outages = row.outages.iter().map(|outage| stopped(outage, run, recording));
+    let outages = row.outages.iter().map(|outage| stopped(outage, recording));
     works(row, recording).into_iter().chain(expected).chain(outages).collect()
 }
 
 /// The lane for a client group, which shows an outage while any client in the group has one. Each
 /// bar is labelled with the longest outage that it covers.
-fn client_group(group: &ClientGroup<'_, '_>, run: &Run, recording: &Recording) -> Lane {
+fn client_group(group: &ClientGroup<'_, '_>, recording: &Recording) -> Lane {
     let mut outages: Vec<_> = group.outages().collect();
     outages.sort_by_key(|outage| outage.from);
     let mut bars: Vec<Bar> = Vec::new();
     let mut longest = 0;
-    for bar in outages.into_iter().map(|outage| stopped(outage, run, recording)) {
+    for bar in outages.into_iter().map(|outage| stopped(outage, recording)) {
         let own = bar.to - bar.from;
         let Some(last) = bars.last_mut().filter(|last| bar.from <= last.to) else {
             longest = own;

@@ -329,7 +329,7 @@ impl Writer<'_> {
         let what = match group.outages().filter(is_typical).max_by_key(length) {
             None => "no outage".to_owned(),
             Some(longest) => {
-                let is_failure = group.outages().any(|outage| self.run.is_failure(outage));
+                let is_failure = group.outages().any(|outage| outage.is_rejected);
                 let class = if is_failure { "unexpected" } else { "stopped" };
                 let how = match group.impact {
                     Impact::Lasting => "still unavailable at the end",
@@ -358,7 +358,7 @@ impl Writer<'_> {
         let to = outage.to.map_or(self.recording.end, Micros::micros);
         let (class, expected) = match &outage.expected {
             Some(_) => ("stopped", ", as expected"),
-            None if self.run.is_failure(outage) => ("unexpected", ", not expected"),
+            None if outage.is_rejected => ("unexpected", ", not expected"),
             None => ("stopped", ""),
         };
         let end = outage.to.map_or("the end".to_owned(), format_length);

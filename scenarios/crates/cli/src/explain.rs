@@ -143,7 +143,8 @@ fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<Loade
         &loaded.cluster,
         files,
         seed,
-        &mut |_| {},
+        shrink::Preserve::MainViolation,
+        &mut |_| std::ops::ControlFlow::Continue(()),
     )
     .ok()?;
     let scenario = shrunk.scenario;

@@ -23,6 +23,7 @@ pub enum ObjectType {
     Run,
     SkippedRun,
     Sweep,
+    Counterexample,
     Test,
     WhatIf,
     FaultTolerance,

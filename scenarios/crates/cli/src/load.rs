@@ -14,7 +14,9 @@ use machine::SortedSet;
 use report::apache_build::ApacheBuild;
 use report::not_simulated::NotSimulated;
 use report::style::Paint;
+use report::sweep_scope::SweepScope;
 use runner::Engine;
+use scenario::expect::Expectations;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, plan, record};
 
@@ -64,6 +66,17 @@ impl LoadedScenario {
         for setting in self.settings_not_simulated() {
             terminal::print_warning(&format!("{}: not simulated: {setting}", self.title()));
         }
+    }
+
+    /// What the runs are checked for, if they have random faults.
+    pub fn scope(&self) -> Option<SweepScope> {
+        let mut scope = self.chaos.as_ref()?.scope().expect("[chaos] was checked on loading");
+        if scope.expectations.is_empty() {
+            let mut denied = Expectations::default();
+            self.deny.apply(&mut denied);
+            scope.expectations = denied.claims();
+        }
+        Some(scope)
     }
 
     /// The scenario file and all files that it references.
@@ -299,6 +312,7 @@ impl TargetArgs {
                 if imported.is_some() {
                     scenario = record::importing(&scenario, &cluster, &self.cluster)?;
                 }
+                self.deny.apply(&mut scenario.expect);
                 ChaosSource::Scenario(Box::new(scenario), Box::new(cluster))
             }
             (None, Some(cluster)) => {

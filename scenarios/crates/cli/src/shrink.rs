@@ -1,17 +1,20 @@
 //! `rehearsal shrink`: reduces a failing run to a minimal scenario.
 
+use std::ops::ControlFlow;
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
-use explore::shrink::{self, ShrinkProgress};
-use scenario::record;
+use explore::shrink::{self, Preserve, ShrinkProgress, ShrunkScenario};
+use scenario::{ScenarioError, record};
 use serde_json::json;
 
 use crate::diagnostics::exit_of;
 use crate::engine_args::EngineArgs;
 use crate::json::ObjectType;
 use crate::library;
+use crate::load::LoadedScenario;
 use crate::output::{Kind, OutputArgs, Outputs};
 use crate::progress;
 use crate::signals;
@@ -55,27 +58,12 @@ pub struct ShrinkArgs {
 }
 
 pub fn shrink(args: &ShrinkArgs) -> Exit {
-    signals::exit_on_stop_request();
     exit_of(args.run.load_on(&args.engine, args.file.as_deref()).and_then(|(loaded, seed)| {
         let kind = if args.rust { Kind::RustTest } else { Kind::Scenario };
         let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
         let save = outputs.optional(args.save.as_deref(), kind)?;
-        let progress = progress::start(None, "shrinking");
-        let mut on_progress = |now: ShrinkProgress| {
-            progress.set_message(format!("{} runs, {} steps left", now.runs, now.steps));
-        };
-        let scenario = &loaded.scenario;
         let files = args.run.target.files();
-        let shrunk = shrink::shrink_on(
-            &loaded.engine,
-            scenario,
-            &loaded.cluster,
-            files,
-            seed,
-            &mut on_progress,
-        );
-        progress.finish_and_clear();
-        let shrunk = shrunk?;
+        let (shrunk, interruption) = with_progress(&loaded, files, seed, Preserve::MainViolation)?;
         let text = record::saved_text(&shrunk.scenario);
         let text = if args.rust { record::rust_test(&loaded.scenario.name, &text) } else { text };
         if args.json {
@@ -105,6 +93,36 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
             // Shrinking can take a long time, so print the result if the file cannot be written.
             save.write(&text).inspect_err(|_| terminal::print_to_stderr(&text))?;
         }
-        Ok(Exit::Fail)
+        Ok(interruption.unwrap_or(Exit::Fail))
     }))
+}
+
+/// Shrinks a run, and shows the progress. After a signal, returns the best result so far together
+/// with the signal's exit code.
+pub fn with_progress(
+    loaded: &LoadedScenario,
+    files: &[PathBuf],
+    seed: u64,
+    preserve: Preserve,
+) -> Result<(ShrunkScenario, Option<Exit>), ScenarioError> {
+    let interruption = Arc::new(OnceLock::new());
+    let shared = interruption.clone();
+    signals::on_stop_request(move |exit| _ = shared.set(exit));
+    let progress = progress::start(None, "shrinking");
+    let mut on_progress = |now: ShrinkProgress| {
+        progress.set_message(format!("shrinking: {} runs, {} steps left", now.runs, now.steps));
+        if interruption.get().is_some() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    };
+    let LoadedScenario { engine, scenario, cluster, .. } = loaded;
+    let shrunk =
+        shrink::shrink_on(engine, scenario, cluster, files, seed, preserve, &mut on_progress);
+    progress.finish_and_clear();
+    if interruption.get().is_some() {
+        terminal::print_warning("shrinking was interrupted, so the result may not be minimal");
+    }
+    Ok((shrunk?, interruption.get().copied()))
 }

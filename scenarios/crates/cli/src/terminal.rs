@@ -24,6 +24,8 @@ pub enum Exit {
     Inconclusive = 2,
     Unusable = 3,
     NotDeterministic = 4,
+    /// A sweep found an unexplained invariant violation, and no other failure.
+    Unexplained = 5,
     /// The exit code of a Rust process that panicked.
     Panicked = 101,
     /// 128 + SIGINT, as shells report it.
@@ -51,6 +53,7 @@ Exit codes:
   2    INCONCLUSIVE: nothing failed, but something could not be evaluated
   3    invalid command line, scenario or cluster files
   4    two runs with the same seed differed
+  5    `sweep` only: no expectation failed, but an invariant did, for no known reason
   101  the simulator panicked
   130  stopped by SIGINT (Ctrl-C)
   141  the output pipe was closed

@@ -9,7 +9,7 @@ use cluster::Cluster;
 use cluster::shell::{self, quote};
 use explore::search::{self, SearchOptions};
 use render::search::{PointOutcome, Search};
-use render::sweep::{SweepSummary, SweptRun};
+use render::sweep::{SweepSummary, SweptFailure, SweptRun};
 use report::run::Verdict;
 use report::run_data;
 use scenario::application::{Application, ApplicationOverrides, IdLocation, RESTART_POLICIES};
@@ -550,9 +550,10 @@ fn write_files(
         html.write(render::html::page(run).expect("a search records its runs"))?;
     }
     let mut deciding = SweptRun { verdict: found.verdict, ..SweptRun::from(&*run) };
-    if deciding.failure.is_none() {
-        deciding.failure = Some(("search".to_owned(), found.headline.clone()));
-        "fault search".clone_into(&mut deciding.failure_key);
+    if found.verdict != run.verdict {
+        let key = "fault search".to_owned();
+        let failure = SweptFailure::new(found.verdict, "search", key, found.headline.clone());
+        deciding.failures = Vec::from_iter((found.verdict != Verdict::Pass).then_some(failure));
     }
     let mut summary = SweepSummary::default();
     summary.add(&deciding);
@@ -560,6 +561,7 @@ fn write_files(
         if matches!(point.outcome, PointOutcome::Passed | PointOutcome::PassedAfterCrash) {
             summary.add(&SweptRun {
                 verdict: Verdict::Pass,
+                failures: Vec::new(),
                 known: Vec::new(),
                 ..deciding.clone()
             });

@@ -43,7 +43,7 @@ impl RealRecording {
             plan.clients.iter().map(|client| format!("{}({})", client.work.keyword(), client.id));
         let duration = plan.duration.as_millis();
         let may_end_early = self.run.verdict == Verdict::Fail
-            || plan.expectations.recovery.as_ref().is_some_and(|recovery| recovery.ends_run);
+            || plan.expectations.recovery_goals().any(|recovery| recovery.ends_run);
         (&self.scenario, self.seed) == (&plan.scenario, plan.seed)
             && (self.run.end == duration || self.run.end < duration && may_end_early)
             && self

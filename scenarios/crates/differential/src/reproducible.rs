@@ -148,9 +148,10 @@ pub fn remove_unreproducible(
             plan.left_out.push(step.id.clone());
             // The nodes that the skipped step would have taken out permanently must now recover
             // too.
-            if let Some(recovery) = &mut plan.expectations.recovery
-                && matches!(step.action.kind, ActionKind::PowerLoss | ActionKind::Disk(_))
-            {
+            if !matches!(step.action.kind, ActionKind::PowerLoss | ActionKind::Disk(_)) {
+                continue;
+            }
+            for recovery in plan.expectations.recovery_goals_mut() {
                 let nodes = vec![recovery.nodes.clone(), step.action.targets.clone()];
                 recovery.nodes = Selector::Union(nodes);
             }
@@ -348,7 +349,7 @@ fn condition_problem(condition: &Condition, is_final: bool) -> Option<&'static s
         | Condition::TopicExists(_)
         | Condition::Done(_)
         | Condition::Migration(_) => None,
-        Condition::Not(inner) => condition_problem(inner, is_final),
+        Condition::Not(inner) | Condition::Believed(inner) => condition_problem(inner, is_final),
         Condition::All(parts) | Condition::Any(parts) => {
             parts.iter().find_map(|part| condition_problem(part, is_final))
         }

@@ -315,16 +315,9 @@ fn without_expectations(mut scenario: Scenario) -> Result<Scenario, ScenarioErro
     }
     let Expectations { allowed_losses, allows_metadata_loss, .. } =
         std::mem::take(&mut scenario.expect);
-    if allowed_losses.is_empty() && !allows_metadata_loss {
-        return Ok(scenario);
-    }
-    scenario.expect = Expectations {
-        are_given: true,
-        allowed_losses,
-        allows_metadata_loss,
-        ..Expectations::default()
-    };
-    // With an `[expect]` table, any unexpected outage fails the run, so allow all outages.
+    scenario.expect =
+        Expectations { allowed_losses, allows_metadata_loss, ..Expectations::default() };
+    // A student may leave the cluster broken at the end.
     let mut works = SortedSet::new();
     for client in &scenario.clients {
         works.insert(client.work.keyword());

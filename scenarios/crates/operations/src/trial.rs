@@ -281,7 +281,12 @@ impl<'a> Trials<'a> {
             .description(&format!("{}: {description}.", stage.title))
             .duration(duration)
             .steps(steps)
-            .expect(build::recovers(recovery_time, time_of(FINISHED)).nodes(nodes).ends_run(true));
+            .expect(
+                build::recovers(recovery_time, time_of(FINISHED))
+                    .nodes(nodes)
+                    .ends_run(true)
+                    .into_phase(Vec::new()),
+            );
         Some((scenario.try_into().expect("each step has exactly one trigger"), description))
     }
 
@@ -398,7 +403,7 @@ impl<'a> Trials<'a> {
 }
 
 /// Makes the scenario fail where the plan reports a violation: on a known issue or on data loss. If
-/// the operation does not finish, `recovers` is not evaluated.
+/// the operation does not finish, the recovery phase never starts.
 pub fn with_end_criteria(mut outcome: Outcome) -> Outcome {
     outcome.scenario.expect.known.clear();
     outcome.scenario.expect.denies_data_loss = true;

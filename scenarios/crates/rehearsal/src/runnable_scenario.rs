@@ -200,8 +200,9 @@ impl Scenario {
         self.seeds(seed..=seed)
     }
 
-    /// Replaces the timeline and expectations with random faults generated from each seed. All
-    /// invariants are checked, and the cluster must recover by the end of the run.
+    /// Replaces the timeline with random faults generated from each seed. All invariants are
+    /// checked, and so is every expectation that names no step. The other expectations are listed on
+    /// stderr. If there is such an expectation, one host or zone fails at a time.
     #[must_use]
     pub fn chaos(mut self) -> Self {
         self.is_chaos = true;
@@ -414,8 +415,14 @@ impl Scenario {
     fn plan(&self, cluster: &Cluster, seed: u64) -> Plan {
         let generated = self.is_chaos.then(|| {
             let base = (Box::new(self.scenario.clone()), Box::new(cluster.clone()));
-            let generated = ChaosSource::Scenario(base.0, base.1).generate(seed);
-            generated
+            let source = ChaosSource::Scenario(base.0, base.1);
+            if seeds_to_run(&self.seeds).is_ok_and(|mut seeds| seeds.next() == Some(seed))
+                && let Some(warning) = source.scope().ok().and_then(|scope| scope.warning())
+            {
+                eprintln!("warning: {warning}");
+            }
+            source
+                .generate(seed)
                 .unwrap_or_else(|error| {
                     panic!("seed {seed} generated an invalid scenario: {error}")
                 })

@@ -1,6 +1,5 @@
-//! Exposes the state of a running cluster to conditions, selectors and tests. The actual state is
-//! the state that ZooKeeper or the KRaft controllers have committed. A single node's view is that
-//! node's local, possibly stale, state.
+//! Exposes the state of a running cluster to conditions, selectors and tests: what ZooKeeper or the
+//! KRaft controllers have committed, and each node's local, possibly stale, state.
 
 use std::cmp::Reverse;
 
@@ -22,7 +21,9 @@ use scenario::selector::NodeState;
 use world::{NodeId, World};
 use zookeeper::client::SessionState;
 
+use crate::actual_state::ActualState;
 use crate::deploy::{Deployment, Node};
+use crate::impact::PartitionLog;
 use crate::scraper;
 
 /// All executions of each step, by step id.
@@ -47,6 +48,8 @@ pub struct ClusterView<'a> {
     pub deployment: &'a Deployment,
     /// The steps executed so far.
     pub firings: &'a StepFirings,
+    /// If set, the view omits whatever is outdated.
+    pub(crate) actual: Option<ActualState<'a>>,
 }
 
 /// Implements the invariants' queries about the simulated world.
@@ -91,6 +94,36 @@ impl WorldQuery for SimWorldQuery<'_> {
 }
 
 impl ClusterView<'_> {
+    /// The same view without outdated metadata and roles.
+    pub(crate) fn actual<'a>(&'a self, partitions: &'a PartitionLog) -> ClusterView<'a> {
+        ClusterView { actual: Some(ActualState::new(self.deployment, partitions)), ..*self }
+    }
+
+    /// Whether the view includes the metadata's entries for this broker.
+    fn shows(&self, broker: BrokerId) -> bool {
+        let Some(actual) = &self.actual else { return true };
+        self.kafka().node_of(broker).is_some_and(|node| !actual.is_absent(node))
+    }
+
+    /// Whether the view omits a role that a quorum member believes that it has.
+    fn omits_role(&self, node: NodeId, role: NodeState) -> bool {
+        let Some(actual) = &self.actual else { return false };
+        match role {
+            NodeState::Leading => actual.quorum_leader(node) != Some(node),
+            NodeState::Following => !actual.is_with_quorum(node),
+            NodeState::Serving => {
+                !self.deployment.brokers.contains(&node) && !actual.is_with_quorum(node)
+            }
+            _ => false,
+        }
+    }
+
+    fn isr_ids(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
+        let mut isr = self.kafka().isr(topic, partition);
+        isr.retain(|member| self.shows(*member));
+        isr
+    }
+
     fn state(&self) -> &History {
         &self.deployment.history
     }
@@ -238,7 +271,7 @@ impl ClusterQuery for ClusterView<'_> {
                 }
                 None => self.state().raft.voters().contains(&node),
             },
-            _ if !up => false,
+            _ if !up || self.omits_role(node, role) => false,
             NodeState::Unattached => raft == Some(RaftRole::Unattached),
             NodeState::Prospective => raft == Some(RaftRole::Prospective),
             NodeState::Candidate => raft == Some(RaftRole::Candidate),
@@ -396,7 +429,9 @@ impl ClusterQuery for ClusterView<'_> {
     }
 
     fn holds_lock(&self, client: &str) -> bool {
+        let actual = self.actual.as_ref().zip(self.node(client));
         self.zk_client(client).is_some_and(|client| client.holds_lock)
+            && !actual.is_some_and(|(actual, node)| actual.has_lost_session(node))
     }
 
     fn acked(&self, client: &str) -> u64 {
@@ -444,7 +479,8 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn partition_leader(&self, of: &TopicPartition) -> Option<String> {
-        self.broker_name(self.kafka().leader(&of.topic, of.partition)?)
+        let leader = self.kafka().leader(&of.topic, of.partition);
+        self.broker_name(leader.filter(|leader| self.shows(*leader))?)
     }
 
     fn partition_leader_seen_by(&self, of: &TopicPartition, broker: &str) -> Option<String> {
@@ -456,7 +492,7 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn isr(&self, of: &TopicPartition) -> Vec<String> {
-        self.broker_names(&self.kafka().isr(&of.topic, of.partition))
+        self.broker_names(&self.isr_ids(&of.topic, of.partition))
     }
 
     fn isr_seen_by(&self, of: &TopicPartition, broker: &str) -> Vec<String> {
@@ -485,7 +521,16 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn group_metric(&self, group: &str, metric: GroupMetric) -> Option<u64> {
-        self.kafka().group_metric(group, metric)
+        let value = self.kafka().group_metric(group, metric)?;
+        if metric != GroupMetric::Members || self.actual.is_none() {
+            return Some(value);
+        }
+        let members =
+            self.kafka().clients.iter().filter(|client| client.group.as_deref() == Some(group));
+        let (running, dead): (Vec<_>, Vec<_>) =
+            members.partition(|client| self.deployment.world.machine(client.node).is_some());
+        // An application or a guest may add members that are not clients of the scenario.
+        Some(if dead.is_empty() { value } else { value.min(running.len() as u64) })
     }
 
     fn controller(&self) -> Option<String> {
@@ -493,7 +538,7 @@ impl KafkaQuery for ClusterView<'_> {
             return active_controller(self.state(), &self.deployment.world)
                 .map(|node| self.name(node));
         }
-        self.broker_name(self.kafka().controller()?)
+        self.broker_name(self.kafka().controller().filter(|broker| self.shows(*broker))?)
     }
 
     fn controller_seen_by(&self, broker: &str) -> Option<String> {
@@ -536,7 +581,8 @@ impl KafkaQuery for ClusterView<'_> {
 
     fn is_registered(&self, broker: &str) -> bool {
         let broker = self.node(broker).and_then(|node| self.kafka().broker_on(node));
-        broker.is_some_and(|broker| self.kafka().is_id_registered(broker.id))
+        broker
+            .is_some_and(|broker| self.kafka().is_id_registered(broker.id) && self.shows(broker.id))
     }
 
     fn is_frozen(&self, broker: &str) -> bool {
@@ -576,7 +622,33 @@ impl KafkaQuery for ClusterView<'_> {
         let without_copy = self.kafka().losses_without_copy().filter(|(of, _)| *of == topic);
         let with_metadata = self.kafka().lost_with_metadata.get(topic).copied();
         let without_copy = without_copy.map(|(_, records)| records);
-        losses.map(|loss| loss.records).chain(without_copy).chain(with_metadata).sum()
+        let mut lost =
+            losses.map(|loss| loss.records).chain(without_copy).chain(with_metadata).sum();
+        for client in self.plan.clients.iter().filter(|client| client.work.topic() == Some(topic)) {
+            if let Some(client) = self.kafka_client(&client.id) {
+                lost += self.kafka().never_arrived(client, self.state().now);
+            }
+        }
+        lost
+    }
+
+    fn offline_partition_count(&self) -> u64 {
+        match &self.actual {
+            Some(actual) => actual.offline_partition_count(),
+            None => self.recorded_offline_partition_count(),
+        }
+    }
+
+    fn under_replicated_partition_count(&self) -> u64 {
+        let mut count = 0;
+        for (name, topic) in self.kafka().topics.iter().filter(|(_, topic)| topic.exists) {
+            for (number, replicas) in topic.assignment.iter() {
+                let adding =
+                    topic.reassignments.get(number).map_or(0, |change| change.adding.len());
+                count += u64::from(self.isr_ids(name, *number).len() + adding < replicas.len());
+            }
+        }
+        count
     }
 
     fn may_have_lost_records(&self, topic: &str) -> bool {

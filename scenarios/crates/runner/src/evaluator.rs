@@ -1,5 +1,5 @@
 //! Evaluates a run: invariants after every event, expectations after every state change, and at the
-//! end also outages, losses and the reasons why the run is inconclusive.
+//! end also losses and the reasons why the run is inconclusive.
 
 use cluster::Cluster;
 use guarantees::{KafkaModel, ServerProperties};
@@ -10,7 +10,7 @@ use invariants::{
 use machine::{Duration, Instant, SortedSet};
 use report::run::{
     AllowedLoss, AllowedMetadataLoss, ExemptPeriod, Expectation, InconclusiveKind,
-    InconclusiveReason, Outage, Violation,
+    InconclusiveReason,
 };
 use report::time::Micros;
 use scenario::action::Action;
@@ -21,17 +21,17 @@ use world::{NodeId, Panic};
 use crate::cluster_view::{ClusterView, SimWorldQuery};
 use crate::declared_topics::DeclaredTopics;
 use crate::deploy::{Deployment, Processes};
-use crate::expectations::{ExpectationResults, ExpectationTracker};
+use crate::expectation_inputs::ExpectationTracker;
 use crate::impact::PartitionLog;
-use crate::invariant_list::RECOVERY;
 use crate::memory::MemoryExceeded;
 use crate::metadata_loss::MetadataLoss;
-use crate::outages::{self, EvaluatedOutages};
 use crate::read_back::{self, ReadBack};
 use crate::recovery::RecoveryTracker;
 use crate::run_log::{Attribution, RunLog, panic_failure};
+use crate::schedule::Schedule;
+use crate::service_log::ServiceLog;
 use crate::step_executor::StepExecutor;
-use crate::verdict;
+use crate::{outages, verdict};
 
 /// The run is inconclusive if clients start more than this long after both their planned start and
 /// the first step.
@@ -43,10 +43,11 @@ pub(crate) struct Evaluator {
     known: KnownCauses,
     /// Whether an assertion in a node has failed, which aborts the run.
     is_cut_short: bool,
+    has_ended_on_recovery: bool,
     pub memory_exceeded: Option<MemoryExceeded>,
     /// Set if clients started too late to experience part of the scenario.
     late_start: Option<InconclusiveReason>,
-    expectations: ExpectationTracker,
+    pub expectations: ExpectationTracker,
     recovery: RecoveryTracker,
     declared_topics: DeclaredTopics,
     metadata_loss: MetadataLoss,
@@ -59,7 +60,6 @@ pub(crate) struct Evaluator {
 pub(crate) struct Evaluation {
     pub expectations: Vec<Expectation>,
     pub exemptions: Vec<ExemptPeriod>,
-    pub outages: Vec<Outage>,
     pub losses: Vec<AllowedLoss>,
     pub metadata_loss: Option<AllowedMetadataLoss>,
     /// The reasons why the run is inconclusive.
@@ -85,6 +85,7 @@ impl Evaluator {
                 cluster.zookeepers.iter().map(|server| server.release).collect(),
             ),
             is_cut_short: false,
+            has_ended_on_recovery: false,
             memory_exceeded: None,
             late_start: None,
             expectations: ExpectationTracker::new(plan),
@@ -104,7 +105,29 @@ impl Evaluator {
     /// Whether the rest of the scenario is skipped.
     #[inline]
     pub fn ends_early(&self) -> bool {
-        self.is_cut_short || self.recovery.ends_run()
+        self.is_cut_short || self.has_ended_on_recovery
+    }
+
+    /// Ends the run if the scenario ends on recovery, and no expectation needs more time.
+    pub fn end_on_recovery(
+        &mut self,
+        view: &ClusterView<'_>,
+        schedule: &Schedule,
+        service: &ServiceLog,
+    ) {
+        let has_recovered =
+            self.recovery.ends_run() || self.expectations.ends_run && !schedule.has_pending_steps();
+        if !has_recovered {
+            return;
+        }
+        // The invariant exempts outages that an expectation still has to measure.
+        let expect = &view.plan.expectations;
+        let has_limit = expect.outage_max.is_some()
+            || expect.outages.iter().any(|outage| outage.lasts.max.is_some());
+        let is_measuring = (has_limit || !expect.lists_outages)
+            && (service.has_late_commit(view.deployment.history.now)
+                || !outages::unavailable_now(view).is_empty());
+        self.has_ended_on_recovery = !is_measuring;
     }
 
     // -- during the run
@@ -184,7 +207,9 @@ impl Evaluator {
     /// Whether a time limit may have expired.
     #[inline(always)]
     pub fn is_due(&self, now: Instant) -> bool {
-        self.invariants.is_tick_due(now) || self.recovery.is_due(now)
+        self.invariants.is_tick_due(now)
+            || self.recovery.is_due(now)
+            || self.expectations.is_sample_due(now)
     }
 
     pub fn check_time_limits(
@@ -204,6 +229,9 @@ impl Evaluator {
         }
         self.add_failures(failures, now, false, deployment, log);
 
+        if self.expectations.is_sample_due(now) {
+            self.expectations.sample_health(now, &steps.view(plan, deployment));
+        }
         if self.recovery.is_due(now) {
             self.check_recovery(now, &steps.view(plan, deployment), log);
         }
@@ -222,9 +250,7 @@ impl Evaluator {
     }
 
     pub fn check_conditions(&mut self, now: Instant, view: &ClusterView<'_>, log: &mut RunLog) {
-        for failure in self.expectations.check_now(now, view) {
-            log.add_violation(failure, now, true);
-        }
+        self.expectations.check_conditions(now, view, &self.partitions, log);
     }
 
     pub fn process_started(&mut self, node: NodeId, plan: &Plan, deployment: &Deployment) {
@@ -289,8 +315,8 @@ impl Evaluator {
         let end = deployment.world.now();
         let losses = self.finish_invariants(end, plan, deployment, log);
         let view = steps.view(plan, deployment);
-        let mut expectations = self.finish_expectations(end, &view, is_complete, log);
-        let outages = finish_outages(&view, &mut expectations, log);
+        let expectations = self.finish_expectations(end, &view, is_complete, log);
+        let undecided_recovery = self.recovery.why_undecided(&view);
         let metadata_loss = self.finish_metadata_loss(deployment, log);
 
         let mut inconclusive = std::mem::take(&mut self.declared_topics).finish(plan, deployment);
@@ -300,7 +326,7 @@ impl Evaluator {
                 plan,
                 deployment,
                 steps,
-                self.recovery.ends_run(),
+                self.has_ended_on_recovery,
             ));
             for client in &plan.clients {
                 if let Some(start) = client.start.filter(|start| *start >= end) {
@@ -313,8 +339,9 @@ impl Evaluator {
         inconclusive.extend(self.late_start.take());
         inconclusive.dedup();
         inconclusive.extend(self.finish_guests(plan, deployment));
+        inconclusive.extend(undecided_recovery);
         let exemptions = self.recovery.exemptions();
-        Evaluation { expectations, exemptions, outages, losses, metadata_loss, inconclusive }
+        Evaluation { expectations, exemptions, losses, metadata_loss, inconclusive }
     }
 
     fn finish_invariants(
@@ -338,23 +365,15 @@ impl Evaluator {
         log: &mut RunLog,
     ) -> Vec<Expectation> {
         if is_complete {
-            self.check_conditions(end, view, log);
             self.check_recovery(end, view, log);
         }
         let (admin_steps, failed_steps) = verdict::evaluate_admin_steps(view);
-        let ExpectationResults { mut expectations, failed } =
-            self.expectations.evaluate(view, is_complete);
-        expectations.extend(admin_steps);
-        for failure in failed_steps.into_iter().chain(failed) {
+        for failure in failed_steps {
             log.add_violation(failure, end, false);
         }
-        if let Some(mut recovery) = self.recovery.expectation(view) {
-            let has = |list: &[Violation]| {
-                list.iter().any(|violation| violation.invariant == RECOVERY.name)
-            };
-            recovery.is_accepted = has(&log.accepted) && !has(&log.violations);
-            expectations.push(recovery);
-        }
+        let mut expectations =
+            self.expectations.finish_conditions(view, &self.partitions, is_complete, log);
+        expectations.extend(admin_steps);
         expectations
     }
 
@@ -395,8 +414,9 @@ impl Evaluator {
         log: &mut RunLog,
         inconclusive: &mut Vec<InconclusiveReason>,
     ) -> Vec<ExemptPeriod> {
-        // After a violation, a read-back would only show its consequences.
-        if deployment.brokers.is_empty() || !log.violations.is_empty() || self.is_cut_short {
+        // After a violated invariant, a read-back would only show its consequences.
+        let has_violation = log.violations.iter().any(|violation| !violation.is_expectation());
+        if deployment.brokers.is_empty() || has_violation || self.is_cut_short {
             return Vec::new();
         }
         let end = deployment.world.now();
@@ -448,21 +468,6 @@ fn unfinished_steps(
         }
     }
     inconclusive
-}
-
-fn finish_outages(
-    view: &ClusterView<'_>,
-    expectations: &mut Vec<Expectation>,
-    log: &mut RunLog,
-) -> Vec<Outage> {
-    let EvaluatedOutages { outages, timeline, expectations: results, never_worked, unexpected } =
-        outages::evaluate(view);
-    expectations.extend(results);
-    timeline.into_iter().for_each(|entry| log.add_to_timeline(entry));
-    for (at, failure) in never_worked.into_iter().chain(unexpected) {
-        log.add_violation(failure, at, false);
-    }
-    outages
 }
 
 /// Returns the initial server properties, and every variant that the steps could produce.

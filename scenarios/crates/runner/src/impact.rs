@@ -5,11 +5,11 @@ use broker::topic_names;
 use history::kafka::{ObservedPartition, ReplicaRole};
 use history::waits::OUTAGE_MIN;
 use history::{History, KafkaState, WorldQuery};
-use invariants::{InvariantFailure, InvariantSet};
+use invariants::InvariantSet;
 use kafka_wire::id::TopicPartition;
-use locales::{Message, message};
+
 use machine::{Instant, SortedMap, SortedSet};
-use report::failure_id::FailureReason;
+
 use report::impact::{
     Impact, NO_COPY_LEFT, PartitionOutage, PartitionState, RecordLoss, UNEXPLAINED_LOSS,
 };
@@ -20,7 +20,6 @@ use scenario::expect::LossCause;
 use scenario::plan::Plan;
 
 use crate::change_times::TimelineCursor;
-use crate::invariant_list::DATA_LOSS;
 
 /// Samples partition availability at each invariant tick.
 #[derive(Debug, Default)]
@@ -53,16 +52,7 @@ impl PartitionLog {
             let isr = partition.isr.iter();
             let running = isr.filter(|member| world.is_up(kafka.broker(**member).node)).count();
             self.note_in_sync_replicas(partition, running, kafka);
-            // A leader serves clients even if it has not learnt of the latest metadata.
-            let has_leader =
-                kafka.brokers.iter().zip(&partition.replicas).any(|(broker, replica)| {
-                    replica.exists
-                        && replica.role == ReplicaRole::Leading
-                        && world.is_up(broker.node)
-                });
-            let confirmed = partition.confirmed_leader.map(|leader| kafka.broker(leader).node);
-            let has_leader = has_leader || confirmed.is_some_and(|leader| world.is_up(leader));
-            let state = if !has_leader {
+            let state = if !has_running_leader(partition, kafka, world) {
                 PartitionState::Offline
             } else if partition.isr.len() < kafka.effective_min_isr(partition) {
                 PartitionState::UnderMinIsr
@@ -81,6 +71,30 @@ impl PartitionLog {
                 self.ended.extend(outage(index, period, Some(to), history));
             }
         }
+    }
+
+    /// The number of partitions without a running leader. The moment that a healthy broker needs to
+    /// take over a partition does not count.
+    pub fn offline_count(&self, history: &History, world: &dyn WorldQuery) -> u64 {
+        let kafka = &history.kafka;
+        let mut count = 0;
+        for (index, partition) in kafka.partitions.iter().enumerate() {
+            let Some(state) = &partition.state else { continue };
+            if has_running_leader(partition, kafka, world)
+                || !kafka.topic_exists(&partition.name.topic)
+                || kafka.topics_to_be_deleted.contains(&partition.name.topic)
+            {
+                continue;
+            }
+            let successor = kafka.broker_by_id(state.leader).map(|key| kafka.broker(key));
+            let is_handover = successor.is_some_and(|one| one.is_serving && world.is_up(one.node));
+            let is_overdue = self.open.get(&index).is_some_and(|(state, since)| {
+                *state == PartitionState::Offline
+                    && *since + OUTAGE_MIN.divided_by(2) <= history.now
+            });
+            count += u64::from(!is_handover || is_overdue);
+        }
+        count
     }
 
     fn note_in_sync_replicas(
@@ -109,6 +123,19 @@ impl PartitionLog {
         impact.margin.in_sync_replicas = spare.and_then(|spare| spare.try_into().ok());
         impact.partitions = all;
     }
+}
+
+/// A leader serves clients even if it has not learnt of the latest metadata.
+fn has_running_leader(
+    partition: &ObservedPartition,
+    kafka: &KafkaState,
+    world: &dyn WorldQuery,
+) -> bool {
+    let confirmed = partition.confirmed_leader.map(|leader| kafka.broker(leader).node);
+    confirmed.is_some_and(|leader| world.is_up(leader))
+        || kafka.brokers.iter().zip(&partition.replicas).any(|(broker, replica)| {
+            replica.exists && replica.role == ReplicaRole::Leading && world.is_up(broker.node)
+        })
 }
 
 /// Returns `None` if the period is still too short to count as an outage.
@@ -161,15 +188,17 @@ pub(crate) fn of(
                 && kafka.may_have_lost_records(partition)
         });
     impact.may_have_lost = unverified.map(|partition| partition.name.to_string()).collect();
-    for client in clients.iter().filter(|client| client.never_arrived > 0) {
+    let clients = clients.iter().filter(|client| !plan.expectations.is_probe(&client.id));
+    let readers = readers.iter().filter(|reader| !plan.expectations.is_probe(&reader.name));
+    for client in clients.clone().filter(|client| client.never_arrived > 0) {
         let topic = client.topic.clone().unwrap_or_default();
         *impact.never_stored.entry(topic).or_default() += client.never_arrived;
     }
-    let producers = clients.iter().filter(|client| client.offered > 0);
+    let producers = clients.filter(|client| client.offered > 0);
     let reprocessed = kafka.clients.iter().map(|client| kafka.reprocessed_records(client.node));
     impact.duplicated = producers.map(|client| client.duplicated).chain(reprocessed).sum();
-    impact.skipped = readers.iter().map(|reader| reader.skipped).sum();
-    impact.redelivered = readers.iter().map(|reader| reader.redelivered).sum();
+    impact.skipped = readers.clone().map(|reader| reader.skipped).sum();
+    impact.redelivered = readers.map(|reader| reader.redelivered).sum();
     partitions.finish(history, &mut impact);
     impact.lowest_redundancy.clone_from(&kafka.lowest_redundancy);
     impact.isr_shrinks = kafka.partitions.iter().map(|partition| partition.isr_shrinks).sum();
@@ -198,28 +227,4 @@ fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
         )
     };
     counts.into_iter().map(loss).collect()
-}
-
-/// The violations of `no-data-loss`.
-pub(crate) fn data_loss_failures(impact: &Impact) -> Vec<InvariantFailure> {
-    let mut failures = Vec::new();
-    for RecordLoss { topic, cause, records, .. } in impact.data_losses() {
-        let message = message!(
-            "topic-lost-records",
-            "{topic} lost acknowledged records ({records} in total; cause: {cause})"
-        );
-        failures.push(InvariantFailure::new(&DATA_LOSS, FailureReason::named(cause), message));
-    }
-    if let Some(message) = impact.lost_old_data_text() {
-        failures.push(InvariantFailure::new(
-            &DATA_LOSS,
-            FailureReason::named("old-data"),
-            Message::Verbatim(message),
-        ));
-    }
-    if impact.lost_metadata {
-        let message = message!("metadata-lost", "committed metadata was lost");
-        failures.push(InvariantFailure::new(&DATA_LOSS, FailureReason::named("metadata"), message));
-    }
-    failures
 }

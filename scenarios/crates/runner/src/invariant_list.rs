@@ -10,8 +10,9 @@ pub use scenario::known_issue::KnownIssue;
 pub const EXPECT: InvariantDescription = InvariantDescription {
     name: "expect",
     rule: "The scenario's expectations are met.",
-    explanation: "Covers the `eventually`, `always`, `never` and `finally` conditions in the \
-         `[expect]` table, and the exit code and output that a step expects from an admin tool.",
+    explanation: "Covers `eventually`, `always`, `never`, `finally`, `recovers` and \
+         `no-duplicates` in the `[expect]` table, and the exit code and output that a step \
+         expects from an admin tool. No exemption or known issue applies.",
     exemptions: &[],
     exempt_during: &[],
 };
@@ -20,21 +21,24 @@ pub const EXPECT: InvariantDescription = InvariantDescription {
 pub const OUTAGE: InvariantDescription = InvariantDescription {
     name: "outage",
     rule: "Client outages match those that the scenario expects.",
-    explanation: "In a scenario with an `[expect]` table, every outage must be listed in \
-         `outage`, and every listed outage must occur. `rehearsal accept` generates these \
-         entries. A client that never succeeds fails any scenario.",
+    explanation: "No outage may exceed `max-outage`. If the scenario has an `outage` list, every \
+         outage must match an entry, and every required outage must occur. `rehearsal accept` \
+         generates these entries. Without either key, only an outage that lasts until the end \
+         fails the run.",
     exemptions: &[],
     exempt_during: &[],
 };
 
-/// Verifies `recovers` in `[expect]`.
+/// Applies during the `recovery-phase` in `[expect]`.
 pub const RECOVERY: InvariantDescription = InvariantDescription {
     name: "recovery",
     rule: "The cluster and its clients recover after the last fault.",
     explanation: "The cluster has recovered when the quorum has a leader, all brokers are \
          registered and serving, every partition has a leader and a full ISR, and no client has \
          an outage. The report lists anything that cannot recover by design, such as a partition \
-         whose last in-sync replica is permanently lost.",
+         whose last in-sync replica is permanently lost. The invariant applies during the \
+         `recovery-phase`, which every run with random faults has. The `recovers` expectation has \
+         the same goal, and no exemptions.",
     exemptions: &[],
     exempt_during: &[],
 };

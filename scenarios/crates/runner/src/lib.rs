@@ -1,6 +1,7 @@
 //! Executes a plan: [`deploy`] builds the simulated world, and [`run`] advances it, injects faults
 //! and evaluates invariants and expectations.
 
+mod actual_state;
 mod application_run;
 mod change_times;
 pub mod cluster_description;
@@ -10,7 +11,7 @@ mod declared_topics;
 pub mod deploy;
 mod engine;
 mod evaluator;
-mod expectations;
+mod expectation_inputs;
 pub mod external;
 mod fault_injection;
 mod goal_state;
@@ -27,6 +28,7 @@ pub mod real_run;
 mod recorder;
 mod recording_builder;
 mod recovery;
+mod recovery_exemption;
 mod requests;
 mod restart_manager;
 mod roller;

@@ -6,6 +6,8 @@ use std::io::{self, Write};
 
 use broker::topic_names;
 use cluster::Cluster;
+use expectations::outages::expected_windows;
+use expectations::windows::FiringTimes;
 use history::{History, NodeEvent, RealEvent};
 use locales::Message;
 use logging::{Level, Logger, Record};
@@ -21,7 +23,6 @@ use world::{Fault, NodeId, Trace, World};
 use crate::application_run::ApplicationOptions;
 use crate::cluster_view::ClusterView;
 use crate::deploy::{Deployment, Node};
-use crate::outages;
 use crate::recording_builder::RecordingBuilder;
 use crate::requests::{RequestFilter, RequestRecorder};
 use crate::run_log::RunLog;
@@ -371,10 +372,11 @@ impl<'w> Recorder<'w> {
         &mut self,
         end: Instant,
         view: &ClusterView<'_>,
+        firings: &FiringTimes,
         timeline: &Timeline,
     ) -> Option<Box<Recording>> {
         let recording = self.recording.take()?;
-        let expected = outages::expected_outages(view.plan, view.firings, end);
+        let expected = expected_windows(view.plan, firings, end);
         let mut recording = recording.finish(end, &view.deployment.history, expected, timeline);
         recording.traffic = self.traffic.take().map(|traffic| traffic.finish(end, view.deployment));
         Some(Box::new(recording))

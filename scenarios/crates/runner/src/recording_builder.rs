@@ -3,6 +3,7 @@
 
 use broker::event::BrokerEvent;
 use cluster::Cluster;
+use expectations::outages::ExpectedOutageWindow;
 use history::kafka::{PartitionKey, ReplicaKey, ReplicaRole, StateChange};
 use history::{History, MetadataOwner, NodeEvent, ObservedServerState, ObservedZkServer};
 use kafka_client::GroupProtocol;
@@ -24,7 +25,6 @@ use zookeeper::event::ClientCnxnEvent;
 
 use crate::cluster_view::{SimWorldQuery, active_controller};
 use crate::deploy::{Deployment, Node};
-use crate::outages::ExpectedOutageWindow;
 
 /// The number of regular log samples per run, excluding those taken at elections and truncations.
 const SAMPLES: u64 = 400;

@@ -1,35 +1,32 @@
-//! Evaluates `recovers`: whether the cluster reaches the [goal state](crate::goal_state) within the
-//! window and stays there.
+//! The `recovery` invariant: in the recovery phase, the cluster reaches as much of the
+//! [goal state](crate::goal_state) as Kafka's design allows, and stays there.
 //!
 //! The goal state is stable once it has held for [`STABLE_TIME`] and the cluster has had time to
 //! detect every ongoing fault. It is then monitored until the window closes or the next step is
 //! executed.
 
+use expectations::recovery::STABLE_TIME;
 use invariants::{InvariantFailure, KnownCauses, Subject};
-use locales::{Message, message};
+use locales::message;
 use machine::{Duration, Instant, SortedMap};
 use report::failure_id::FailureReason;
-use report::run::{ExemptPeriod, Expectation, ExpectationKind, ExpectationStatus};
-use report::style::first_names;
+use report::run::{ExemptPeriod, InconclusiveKind, InconclusiveReason};
 use report::time::duration;
 use scenario::plan::Plan;
 
 use crate::cluster_view::ClusterView;
 use crate::deploy::Deployment;
-use crate::goal_state::{GoalState, Shortfall};
+use crate::goal_state::{CHECK_INTERVAL, Shortfall, describe};
 use crate::invariant_list::RECOVERY;
+use crate::recovery_exemption::OwedRecovery;
 use crate::run_log::Attribution;
 
-const STABLE_TIME: Duration = Duration::from_secs(2);
 /// How long a recovered cluster may leave the goal state, for example during a leader rebalance.
 const RELAPSE_TIME_MAX: Duration = Duration::from_secs(10);
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// The maximum number of unmet conditions in a message.
-const SHORTFALLS_MAX: usize = 4;
 
 #[derive(Debug)]
 pub(crate) struct RecoveryTracker {
-    /// [`Instant::NEVER`] if the scenario has no `recovers`, or once it has been violated.
+    /// [`Instant::NEVER`] if the scenario has no recovery phase, or once it has been violated.
     next_check_at: Instant,
     /// `None` until the window starts. A repeated step restarts the window.
     attempt: Option<Attempt>,
@@ -43,7 +40,7 @@ pub(crate) struct RecoveryTracker {
 struct Attempt {
     from: Instant,
     checked_at: Instant,
-    goal: GoalState,
+    goal: OwedRecovery,
     /// When the goal state was reached, if it currently holds.
     reached_at: Option<Instant>,
     /// The start and the last observation of the latest stable period.
@@ -54,7 +51,7 @@ struct Attempt {
 
 impl RecoveryTracker {
     pub fn new(plan: &Plan) -> Self {
-        let is_expected = plan.expectations.recovery.is_some();
+        let is_expected = plan.expectations.recovery_phase.is_some();
         let next_check_at = if is_expected { Instant::ZERO } else { Instant::NEVER };
         let last_start = plan.clients.iter().filter_map(|client| client.start).max();
         let last_start = last_start.unwrap_or_default();
@@ -82,9 +79,10 @@ impl RecoveryTracker {
         known: &KnownCauses,
     ) -> Vec<(Option<Attribution>, InvariantFailure)> {
         let is_open = self.next_check_at != Instant::NEVER;
-        let Some(recovery) = view.plan.expectations.recovery.as_ref().filter(|_| is_open) else {
+        let Some(phase) = view.plan.expectations.recovery_phase.as_ref().filter(|_| is_open) else {
             return Vec::new();
         };
+        let recovery = &phase.goal;
         self.next_check_at = now + CHECK_INTERVAL;
         let time = |moment| view.plan.time_of(moment, |step| view.last_fired_at(step));
         let Some(from) = time(&recovery.within.from).filter(|from| *from <= now) else {
@@ -96,7 +94,7 @@ impl RecoveryTracker {
         if attempt.is_decided {
             return Vec::new();
         }
-        let goal = GoalState::compare(view, recovery.nodes.resolve(view), from, known);
+        let goal = OwedRecovery::compare(view, recovery.nodes.resolve(view), from, known);
         attempt.observe(goal, to, view);
         self.ends_run = recovery.ends_run
             && attempt.stable.is_some_and(|(_, seen_at)| seen_at == now)
@@ -113,27 +111,15 @@ impl RecoveryTracker {
         violations
     }
 
-    /// Returns the result at the end of the run, or `None` if the scenario has no `recovers`.
-    pub fn expectation(&self, view: &ClusterView<'_>) -> Option<Expectation> {
-        let window = &view.plan.expectations.recovery.as_ref()?.within.value;
-        let (status, explanation) = match &self.attempt {
-            Some(attempt) => attempt.result(),
-            None => {
-                let mut rolls = view.deployment.unfinished_rolls.iter();
-                let why = rolls.next().map(|(id, status)| format!(", because `{id}` {status}"));
-                let why = why.unwrap_or_default();
-                (ExpectationStatus::NotEvaluated, format!("the window never started{why}"))
-            }
+    /// Returns why a run with a recovery phase has no evidence for or against the invariant.
+    pub fn why_undecided(&self, view: &ClusterView<'_>) -> Option<InconclusiveReason> {
+        let window = &view.plan.expectations.recovery_phase.as_ref()?.goal.within.value;
+        let why = match (&self.attempt, view.deployment.unfinished_rolls.iter().next()) {
+            (Some(attempt), _) => attempt.why_undecided()?,
+            (None, Some((id, status))) => format!("it never started, because `{id}` {status}"),
+            (None, None) => "it never started".to_owned(),
         };
-        let text = format!("recovers within {window}");
-        let mut expectation =
-            Expectation::new(ExpectationKind::Recovery, text, status, explanation);
-        if let Some(Attempt { from, stable: Some((since, _)), is_violated: false, .. }) =
-            self.attempt
-        {
-            expectation.after = Some(duration(since.duration_since(from).as_micros()));
-        }
-        Some(expectation)
+        Some(InconclusiveKind::RecoveryNotEvaluated.with(format!("recovery phase {window}: {why}")))
     }
 
     /// Returns the recovery requirements that were waived.
@@ -153,7 +139,7 @@ impl RecoveryTracker {
 
 impl Attempt {
     /// Updates the attempt with a new observation. `to` is the end of the window.
-    fn observe(&mut self, goal: GoalState, to: Instant, view: &ClusterView<'_>) {
+    fn observe(&mut self, goal: OwedRecovery, to: Instant, view: &ClusterView<'_>) {
         let now = view.deployment.history.now;
         let has_step_after = |at: Instant| {
             let steps = view.plan.steps.iter().filter(|step| !step.is_best_effort);
@@ -184,19 +170,11 @@ impl Attempt {
         }
     }
 
-    fn result(&self) -> (ExpectationStatus, String) {
-        let GoalState { shortfalls, no_quorum, undetected_fault, .. } = &self.goal;
+    fn why_undecided(&self) -> Option<String> {
+        let OwedRecovery { shortfalls, no_quorum, undetected_fault, .. } = &self.goal;
         let at = self.checked_at;
-        if self.is_violated {
-            return (ExpectationStatus::Violated, format!("at {at}, {}", describe(shortfalls)));
-        }
-        if let Some((since, _)) = self.stable {
-            let exempt: Vec<_> = self.goal.exempt.iter().map(|(_, subject)| subject).collect();
-            let mut text = format!("recovered at {since}");
-            if !exempt.is_empty() {
-                text += &format!(", except {}", first_names(&exempt, 3));
-            }
-            return (ExpectationStatus::Held, text);
+        if self.is_violated || self.stable.is_some() {
+            return None;
         }
         let why = if let Some(why) = no_quorum {
             format!("the specified nodes cannot recover: {why}")
@@ -209,18 +187,8 @@ impl Attempt {
         } else {
             format!("the run ended at {at}, before the cluster had been stable for {STABLE_TIME}")
         };
-        (ExpectationStatus::NotEvaluated, why)
+        Some(why)
     }
-}
-
-fn describe<'a>(shortfalls: impl IntoIterator<Item = &'a Shortfall>) -> Message {
-    let mut texts: Vec<_> =
-        shortfalls.into_iter().map(|shortfall| shortfall.text.clone()).collect();
-    if texts.len() > SHORTFALLS_MAX {
-        let more = texts.split_off(SHORTFALLS_MAX).len();
-        texts.push(message!("and-more", "and {more} more"));
-    }
-    Message::join(texts, "; ")
 }
 
 fn violations(

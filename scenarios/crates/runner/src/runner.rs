@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use application::{Bridge, Observation};
 use cluster::Cluster;
+use expectations::conditions::ConditionTracker;
 use history::{NodeEvent, RealEvent};
 use invariants::InvariantFailure;
 use kafka_proxy::RequestFault;
@@ -32,7 +33,6 @@ use crate::application_run::{self, ApplicationOptions, ApplicationRun, TimelineP
 use crate::cluster_view::{ClusterView, SimWorldQuery, StepFiring};
 use crate::deploy::{self, Deployment, Node, Processes};
 use crate::evaluator::{Evaluation, Evaluator};
-use crate::expectations::ExpectationTracker;
 use crate::memory::MemoryWatch;
 use crate::recorder::{Recorder, RunObserver};
 use crate::restart_manager::{self, RestartManager};
@@ -45,7 +45,7 @@ use crate::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use crate::step_executor::{self, PreparedStep, StepExecutor};
 use crate::timeline_entries;
 use crate::traffic::TrafficWindow;
-use crate::{impact, summary};
+use crate::{impact, outages, summary};
 
 /// Runs a plan on a cluster until it ends or there are too many violations. Consumes the callbacks
 /// and writers in `observer`.
@@ -120,8 +120,8 @@ pub fn scrape_beyond_end(
     while runner.step_regardless(until) == StepOutcome::Progressed {}
     runner.deployment.history.now = runner.now();
     let (metrics, _) = runner.recorder.finish_monitoring(&runner.deployment);
-    let view = runner.steps.view(&runner.plan, &runner.deployment);
-    (metrics.expect("the run was scraped"), crate::outages::evaluate(&view).outages)
+    let (outages, _) = outages::observed(&runner.plan, &runner.deployment);
+    (metrics.expect("the run was scraped"), outages)
 }
 
 pub(crate) fn run_to_end<'w>(
@@ -217,7 +217,7 @@ impl<'w> Runner<'w> {
             }
         }
         schedule.add_steps(&plan);
-        for at in ExpectationTracker::evaluation_times(&plan, |_| None) {
+        for at in ConditionTracker::evaluation_times(&plan, |_| None) {
             schedule.add(at, ScheduledAction::Evaluate);
         }
         let stops_at_memory_limit = observer.stops_at_memory_limit;
@@ -462,6 +462,7 @@ impl<'w> Runner<'w> {
         let Self { plan, deployment, steps, evaluator, log, .. } = self;
         let is_tick = evaluator.invariants.is_tick_due(now);
         evaluator.check_time_limits(now, plan, deployment, steps, log);
+        evaluator.end_on_recovery(&steps.view(plan, deployment), &self.schedule, &self.service);
         if is_tick {
             for (node, address, reason) in deployment.world.take_connect_failures() {
                 // A guest's lines in the timeline are its own log.
@@ -656,6 +657,10 @@ impl<'w> Runner<'w> {
     fn run_step(&mut self, index: usize, now: Instant) {
         let plan = self.plan.clone();
         let step = &plan.steps[index];
+        let Evaluator { expectations, partitions, .. } = &mut self.evaluator;
+        self.steps.preview(step, &plan, &self.deployment, |view| {
+            expectations.before_step(step, view, partitions);
+        });
         let is_left_out = plan.left_out.contains(&step.id);
         let firing = if is_left_out {
             step_executor::resolve(&step.action, now, &self.view())
@@ -713,6 +718,8 @@ impl<'w> Runner<'w> {
         if undo.is_none() {
             self.evaluator.step_executed(&step.action);
         }
+        let is_fault = undo.is_none() && step.action.kind.is_disturbance();
+        self.evaluator.expectations.action_executed(now, is_fault);
         self.inject(&faults);
         let nodes: Vec<_> = firing.targets.iter().chain(&firing.peers).cloned().collect();
         self.recorder.on_step(now, &id, &text, &undo.unwrap_or(&step.action).kind, &nodes);
@@ -815,16 +822,26 @@ impl<'w> Runner<'w> {
         self.deployment.history.now = end;
         let is_complete = self.is_complete();
         let (metrics, requests) = self.recorder.finish_monitoring(&self.deployment);
-        let Self { plan, deployment, steps, evaluator, log, .. } = &mut self;
+        let Self { plan, deployment, steps, evaluator, log, service, .. } = &mut self;
         let violations_before_end = log.violations.len();
-        let Evaluation {
-            mut expectations,
-            exemptions,
-            outages,
-            losses,
-            metadata_loss,
-            mut inconclusive,
-        } = evaluator.finish(plan, deployment, steps, log, is_complete);
+        let Evaluation { mut expectations, exemptions, losses, metadata_loss, mut inconclusive } =
+            evaluator.finish(plan, deployment, steps, log, is_complete);
+        let clients = summary::clients(plan, deployment);
+        let readers = summary::readers(&deployment.history.kafka);
+        let (outages, entries) = outages::observed(plan, deployment);
+        entries.into_iter().for_each(|entry| log.add_to_timeline(entry));
+        let partitions = std::mem::take(&mut evaluator.partitions);
+        let mut impact =
+            impact::of(plan, &deployment.history, outages, partitions, &clients, &readers);
+        std::mem::take(service).finish(deployment, &mut impact);
+        let view = steps.view(plan, deployment);
+        expectations.extend(evaluator.expectations.finish_impact(
+            &view,
+            &mut impact,
+            &clients,
+            is_complete,
+            log,
+        ));
         if let Some(exceeded) = evaluator.memory_exceeded {
             inconclusive.insert(0, InconclusiveKind::MemoryLimit.with(exceeded.to_string()));
             // The run stopped at an arbitrary time, so an outage or a wait that is still open then
@@ -837,20 +854,7 @@ impl<'w> Runner<'w> {
             inconclusive.push(InconclusiveKind::TraceNotWritten.with(message));
         }
         let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
-        let clients = summary::clients(&self.plan, &self.deployment);
-        let readers = summary::readers(&self.deployment.history.kafka);
-        let partitions = std::mem::take(&mut self.evaluator.partitions);
-        let history = &self.deployment.history;
-        let mut impact = impact::of(&self.plan, history, outages, partitions, &clients, &readers);
-        std::mem::take(&mut self.service).finish(&self.deployment, &mut impact);
-        if self.plan.expectations.denies_data_loss && self.evaluator.memory_exceeded.is_none() {
-            for failure in impact::data_loss_failures(&impact) {
-                self.log.add_violation(failure, end, false);
-            }
-            let unknown = impact.unknown_loss_text();
-            inconclusive
-                .extend(unknown.map(|text| InconclusiveKind::ExpectationNotEvaluated.with(text)));
-        }
+
         let final_state = summary::final_state(&self.plan, &self.deployment);
         let statistics = summary::statistics(end, self.deployment.world.step_count());
         let unread = match read_back {
@@ -870,7 +874,12 @@ impl<'w> Runner<'w> {
             )
         });
         let view = self.steps.view(&self.plan, &self.deployment);
-        let recording = self.recorder.finish_recording(end, &view, &self.log.timeline);
+        let recording = self.recorder.finish_recording(
+            end,
+            &view,
+            &self.evaluator.expectations.firings,
+            &self.log.timeline,
+        );
         self.recorder.log_entries(&mut self.log);
         let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed);
         run.description.clone_from(&self.plan.description);

@@ -1,6 +1,7 @@
 //! Translates the steps of a plan into faults, and schedules what follows a step: its undo,
 //! dependent steps and the evaluation of expectations.
 
+use expectations::conditions::ConditionTracker;
 use kafka_proxy::RuleFired;
 use locales::Message;
 use machine::{Duration, Instant, SortedMap};
@@ -11,7 +12,6 @@ use world::{Fault, NodeId};
 
 use crate::cluster_view::{ClusterView, StepFiring, StepFirings};
 use crate::deploy::Deployment;
-use crate::expectations::ExpectationTracker;
 use crate::fault_injection::{self, Isolations};
 use crate::overlapping_faults::OverlappingFaults;
 use crate::restart_manager::RestartManager;
@@ -41,7 +41,21 @@ pub(crate) struct PreparedStep {
 impl StepExecutor {
     /// Returns a view of the cluster that includes the steps executed so far.
     pub fn view<'a>(&'a self, plan: &'a Plan, deployment: &'a Deployment) -> ClusterView<'a> {
-        ClusterView { plan, deployment, firings: &self.firings }
+        ClusterView { plan, deployment, firings: &self.firings, actual: None }
+    }
+
+    /// Calls `inspect` with a view in which a step has fired, but has had no effect yet.
+    pub fn preview(
+        &mut self,
+        step: &Step,
+        plan: &Plan,
+        deployment: &Deployment,
+        inspect: impl FnOnce(&ClusterView<'_>),
+    ) {
+        let firing = resolve(&step.action, deployment.world.now(), &self.view(plan, deployment));
+        self.firings.entry(step.id.clone()).or_default().push(firing);
+        inspect(&self.view(plan, deployment));
+        self.firings.entry(step.id.clone()).or_default().pop();
     }
 
     /// Schedules the step that was waiting for a request from this client.
@@ -167,7 +181,7 @@ impl StepExecutor {
             }
         }
         let fired = |id: &str| (id == step.id).then_some(now);
-        for at in ExpectationTracker::evaluation_times(plan, fired) {
+        for at in ConditionTracker::evaluation_times(plan, fired) {
             schedule.add(at.max(now), ScheduledAction::Evaluate);
         }
     }

@@ -356,6 +356,11 @@ impl ActionKind {
         matches!(self, Self::Start | Self::Restart)
     }
 
+    /// Whether the action is a fault or an operation, as opposed to a repair or a marker.
+    pub fn is_disturbance(&self) -> bool {
+        !self.is_repair() && *self != Self::Nothing
+    }
+
     /// Whether the action ends a fault.
     pub fn is_repair(&self) -> bool {
         matches!(

@@ -4,31 +4,45 @@
 //! |---|---|
 //! | `faults` | the kinds of faults, named like step actions; by default all that a cluster must survive |
 //! | `nodes` | a selector for the target nodes: by default all servers and brokers |
-//! | `at-once` | the maximum number of nodes that are faulty at the same time |
-//! | `lasts` | how long faults are injected: 30 s by default |
+//! | `failure-domain` | what fails together: a `host`, a `zone`, or any part of the `cluster` |
+//! | `at-once` | the maximum number of failure domains (for `cluster`: nodes) that are faulty at the same time |
+//! | `lasts` | the longest fault |
 //!
 //! The seed decides which of these kinds are used at all, how often, and when.
 
 use machine::Duration;
 
 use crate::selector::{self, Selector};
-use crate::table_reader::{TableReader, text};
+use crate::table_reader::{TableReader, keyword_of, text};
 
 /// The `[chaos]` table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChaosSection {
+    /// Empty for the default kinds of the failure domain.
     pub faults: Vec<ChaosFault>,
     /// `None` for all servers and brokers.
     pub nodes: Option<Selector>,
+    /// `None` to choose it from the expectations and the zones.
+    pub domain: Option<FailureDomain>,
     pub at_once: Option<u64>,
-    pub lasts: Duration,
+    pub lasts: Option<Duration>,
 }
 
-impl Default for ChaosSection {
-    fn default() -> Self {
-        let faults = ChaosFault::ALL.into_iter().map(|(_, fault)| fault);
-        let faults = faults.filter(|fault| !fault.destroys_data()).collect();
-        Self { faults, nodes: None, at_once: None, lasts: Duration::from_secs(30) }
+/// The nodes that one fault affects together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureDomain {
+    Host,
+    Zone,
+    /// Any nodes can fail, in any combination, and some of them permanently.
+    Cluster,
+}
+
+impl FailureDomain {
+    pub const ALL: [(&str, Self); 3] =
+        [("host", Self::Host), ("zone", Self::Zone), ("cluster", Self::Cluster)];
+
+    pub fn keyword(self) -> &'static str {
+        keyword_of(&Self::ALL, &self)
     }
 }
 
@@ -172,7 +186,6 @@ impl ChaosFault {
 
 /// Reads the `[chaos]` table.
 pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<ChaosSection> {
-    let default = ChaosSection::default();
     let cx = fields.cx;
     let keywords = || ChaosFault::ALL.into_iter().map(|(keyword, _)| keyword);
     let schema = || serde_json::json!({ "enum": keywords().collect::<Vec<_>>() });
@@ -185,19 +198,17 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<ChaosSection> {
         }
         found.map(|(_, fault)| fault)
     };
-    let description =
-        "The kinds of faults to inject (default: all kinds that a cluster is expected to survive)";
+    let description = "The kinds of faults to inject (the default depends on `failure-domain`)";
     let faults = fields.list("faults", description, schema, read_fault);
     let faults = faults.into_iter().collect::<Option<Vec<_>>>()?;
     let nodes =
         selector::read(fields, "nodes", "The target nodes (default: all servers and brokers)");
-    let description = "The maximum number of nodes that are faulty at the same time";
+    let description = "What fails together (default with expectations: `zone` if the cluster has \
+         several, otherwise `host`; without: `cluster`)";
+    let domain = fields.word("failure-domain", description, &FailureDomain::ALL);
+    let description = "The maximum number of failure domains that are faulty at the same time";
     let at_once = fields.number("at-once", description, 1..=99);
-    let lasts = fields.duration("lasts", "How long faults are injected (default: 30s)");
-    Some(ChaosSection {
-        faults: if faults.is_empty() { default.faults } else { faults },
-        nodes,
-        at_once,
-        lasts: lasts.map_or(default.lasts, |lasts| lasts.value),
-    })
+    let lasts =
+        fields.duration("lasts", "The longest fault (default: 30s, or beyond `max-outage`)");
+    Some(ChaosSection { faults, nodes, domain, at_once, lasts: lasts.map(|lasts| lasts.value) })
 }

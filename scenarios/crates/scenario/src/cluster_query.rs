@@ -297,8 +297,13 @@ pub trait KafkaQuery {
         false
     }
 
-    /// The number of partitions without a leader, or whose leader is not registered.
+    /// The value of `offline-partitions`.
     fn offline_partition_count(&self) -> u64 {
+        self.recorded_offline_partition_count()
+    }
+
+    /// The number of partitions without a leader, or whose leader is not registered.
+    fn recorded_offline_partition_count(&self) -> u64 {
         let is_offline = |partition: &TopicPartition| {
             self.partition_leader(partition).is_none_or(|leader| !self.is_registered(&leader))
         };
@@ -307,13 +312,7 @@ pub trait KafkaQuery {
 
     /// The number of partitions with fewer in-sync replicas than replicas. Replicas that a
     /// reassignment is adding do not count (KIP-352).
-    fn under_replicated_partition_count(&self) -> u64 {
-        let is_short = |partition: &TopicPartition| {
-            self.isr(partition).len() + self.adding_replicas(partition).unwrap_or(0)
-                < self.replicas(partition).len()
-        };
-        self.partitions().iter().filter(|partition| is_short(partition)).count() as u64
-    }
+    fn under_replicated_partition_count(&self) -> u64;
 }
 
 /// The phase of a ZooKeeper to KRaft migration.

@@ -5,7 +5,7 @@
 //! one       = zk.quorum | selector "is" [ "not" ] ( state | selector | "nobody" )
 //!           | session(client) "is" [ "not" ] state
 //!           | lock(client) "is" [ "not" ] "held" | topic(name) "exists"
-//!           | done(step) | migration "is" phase
+//!           | done(step) | migration "is" phase | believed(condition)
 //!           | number compared number | ( condition )
 //! number    = 42 | zk.epoch [ as seen by server ] | selector.size | count( selector is state )
 //!           | acked(client) | failed(client) | events(client) | expirations(client)
@@ -26,8 +26,7 @@
 //! is true if A selects no node. The counts of several clients are added up, and a topic name
 //! selects all clients that use the topic. For Kafka clients, `acked`, `failed`, `consumed` and
 //! `lost` count records. If a number does not exist, such as the high watermark of a partition
-//! without a leader, every comparison with it is false, and an expectation that holds only for that
-//! reason counts as not evaluated.
+//! without a leader, a comparison with it is false in a trigger and unknown in an expectation.
 
 use kafka_wire::id::TopicPartition;
 use machine::{Metric, MetricSource};
@@ -61,6 +60,8 @@ pub enum Condition {
     /// The ZooKeeper servers or KRaft controllers have a leader with a quorum.
     Quorum(QuorumName),
     Not(Box<Condition>),
+    /// The condition is true of the metadata and the nodes' own roles, even if they are outdated.
+    Believed(Box<Condition>),
     All(Vec<Condition>),
     Any(Vec<Condition>),
     Is {
@@ -245,6 +246,7 @@ impl Condition {
         match self {
             Self::Quorum(_) => cluster.has_quorum(),
             Self::Not(inner) => !inner.is_true(cluster),
+            Self::Believed(inner) => inner.is_true(cluster),
             Self::All(parts) => parts.iter().all(|part| part.is_true(cluster)),
             Self::Any(parts) => parts.iter().any(|part| part.is_true(cluster)),
             Self::Is { selector, negated, predicate } => {
@@ -255,52 +257,60 @@ impl Condition {
             Self::TopicExists(topic) => cluster.topic_exists(topic),
             Self::Done(step) => cluster.is_done(step),
             Self::Migration(phase) => cluster.migration_phase() == Some(*phase),
-            Self::Compare { left, operator, right } => {
-                let (Some(left), Some(right)) = (left.value(cluster), right.value(cluster)) else {
-                    return false;
-                };
-                match operator {
-                    ComparisonOperator::Less => left < right,
-                    ComparisonOperator::AtMost => left <= right,
-                    ComparisonOperator::Equal => left == right,
-                    ComparisonOperator::Unequal => left != right,
-                    ComparisonOperator::AtLeast => left >= right,
-                    ComparisonOperator::More => left > right,
-                }
-            }
+            Self::Compare { .. } => self.compare(cluster) == Some(true),
         }
     }
 
-    /// Returns a number that makes the condition undecidable, because it does not exist or cannot
-    /// currently be known. Returns `None` if the other parts determine the result.
-    pub fn unknown_value(&self, cluster: &dyn ClusterQuery) -> Option<&NumericExpr> {
+    /// The result of a comparison; `None` for other conditions, and if a number has no value.
+    pub fn compare(&self, cluster: &dyn ClusterQuery) -> Option<bool> {
+        let Self::Compare { left, operator, right } = self else { return None };
+        let (left, right) = (left.value(cluster)?, right.value(cluster)?);
+        Some(match operator {
+            ComparisonOperator::Less => left < right,
+            ComparisonOperator::AtMost => left <= right,
+            ComparisonOperator::Equal => left == right,
+            ComparisonOperator::Unequal => left != right,
+            ComparisonOperator::AtLeast => left >= right,
+            ComparisonOperator::More => left > right,
+        })
+    }
+
+    /// Whether the condition, or one of its parts, is a lower bound on the work done so far. Such a
+    /// bound stays true during any outage.
+    pub fn is_progress_bound(&self) -> bool {
+        use ComparisonOperator::{AtLeast, AtMost, Less, More};
         match self {
-            Self::Not(inner) => inner.unknown_value(cluster),
-            Self::All(parts) | Self::Any(parts) => {
-                let decides = |part: &Self| {
-                    part.is_true(cluster) == matches!(self, Self::Any(_))
-                        && part.unknown_value(cluster).is_none()
-                };
-                let unknown = parts.iter().find_map(|part| part.unknown_value(cluster));
-                unknown.filter(|_| !parts.iter().any(decides))
+            Self::All(parts) | Self::Any(parts) => parts.iter().any(Self::is_progress_bound),
+            Self::Compare {
+                left: total,
+                operator: AtLeast | More,
+                right: NumericExpr::Literal(_),
             }
-            Self::Compare { left, right, .. } => {
-                [left, right].into_iter().find(|number| number.is_unknown(cluster))
-            }
-            _ => None,
+            | Self::Compare {
+                left: NumericExpr::Literal(_),
+                operator: AtMost | Less,
+                right: total,
+            } => total.is_progress(),
+            _ => false,
         }
     }
 
     /// The current values of the parts that make the condition true or false, for a message:
     /// `acked(p1) is 187`. Empty if they would only repeat the result.
-    pub fn deciding_values(&self, cluster: &dyn ClusterQuery) -> Vec<String> {
+    /// `offline-partitions` is read from `actual`.
+    pub fn deciding_values(
+        &self,
+        cluster: &dyn ClusterQuery,
+        actual: &dyn ClusterQuery,
+    ) -> Vec<String> {
         match self {
-            Self::Not(inner) => inner.deciding_values(cluster),
+            Self::Not(inner) => inner.deciding_values(cluster, actual),
+            Self::Believed(inner) => inner.deciding_values(cluster, cluster),
             Self::All(parts) | Self::Any(parts) => {
-                let result = self.is_true(cluster);
+                let result = self.is_true(actual);
                 let mut values = Vec::new();
-                for part in parts.iter().filter(|part| part.is_true(cluster) == result) {
-                    let own = part.deciding_values(cluster);
+                for part in parts.iter().filter(|part| part.is_true(actual) == result) {
+                    let own = part.deciding_values(cluster, actual);
                     values.extend(own.is_empty().then(|| format!("`{part}` is {result}")));
                     values.extend(own);
                 }
@@ -309,6 +319,9 @@ impl Condition {
             Self::Compare { left, right, .. } => {
                 let describe = |number: &NumericExpr| match (number, number.value(cluster)) {
                     (NumericExpr::Literal(_), _) => None,
+                    (NumericExpr::OfflinePartitions, _) => {
+                        Some(format!("{number} is {}", actual.offline_partition_count()))
+                    }
                     (_, Some(value)) => Some(format!("{number} is {value}")),
                     (_, None) => Some(format!("{number} has no value")),
                 };
@@ -345,7 +358,7 @@ impl Condition {
     pub fn visit_selectors(&mut self, visit: &mut dyn FnMut(&mut Selector)) {
         match self {
             Self::Quorum(_) | Self::TopicExists(_) | Self::Done(_) | Self::Migration(_) => {}
-            Self::Not(inner) => inner.visit_selectors(visit),
+            Self::Not(inner) | Self::Believed(inner) => inner.visit_selectors(visit),
             Self::All(parts) | Self::Any(parts) => {
                 parts.iter_mut().for_each(|part| part.visit_selectors(visit));
             }
@@ -411,24 +424,19 @@ impl NumericExpr {
         Condition::Compare { left: self, operator, right: Self::Literal(number) }
     }
 
-    fn is_unknown(&self, cluster: &dyn ClusterQuery) -> bool {
-        let is_up = |node: &String| cluster.has_role(node, NodeState::Up);
+    fn is_progress(&self) -> bool {
+        use ClientMetric::{Acked, Consumed, Producer};
         match self {
-            Self::Lost(topic) => cluster.may_have_lost_records(topic),
-            // Without a controller, the metadata does not reflect that a broker has died.
-            Self::OfflinePartitions | Self::UnderReplicatedPartitions => {
-                cluster
-                    .brokers()
-                    .iter()
-                    .any(|broker| !is_up(broker) && cluster.is_registered(broker))
-                    && !(cluster.has_quorum() && cluster.controller().iter().any(is_up))
+            Self::ClientTotal(Acked | Consumed | Producer(ProducerMetric::Commits), _) => true,
+            Self::PartitionMetric { metric, seen_by: None, .. } => {
+                *metric != PartitionMetric::LeaderEpoch
             }
-            _ => self.value(cluster).is_none(),
+            _ => false,
         }
     }
 
     /// The current value; `None` if it does not exist.
-    fn value(&self, cluster: &dyn ClusterQuery) -> Option<u64> {
+    pub fn value(&self, cluster: &dyn ClusterQuery) -> Option<u64> {
         Some(match self {
             Self::Literal(number) => *number,
             Self::Epoch { seen_by: None, .. } => cluster.epoch(),
@@ -615,6 +623,11 @@ fn parse_not(lexer: &mut Lexer<'_>) -> Parse<Condition> {
 }
 
 fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Condition> {
+    if lexer.take_call("believed") {
+        let inner = parse_or(lexer)?;
+        lexer.expect(")", CODE)?;
+        return Ok(Condition::Believed(Box::new(inner)));
+    }
     // The token after the closing parenthesis shows whether the parentheses enclose a selector or a
     // condition.
     let is_selector = matches!(lexer.after_parenthesis(), "is" | ".size" | "-" | ",");
@@ -633,7 +646,7 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Condition> {
 /// Reports a function at the start of a condition that is neither a metric nor a selector.
 fn report_unknown_function(lexer: &mut Lexer<'_>) -> SyntaxError {
     let Ok(name) = lexer.take_word("a metric or a selector", CODE) else { return SyntaxError };
-    let functions = (["lost", "count", "done", "topic", "session", "lock"].into_iter())
+    let functions = (["lost", "count", "done", "topic", "session", "lock", "believed"].into_iter())
         .chain(ClientMetric::ALL.map(|(name, _)| name))
         .chain(GroupMetric::ALL.map(|(name, _)| name))
         .chain(PartitionMetric::ALL.map(|(name, _)| name))

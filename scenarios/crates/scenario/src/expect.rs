@@ -8,12 +8,17 @@
 //! | `finally` | conditions at the end |
 //! | `sometimes` | coverage points that at least one run must reach |
 //! | `allowed-losses` | `records` (`acked(orders)` or `metadata`), `rule` (`unclean-election` … `external-damage`, `acks=1`): a loss that Kafka's rules allow |
-//! | `recovers` | `within` (`60s after healed`), `nodes` (all), `ends-run`: the cluster and its clients recover |
+//! | `no-data-loss`, `no-duplicates` | `true` |
+//! | `max-outage` | the longest acceptable outage |
+//! | `recovers` | a time after the last step, or `within` (`60s after up`), `nodes` (all), `ends-run` |
+//! | `recovery-phase` | `within`, `nodes`, `ends-run`, `probes`: when the `recovery` invariant applies |
 //! | `known-issues` | the names of known Kafka issues that do not fail the run, or `*` for all |
 //!
-//! Safety invariants are always checked and need no entry.
+//! `allowed-losses`, `recovery-phase` and `known-issues` configure the invariants. They never
+//! change the result of an expectation.
 
 use locales::{Phrase, phrase};
+use machine::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -21,7 +26,7 @@ use crate::client::{workload_named, workload_names};
 use crate::condition::{self, StatedCondition};
 use crate::file_context::{FileContext, Located};
 use crate::known_issue::KnownIssue;
-use crate::lexer::{Lexer, Parse, SyntaxError};
+use crate::lexer::{Lexer, Parse, SyntaxError, parse_text};
 use crate::selector::{self, Selector, parse_clients};
 use crate::table_reader::{TableReader, Value, describe, string, text};
 use crate::time::{self, DurationRange, TimePoint, Window};
@@ -32,13 +37,15 @@ pub type WindowedCondition = (StatedCondition, Located<Window>);
 /// All expectations of a scenario. In a plan, patterns are replaced by names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expectations {
-    /// Whether the scenario has an `[expect]` table with more than `known-issues` and
-    /// `no-data-loss`. If not, client outages are reported but do not fail the run.
+    /// Whether the scenario has the `outage` key. An outage that is not listed then fails the run.
     #[serde(default)]
-    pub are_given: bool,
+    pub lists_outages: bool,
+    /// `max-outage`
+    #[serde(default)]
+    pub outage_max: Option<Duration>,
     /// Conditions that become true at some point in a window.
     pub eventually: Vec<WindowedCondition>,
-    /// The expected client outages. Any other outage fails the run.
+    /// The expected client outages.
     pub outages: Vec<ExpectedOutage>,
     /// Allowed losses of acknowledged records.
     pub allowed_losses: Vec<LossEntry>,
@@ -55,28 +62,99 @@ pub struct Expectations {
     pub always: Vec<WindowedCondition>,
     #[serde(default)]
     pub recovery: Option<ExpectedRecovery>,
+    #[serde(default)]
+    pub recovery_phase: Option<RecoveryPhase>,
     /// The known issues that are reported without failing the run.
     #[serde(default)]
     pub known: Vec<KnownIssue>,
     /// Whether any loss of acknowledged records or metadata fails the run, even an allowed one.
     #[serde(default)]
     pub denies_data_loss: bool,
+    /// Whether a record that is stored or delivered twice fails the run.
+    #[serde(default)]
+    pub denies_duplicates: bool,
 }
 
-/// The expectation of full recovery: ZooKeeper has a leader, all brokers have rejoined, all
-/// partitions have a leader and a full ISR, and no client has an outage. Anything that cannot
-/// recover by Kafka's design, such as a partition that has lost its last in-sync replica, is
-/// exempted and reported.
+impl Expectations {
+    /// A short text for each claim. Entries that merely allow something are not claims.
+    pub fn claims(&self) -> Vec<String> {
+        let mut claims = Vec::new();
+        claims.extend(self.denies_data_loss.then(|| "no-data-loss".to_owned()));
+        claims.extend(self.denies_duplicates.then(|| "no-duplicates".to_owned()));
+        claims.extend(self.outage_max.map(|limit| format!("max-outage {limit}")));
+        claims.extend(self.recovery.as_ref().map(ToString::to_string));
+        if self.lists_outages && self.outages.is_empty() {
+            claims.push("no outages".to_owned());
+        }
+        for outage in self.outages.iter().filter(|outage| !outage.allows_anything()) {
+            claims.push(format!("outage of {} ({})", outage.text, outage.opens.value));
+        }
+        for (keyword, entries) in
+            [("eventually", &self.eventually), ("never", &self.never), ("always", &self.always)]
+        {
+            for (stated, window) in entries {
+                let mut claim = format!("{keyword} {}", stated.text);
+                if window.value != Window::WHOLE_RUN {
+                    claim += &format!(" ({})", window.value);
+                }
+                claims.push(claim);
+            }
+        }
+        claims.extend(self.finally.iter().map(|stated| format!("finally {}", stated.text)));
+        claims
+    }
+
+    /// Whether a client only exists to test the `recovery` invariant.
+    pub fn is_probe(&self, client: &str) -> bool {
+        self.recovery_phase.iter().flat_map(|phase| &phase.probes).any(|probe| probe == client)
+    }
+
+    /// The goals of `recovers` and of `recovery-phase`.
+    pub fn recovery_goals(&self) -> impl Iterator<Item = &ExpectedRecovery> {
+        self.recovery.iter().chain(self.recovery_phase.iter().map(|phase| &phase.goal))
+    }
+
+    pub fn recovery_goals_mut(&mut self) -> impl Iterator<Item = &mut ExpectedRecovery> {
+        self.recovery.iter_mut().chain(self.recovery_phase.iter_mut().map(|phase| &mut phase.goal))
+    }
+}
+
+/// The period after the last fault in which the `recovery` invariant applies. Unlike `recovers`, it
+/// asks whether Kafka is to blame, so it exempts whatever cannot recover by design.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecoveryPhase {
+    pub goal: ExpectedRecovery,
+    /// The clients that only test the recovery. What happens to them is not a part of the impact.
+    pub probes: Vec<String>,
+}
+
+/// Full recovery by a deadline: the quorum has a leader, all brokers have rejoined, all partitions
+/// have a leader and a full ISR, and no client has an outage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpectedRecovery {
     /// The nodes that must recover. The others may be permanently lost.
     pub nodes: Selector,
     pub within: Located<Window>,
+    /// Whether `within` counts from the last step, instead of from the start of the run.
+    #[serde(default)]
+    pub follows_last_step: bool,
     /// Whether the run ends as soon as the cluster has recovered.
     pub ends_run: bool,
 }
 
+impl std::fmt::Display for ExpectedRecovery {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "recovers within {} after ", self.time_limit())?;
+        if self.follows_last_step { f.write_str("the last step") } else { self.within.from.fmt(f) }
+    }
+}
+
 impl ExpectedRecovery {
+    /// The length of the window.
+    pub fn time_limit(&self) -> Duration {
+        Duration::from_micros(self.within.to.offset.abs_diff(self.within.from.offset))
+    }
+
     /// The default value of `nodes`.
     pub(crate) fn all_nodes() -> Selector {
         Selector::union([Selector::Servers, Selector::Brokers])
@@ -89,7 +167,7 @@ impl ExpectedRecovery {
 pub struct ExpectedOutage {
     /// The operation as written in the scenario, such as `write(w1)`.
     pub text: String,
-    /// The workload (`write`, …), or `session` for the connection to ZooKeeper.
+    /// The workload (`write`, …), `session` for the connection to ZooKeeper, or `commit`.
     pub work: String,
     /// The clients, as names or patterns. In a plan, only the names of clients with this workload
     /// remain.
@@ -100,6 +178,16 @@ pub struct ExpectedOutage {
     pub opens: Located<Window>,
     pub closes: OutageEnd,
     pub lasts: DurationRange,
+}
+
+impl ExpectedOutage {
+    /// Whether the entry matches every outage of its clients.
+    pub fn allows_anything(&self) -> bool {
+        !self.must
+            && self.opens.value == Window::WHOLE_RUN
+            && self.closes == OutageEnd::Anytime
+            && self.lasts == DurationRange::default()
+    }
 }
 
 /// An allowed loss of acknowledged records. The lost records are counted, and the report says if
@@ -273,7 +361,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
         fields.texts("finally", "Conditions that must be true at the end of the run").into_iter();
     let outages = "The expected client outages. Any other outage fails the run";
     let mut expectations = Expectations {
-        are_given: !fields.has_only(&["known-issues", "no-data-loss"]),
+        lists_outages: fields.has("outage"),
         outages: all(fields.tables("outage", outages, read_outage)),
         eventually: all(fields.tables(
             "eventually",
@@ -309,11 +397,16 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
             WrittenLoss::Metadata => expectations.allows_metadata_loss = true,
         }
     }
-    expectations.recovery = fields.table(
-        "recovers",
-        "The cluster and its clients must fully recover by a deadline",
-        read_recovery,
+    expectations.recovery = read_recovers(fields);
+    expectations.recovery_phase = fields.table(
+        "recovery-phase",
+        "When the `recovery` invariant applies. Runs with random faults set this",
+        read_recovery_phase,
     );
+    let limit = fields.duration("max-outage", "The longest acceptable outage, such as `15s`");
+    expectations.outage_max = limit.map(|limit| limit.value);
+    expectations.denies_duplicates =
+        fields.flag("no-duplicates", "Fail the run if a record is stored or delivered twice");
     expectations.known = read_known(fields);
     expectations.denies_data_loss =
         fields.flag("no-data-loss", "Fail the run if acknowledged records or metadata are lost");
@@ -378,18 +471,55 @@ fn read_eventually(fields: &mut TableReader<'_>) -> Option<WindowedCondition> {
     Some((condition?, within.or(by)?))
 }
 
+/// Reads `recovers`, which is a deadline or a table.
+fn read_recovers(fields: &mut TableReader<'_>) -> Option<ExpectedRecovery> {
+    let cx = fields.cx;
+    let schema = || json!({ "anyOf": [string(), describe("", read_recovery)] });
+    let description = "The time within which the cluster and its clients must fully recover";
+    let value = fields.value("recovers", description, schema)?;
+    if value.get_ref().as_table().is_some() {
+        return TableReader::read(value, "`recovers`", cx, read_recovery);
+    }
+    let text = text(value, "`recovers`", cx)?;
+    let (window, follows_last_step) = parse_text(&text, cx, time::CODE, parse_recovery_deadline)?;
+    let within = Located { value: window, span: text.span };
+    let nodes = ExpectedRecovery::all_nodes();
+    Some(ExpectedRecovery { nodes, within, follows_last_step, ends_run: false })
+}
+
+/// Parses `60s after up`, or `60s`, for which it also returns `true`.
+fn parse_recovery_deadline(lexer: &mut Lexer<'_>) -> Parse<(Window, bool)> {
+    if !lexer.peek_second().is_empty() {
+        return Ok((time::within(lexer)?, false));
+    }
+    let to = TimePoint::after_start(time::duration(lexer)?);
+    Ok((Window { from: TimePoint::START, to }, true))
+}
+
+fn read_recovery_phase(fields: &mut TableReader<'_>) -> Option<RecoveryPhase> {
+    let goal = read_recovery(fields);
+    let probes = fields.texts("probes", "The clients that only test the recovery");
+    let goal = goal?;
+    if goal.follows_last_step {
+        let report = fields.cx.error(time::CODE, &goal.within.span, "this deadline needs a step");
+        report.help("write it like `60s after STEP-ID`");
+    }
+    Some(RecoveryPhase { goal, probes: probes.into_iter().map(|probe| probe.value).collect() })
+}
+
 fn read_recovery(fields: &mut TableReader<'_>) -> Option<ExpectedRecovery> {
     fields.require("within", "add a deadline, such as `within = \"60s after STEP-ID\"`");
     let within = fields.time(
         "within",
-        "A deadline relative to a step, such as `60s after up`",
-        time::within,
+        "A time after the last step (`60s`), or after each firing of a step (`60s after up`)",
+        parse_recovery_deadline,
     );
     let description = "The nodes that must recover (default: all servers and brokers)";
     let nodes = selector::read(fields, "nodes", description);
     let ends_run = fields.flag("ends-run", "End the run as soon as the cluster has recovered");
     let nodes = nodes.unwrap_or_else(ExpectedRecovery::all_nodes);
-    Some(ExpectedRecovery { nodes, within: within?, ends_run })
+    let Located { value: (value, follows_last_step), span } = within?;
+    Some(ExpectedRecovery { nodes, within: Located { value, span }, follows_last_step, ends_run })
 }
 
 fn read_throughout(fields: &mut TableReader<'_>) -> Option<WindowedCondition> {
@@ -493,10 +623,11 @@ pub(crate) fn parse_client_work(lexer: &mut Lexer<'_>) -> Parse<(&'static str, V
     let work = match workload_named(&word) {
         Some(work) => work,
         None if word.value == "session" => "session",
+        None if word.value == "commit" => "commit",
         None => {
             let message = format!("unknown client operation `{}`", word.value);
             let report = lexer.cx.error("E0203", &word.span, message);
-            report.suggest(&word, workload_names().chain(["session"]));
+            report.suggest(&word, workload_names().chain(["session", "commit"]));
             return Err(SyntaxError);
         }
     };

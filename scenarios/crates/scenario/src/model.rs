@@ -76,6 +76,33 @@ impl Scenario {
         Self { steps: Vec::new(), expect: Expectations::default(), chaos: None, ..self.clone() }
     }
 
+    /// Removes the expectations that refer to a step, client, topic or time that the scenario does
+    /// not have. The scenario must be valid apart from its expectations.
+    pub fn remove_invalid_expectations(&mut self, cluster: &Cluster) {
+        let mut expect = std::mem::take(&mut self.expect);
+        expect.outages.retain(|one| self.accepts(cluster, |all| all.outages.push(one.clone())));
+        expect
+            .allowed_losses
+            .retain(|one| self.accepts(cluster, |all| all.allowed_losses.push(one.clone())));
+        expect
+            .eventually
+            .retain(|one| self.accepts(cluster, |all| all.eventually.push(one.clone())));
+        expect.always.retain(|one| self.accepts(cluster, |all| all.always.push(one.clone())));
+        expect.never.retain(|one| self.accepts(cluster, |all| all.never.push(one.clone())));
+        expect.finally.retain(|one| self.accepts(cluster, |all| all.finally.push(one.clone())));
+        expect
+            .recovery
+            .take_if(|one| !self.accepts(cluster, |all| all.recovery = Some(one.clone())));
+        self.expect = expect;
+    }
+
+    /// Whether the scenario is valid if it has only the expectation that `add` adds.
+    fn accepts(&mut self, cluster: &Cluster, add: impl FnOnce(&mut Expectations)) -> bool {
+        self.expect = Expectations::default();
+        add(&mut self.expect);
+        self.check(cluster).is_empty()
+    }
+
     /// Finds a step by name.
     pub fn step(&self, name: &str) -> Option<&StepEntry> {
         self.steps.iter().find(|step| *step.id == name)

@@ -264,7 +264,7 @@ pub fn make_plan(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
 
 /// Groups nodes by host. `[hosts]` takes precedence, and all other nodes keep their hosts from the
 /// cluster.
-fn power_groups(scenario: &Scenario, names: &ScenarioNames) -> SortedMap<String, Vec<String>> {
+pub fn power_groups(scenario: &Scenario, names: &ScenarioNames) -> SortedMap<String, Vec<String>> {
     let placed = scenario.hosts.values().flatten().flat_map(|pattern| names.nodes(pattern));
     let placed: Vec<_> = placed.collect();
     let mut hosts = names.hosts.clone();
@@ -531,7 +531,7 @@ impl<'n> Planner<'n> {
         for outage in &mut expect.outages {
             outage.clients = self.clients_with_workload(outage);
         }
-        if let Some(recovery) = &mut expect.recovery {
+        for recovery in expect.recovery_goals_mut() {
             recovery.nodes = self.resolve_names(&recovery.nodes, "recovers");
         }
         expect
@@ -542,6 +542,7 @@ impl<'n> Planner<'n> {
     fn clients_with_workload(&self, outage: &ExpectedOutage) -> Vec<String> {
         let does = |client: &ClientEntry| match outage.work.as_str() {
             "session" => client.work.topic().is_none(),
+            "commit" => client.work.group().is_some(),
             work => client.work.keyword() == work,
         };
         let does_it = |id: &String| {

@@ -294,7 +294,8 @@ impl<'s> Collector<'s> {
     fn expectations(&mut self, expect: &Expectations) {
         for outage in &expect.outages {
             self.enter_anywhere(Owner::Other, &outage.opens.span);
-            let kind = workload_named(&outage.work)
+            let work = if outage.work == "commit" { "consume" } else { &outage.work };
+            let kind = workload_named(work)
                 .map_or(ReferenceKind::ClientWithSession, ReferenceKind::ClientWithWorkload);
             outage.clients.iter().for_each(|client| self.add(kind.clone(), client));
             self.located_window(&outage.opens);
@@ -311,7 +312,7 @@ impl<'s> Collector<'s> {
             self.located_window(window);
         }
         expect.finally.iter().for_each(|stated| self.stated_condition(Owner::Other, stated));
-        if let Some(recovery) = &expect.recovery {
+        for recovery in expect.recovery_goals() {
             self.located_window(&recovery.within);
         }
         // The remaining expectations have no source location of their own.
@@ -322,7 +323,7 @@ impl<'s> Collector<'s> {
             .iter()
             .for_each(|coverage_point| self.add(ReferenceKind::CoveragePoint, coverage_point));
         expect.allowed_losses.iter().for_each(|loss| self.add(ReferenceKind::Topic, &loss.topic));
-        if let Some(recovery) = &expect.recovery {
+        for recovery in expect.recovery_goals() {
             self.selector(&recovery.nodes);
         }
     }
@@ -358,7 +359,7 @@ impl<'s> Collector<'s> {
             Condition::Quorum(QuorumName::Controller) => {
                 self.add(ReferenceKind::QuorumSynonym, "controller.quorum");
             }
-            Condition::Not(inner) => self.condition(inner),
+            Condition::Not(inner) | Condition::Believed(inner) => self.condition(inner),
             Condition::All(parts) | Condition::Any(parts) => {
                 parts.iter().for_each(|part| self.condition(part));
             }

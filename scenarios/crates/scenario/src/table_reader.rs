@@ -182,12 +182,6 @@ impl<'a> TableReader<'a> {
         self.table.contains_key(key)
     }
 
-    /// Whether the table contains at least one of `keys`, and no other key.
-    pub fn has_only(&self, keys: &[&str]) -> bool {
-        let found = keys.iter().filter(|key| self.has(key)).count();
-        found > 0 && self.table.len() == found
-    }
-
     /// Reports an error if `key` is missing. `help` describes what to write.
     pub fn require(&mut self, key: Key, help: &str) {
         if let Some(schema) = &mut self.schema {

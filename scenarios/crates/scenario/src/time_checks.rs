@@ -97,7 +97,9 @@ impl<'s> TimeChecker<'s> {
         let expect = &self.scenario.expect;
         let conditions = expect.eventually.iter().chain(&expect.never).chain(&expect.always);
         conditions.for_each(|(_, window)| self.check_window(window));
-        expect.recovery.iter().for_each(|recovery| self.check_window(&recovery.within));
+        for recovery in expect.recovery_goals().filter(|recovery| !recovery.follows_last_step) {
+            self.check_window(&recovery.within);
+        }
         for ExpectedOutage { opens, closes, .. } in &expect.outages {
             self.check_window(opens);
             let OutageEnd::Within(window) = closes else { continue };

@@ -3,7 +3,6 @@
 use machine::Instant;
 use report::run::{ExpectationStatus, InconclusiveKind, Run, Violation};
 use report::time::Micros;
-use runner::invariant_list::EXPECT;
 
 /// The first moment at which a process could not be simulated, or its activity could not be
 /// interpreted. From then on, the history may be wrong.
@@ -17,9 +16,7 @@ impl Doubt {
     pub fn apply_to(&self, run: &mut Run) {
         // Outages and expectations depend on the whole run, whatever their times are.
         let is_doubtful = |violation: &mut Violation| {
-            violation.at.micros() >= self.since.as_micros()
-                || violation.is_about_outages()
-                || violation.invariant == EXPECT.name
+            violation.at.micros() >= self.since.as_micros() || violation.is_expectation()
         };
         let doubtful = Vec::from_iter(run.violations.extract_if(.., is_doubtful));
         let mut reasons = vec![format!("at {}, {}", self.since, self.reason)];

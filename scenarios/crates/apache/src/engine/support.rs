@@ -123,7 +123,7 @@ fn is_observable(condition: &Condition) -> bool {
     condition.clone().visit_selectors(&mut |nodes| has_frozen_selector |= selects_frozen(nodes));
     match condition {
         _ if has_frozen_selector => false,
-        Condition::Not(inner) => is_observable(inner),
+        Condition::Not(inner) | Condition::Believed(inner) => is_observable(inner),
         Condition::All(parts) | Condition::Any(parts) => parts.iter().all(is_observable),
         Condition::Is { predicate, .. } => *predicate != FROZEN,
         Condition::Compare { left, right, .. } => [left, right].iter().all(|number| match number {

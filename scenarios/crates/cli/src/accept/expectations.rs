@@ -44,13 +44,17 @@ pub fn expectations_for(scenario: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
             });
             steps.max()
         };
-        for outage in run.impact.outages.iter().filter(|outage| outage.expected.is_none()) {
+        let clients = run.impact.outages.iter().filter(|outage| outage.expected.is_none());
+        let clients = clients.map(|outage| (outage.operation.clone(), outage.period()));
+        let commits = run.impact.commit_outages.iter().filter(|outage| !outage.is_expected);
+        let commits = commits.map(|outage| (outage.operation(), outage.period));
+        for (operation, outage) in clients.chain(commits) {
             let from = outage.from.micros();
             let to = outage.to.map(Micros::micros);
             let begins = step_before(from, IN_FLIGHT_MICROS);
             let ends = to.map(|to| step_before(to, 0));
             let kind = (
-                outage.operation.clone(),
+                operation,
                 begins.map(|(_, step)| step),
                 ends.map(|step| step.map(|(_, step)| step)),
             );
@@ -68,7 +72,15 @@ pub fn expectations_for(scenario: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
     let name = |step: Option<usize>| step.map(|index| scenario.steps[index].id.value.as_str());
     let entry = |((operation, begins, ends), times): (&Kind, &Times)| {
         // An outage that did not occur in every run may not occur with other seeds either.
-        let key = if times.seeds.len() == runs.len() { "begins" } else { "may-begin" };
+        // After a repeated step, `begins` would require it for every repetition.
+        let is_repeated = |run: &Run| {
+            run.steps.iter().filter(|step| Some(step.id.as_str()) == name(*begins)).count() > 1
+        };
+        let key = if times.seeds.len() == runs.len() && !runs.iter().any(is_repeated) {
+            "begins"
+        } else {
+            "may-begin"
+        };
         let begins = window(name(*begins), &times.begins);
         let ends = match ends {
             Some(step) => window(name(*step), &times.ends),

@@ -157,6 +157,7 @@ fn execute(jobs: &Jobs, number: u64, on_result: &dyn Fn(&Run)) -> FinishedRun {
     let second_fingerprint = (args.twice && !run.has_exceeded_memory()).then(replay);
     let saved_fingerprint = saved_fingerprint.filter(|_| !run.has_exceeded_memory());
     add_cluster_errors(&mut run, cluster);
+    run.warnings.extend(loaded.scope().and_then(|scope| scope.warning()));
     run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
     run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));
     if run.verdict == report::run::Verdict::Fail && loaded.engine.is_model() {

@@ -5,9 +5,8 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use explore::diagnosis;
+use render::compare;
 use render::sweep::SweptRun;
-use render::{compare, html};
 use report::run::Run;
 use runner::RunObserver;
 use scenario::{ScenarioError, plan};
@@ -28,7 +27,9 @@ pub struct Sweep {
     pub scenarios: Vec<LoadedScenario>,
     pub worker_count: usize,
     pub ends_at: Option<Instant>,
-    target: TargetArgs,
+    /// Whether the first run that breaks an expectation ends the sweep.
+    pub stops_at_counterexample: bool,
+    pub target: TargetArgs,
     seeds: RangeInclusive<u64>,
     /// The shard number, starting at 1, and the total number of shards.
     shard: (u64, u64),
@@ -43,6 +44,9 @@ impl Sweep {
             scenarios,
             worker_count: args.jobs.count(),
             ends_at: limit.map(|limit| Instant::now() + limit),
+            stops_at_counterexample: args.seed.range().is_none()
+                && args.shard.is_none()
+                && args.database.is_none(),
             target,
             seeds: args.seed.range().unwrap_or(1..=last),
             shard: args.shard.unwrap_or((1, 1)),
@@ -81,26 +85,9 @@ impl Sweep {
         seeds.saturating_mul(titles.len() as u64) - done.count() as u64
     }
 
-    /// Replays `run`, or the sweep's first run if it is `None`, and returns the HTML report.
-    pub fn html_report(&self, run: Option<&SweptRun>) -> String {
-        let mut scenarios = self.scenarios.iter();
-        let loaded = run.and_then(|run| scenarios.find(|loaded| loaded.title() == run.scenario));
-        let loaded = loaded.unwrap_or(&self.scenarios[0]);
-        let first_seed = || self.jobs().next().map_or(*self.seeds.start(), |(_, seed)| seed);
-        let seed = run.map_or_else(first_seed, |run| run.seed);
-        let LoadedScenario { scenario, cluster, .. } = loaded.fixed_at(seed);
-        let plan = plan::make_plan(&scenario, &cluster, seed);
-        let target = self.target.for_replay(loaded);
-        let mut observer = RunObserver {
-            reproduce_command: rerun_command(&loaded.path, seed, true, &target),
-            ..RunObserver::default()
-        }
-        .with_report(&plan);
-        let mut run = loaded.engine.run(&plan, &cluster, &mut observer);
-        let subjects = run.leading_subjects();
-        diagnosis::diagnose(&mut run, &subjects, &plan, &cluster, &loaded.engine);
-        runner::add_traffic(&mut run, &plan, &cluster);
-        html::page(&run).expect("the run was recorded")
+    /// The scenario with this title.
+    pub fn scenario(&self, title: &str) -> Option<&LoadedScenario> {
+        self.scenarios.iter().find(|loaded| loaded.title() == title)
     }
 
     /// Identifies the sweep by its seeds and scenarios, which are the same for all shards.
@@ -146,8 +133,9 @@ impl Sweep {
 pub fn digest(loaded: &LoadedScenario) -> String {
     let apache = loaded.apache.as_ref().map(ToString::to_string).unwrap_or_default();
     hash(&format!(
-        "{}\n{:?} {:?}{apache}",
+        "{}\n{:?} {:?} {:?}{apache}",
         loaded.scenario.to_toml(),
+        loaded.scope(),
         loaded.cluster,
         loaded.deny.words()
     ))

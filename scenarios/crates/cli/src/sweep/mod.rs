@@ -1,5 +1,6 @@
 //! `rehearsal sweep`: thousands of runs with random faults, on all cores.
 
+mod counterexample;
 #[cfg(feature = "fleet")]
 mod fleet;
 mod jobs;
@@ -11,8 +12,10 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use cluster::shell::quote;
-use render::sweep::SweepSummary;
+use render::sweep::{FailureClass, SweepSummary};
+use render::{html, text};
 use scenario::ScenarioError;
+use scenario::expect::COVERAGE_POINTS;
 use scenario::known_issue::KnownIssue;
 
 use crate::ci_reports::{CiReportArgs, CiReports};
@@ -24,12 +27,16 @@ use crate::options::{DenyArgs, JobsArgs, RequestedKafka, SeedArgs, parse_kafka_v
 use crate::output::{self, Destination, Kind, OutputArgs, Outputs};
 use crate::progress;
 use crate::terminal::{self, Exit};
+use counterexample::Counterexample;
 use jobs::Sweep;
 use store::{Shard, SweepStore};
 
 const EXAMPLES: &str = "\
 Examples:
-  # Run 1,000 seeds with generated KRaft clusters, clients and faults
+  # Search for a fault that breaks your scenario's expectations
+  rehearsal sweep mine.toml
+
+  # Search for violated invariants, with generated KRaft clusters and clients
   rehearsal sweep
 
   # Use ZooKeeper mode instead
@@ -53,10 +60,12 @@ Examples:
   # Combine the results of all shards
   rehearsal sweep --combine shard-*.sqlite
 
-The default seeds are 1..1000, or as many as fit into --time-limit.";
+The default seeds are 1..1000, or as many as fit into --time-limit. Without
+--seeds, --shard or --database, the first counterexample ends the sweep.";
 
 /// The options that select or change runs, and therefore have no effect on stored results.
-const RUN_OPTIONS: [&str; 14] = [
+const RUN_OPTIONS: [&str; 15] = [
+    "save",
     "engine",
     "jars",
     "cold_start",
@@ -95,6 +104,12 @@ pub struct SweepArgs {
     deny: DenyArgs,
     #[command(flatten)]
     engine: EngineArgs,
+    /// Accept the unexplained invariant violations whose ids this file lists, one per line
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    baseline: Option<PathBuf>,
+    /// Write the shrunk counterexample to this file [default: SCENARIO-seed-N.toml]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
+    save: Option<PathBuf>,
     /// Store the result of each run in this SQLite database
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     database: Option<PathBuf>,
@@ -117,9 +132,8 @@ pub struct SweepArgs {
     /// Print results and errors as JSON, one object per line
     #[arg(long, help_heading = "Output")]
     json: bool,
-    /// Write an HTML report of the simplest failing run, or of the first run if none fails
+    /// Write an HTML overview of the sweep, with the report of a failing run
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
-    #[arg(conflicts_with = "combine")]
     html: Option<PathBuf>,
     #[command(flatten)]
     reports: CiReportArgs,
@@ -141,9 +155,11 @@ pub fn sweep(args: &SweepArgs) -> Exit {
 }
 
 fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
-    let mut outputs = Outputs::new(args.output, args.combine.clone()).with_json(args.json);
+    let mut outputs = Outputs::new(args.output, args.combine.iter().chain(&args.baseline).cloned())
+        .with_json(args.json);
     let reports = args.reports.open(&mut outputs)?;
-    let mut summary = SweepSummary::default();
+    let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
+    let mut summary = with_baseline(args)?;
     let mut seen = BTreeSet::new();
     let mut shards: BTreeMap<(String, u64), BTreeSet<u64>> = BTreeMap::new();
     for path in &args.combine {
@@ -167,6 +183,9 @@ fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
                 summary.add(&run);
             }
         }
+        for (title, scope) in store.scopes().map_err(failed)? {
+            summary.add_scope(title, scope);
+        }
         match store.shard().map_err(failed)? {
             Some(Shard { sweep, part, parts, is_complete: true }) => {
                 shards.entry((sweep, parts)).or_default().insert(part);
@@ -179,23 +198,30 @@ fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
             summary.set_incomplete(format!("shard {missing}/{parts} is missing or unfinished"));
         }
     }
-    finish(args, &reports, &mut summary)
+    let exit = finish(args, &reports, &mut summary)?;
+    if let Some(html) = html {
+        html.write(summary.page(None))?;
+    }
+    Ok(exit)
 }
 
 fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     let sweep = Sweep::load(args);
     let scenarios = sweep.iter().flat_map(|sweep| &sweep.scenarios);
-    let named = args.files.iter().map(PathBuf::from);
+    let named = args.files.iter().map(PathBuf::from).chain(args.baseline.clone());
     let inputs = named.chain(scenarios.flat_map(LoadedScenario::input_files));
     let mut outputs = Outputs::new(args.output, inputs).with_json(args.json);
     let reports = args.reports.open(&mut outputs)?;
     let sweep = sweep?;
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
+    let save = outputs.optional(args.save.as_deref(), Kind::Scenario)?;
+    let mut summary = empty_summary(args, &sweep)?;
     #[cfg(feature = "fleet")]
     if let Some(server) = &args.fleet {
         let progress = progress::start(Some(0), "connecting to the fleet");
-        let mut summary = empty_summary(args, &sweep);
-        let results = fleet::run(server, std::sync::Arc::new(sweep), &progress)?;
+
+        let sweep = std::sync::Arc::new(sweep);
+        let results = fleet::run(server, sweep.clone(), &progress)?;
         progress.finish_and_clear();
         let mut end = None;
         for (run, difference) in results {
@@ -207,7 +233,8 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
             }
         }
         let exit = finish(args, &reports, &mut summary)?;
-        return Ok(end.unwrap_or(exit));
+        let interruption = show_failure(args, &sweep, &summary, save, html, &mut outputs)?;
+        return Ok(end.or(interruption).unwrap_or(exit));
     }
     let path = args.database.as_deref();
     if let Some(path) = path {
@@ -216,7 +243,10 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     let failed = |error| database_error(path, &error);
     let mut store = SweepStore::open(path).map_err(failed)?;
     for loaded in &sweep.scenarios {
-        if !store.register(&loaded.title(), &jobs::digest(loaded)).map_err(failed)? {
+        if !store
+            .register(&loaded.title(), &jobs::digest(loaded), &loaded.scope().unwrap_or_default())
+            .map_err(failed)?
+        {
             let message = format!(
                 "`{}` or its options have changed since the sweep started",
                 loaded.scenario.name.value
@@ -227,7 +257,7 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     let (part, parts) = args.shard.unwrap_or((1, 1));
     let shard = Shard { sweep: sweep.name(), part, parts, is_complete: false };
     store.set_shard(&shard).map_err(failed)?;
-    let mut summary = empty_summary(args, &sweep);
+
     let mut done = BTreeSet::new();
     for run in store.runs().map_err(failed)? {
         summary.add(&run);
@@ -256,6 +286,8 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
         summary.set_incomplete("the sweep was interrupted".to_owned());
     } else if end == Some(Exit::NotDeterministic) {
         summary.set_incomplete("a run was not deterministic".to_owned());
+    } else if sweep.stops_at_counterexample && summary.first_counterexample().is_some() {
+        summary.set_incomplete("stopped at the first counterexample".to_owned());
     } else if let Some(planned) = planned.filter(|planned| *planned > summary.runs()) {
         let missing = planned - summary.runs();
         summary.set_incomplete(format!(
@@ -265,23 +297,102 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
         store.set_shard(&Shard { is_complete: true, ..shard }).map_err(failed)?;
     }
     let exit = finish(args, &reports, &mut summary)?;
-    if let Some(html) = html {
-        html.write(sweep.html_report(summary.simplest_failure()))?;
+    if !is_interrupted {
+        let interruption = show_failure(args, &sweep, &summary, save, html, &mut outputs)?;
+        return Ok(end.or(interruption).unwrap_or(exit));
     }
-    if is_interrupted && let Some(path) = path {
+    if let Some(html) = html {
+        html.write(summary.page(None))?;
+    }
+    if let Some(path) = path {
         let name = quote(&path.to_string_lossy());
         terminal::print_to_stderr(&format!("to continue: add --resume --database {name}\n"));
     }
     Ok(end.unwrap_or(exit))
 }
 
-/// An empty summary, which only lists the settings that are not simulated.
-fn empty_summary(args: &SweepArgs, sweep: &Sweep) -> SweepSummary {
+/// Shrinks, saves and explains the first counterexample, and writes the HTML report. Returns an exit
+/// code if that was interrupted.
+fn show_failure(
+    args: &SweepArgs,
+    sweep: &Sweep,
+    summary: &SweepSummary,
+    save: Option<Destination>,
+    page: Option<Destination>,
+    outputs: &mut Outputs,
+) -> Result<Option<Exit>, ScenarioError> {
+    let mut interruption = None;
+    let mut shown = None;
+    if let Some((seed, title)) = summary.first_counterexample()
+        && let Some(loaded) = sweep.scenario(title)
+    {
+        match Counterexample::find(sweep, (loaded, *seed), save, outputs, page.is_some()) {
+            Ok(found) => {
+                let heading = format!("Counterexample, shrunk from seed {seed}");
+                if args.json {
+                    let mut run = found.run.clone();
+                    *report::run_data::recording_mut(&mut run) = None;
+                    let object = serde_json::json!({ "file": found.file, "scenario": found.text, "run": run });
+                    terminal::print_json(ObjectType::Counterexample, &object);
+                } else {
+                    let report = text::short(&found.run, &terminal::stdout_style());
+                    terminal::print(&format!("\n{heading}:\n\n{report}"));
+                }
+                interruption = found.interruption;
+                shown = Some((heading, found.run));
+            }
+            Err(error) => terminal::print_warning(&format!("the run was not shrunk: {error}")),
+        }
+    }
+    let Some(page) = page else { return Ok(interruption) };
+    if shown.is_none()
+        && let Some(failed) = summary.simplest_failure()
+        && let Some(loaded) = sweep.scenario(&failed.scenario)
+    {
+        let (scenario, cluster) = loaded.at_seed(failed.seed);
+        let command = failed.reproduce.clone();
+        let run = counterexample::explain(
+            &scenario,
+            &cluster,
+            failed.seed,
+            &loaded.engine,
+            command,
+            true,
+        );
+        shown = Some((format!("The simplest failing run: seed {}", failed.seed), run));
+    }
+    let report = shown.as_ref().and_then(|(_, run)| html::page(run));
+    let heading = shown.as_ref().map(|(heading, _)| heading.as_str());
+    page.write(summary.page(heading.zip(report.as_deref())))?;
+    Ok(interruption)
+}
+
+/// An empty summary that accepts the ids in `--baseline`. Lines that start with `#` are comments.
+fn with_baseline(args: &SweepArgs) -> Result<SweepSummary, ScenarioError> {
     let mut summary = SweepSummary::default();
+    let Some(path) = &args.baseline else { return Ok(summary) };
+    let name = path.display().to_string();
+    let text = std::fs::read_to_string(path).map_err(|error| {
+        ScenarioError::new(&name, format!("cannot read `{name}`: {error}"), "an empty file will do")
+    })?;
+    for line in
+        text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
+    {
+        summary.add_to_baseline(line);
+    }
+    Ok(summary)
+}
+
+/// A summary without runs, which says what the sweep checks and what is not simulated.
+fn empty_summary(args: &SweepArgs, sweep: &Sweep) -> Result<SweepSummary, ScenarioError> {
+    let mut summary = with_baseline(args)?;
+    for loaded in &sweep.scenarios {
+        summary.add_scope(loaded.title(), loaded.scope().unwrap_or_default());
+    }
     let versions = args.kafka_versions.iter().filter_map(RequestedKafka::approximation);
     let settings = sweep.scenarios.iter().flat_map(LoadedScenario::settings_not_simulated);
     versions.chain(settings).for_each(|setting| summary.add_not_simulated(setting));
-    summary
+    Ok(summary)
 }
 
 /// Empties the database, unless its sweep is to be resumed.
@@ -311,6 +422,7 @@ fn finish(
     reports: &CiReports,
     summary: &mut SweepSummary,
 ) -> Result<Exit, ScenarioError> {
+    summary.check_coverage(&COVERAGE_POINTS);
     // Expected rates of known issues are recorded only for generated clusters.
     if args.files.is_empty() && args.combine.is_empty() {
         summary.limit_known_issues(|name, runs| {
@@ -333,6 +445,9 @@ fn finish(
         {
             output::append(&path, &summary.markdown())?;
         }
+    }
+    if summary.worst_class() == Some(FailureClass::Unexplained) {
+        return Ok(Exit::Unexplained);
     }
     Ok(summary.verdict().into())
 }

@@ -4,13 +4,17 @@ use std::path::Path;
 
 use render::sweep::SweptRun;
 use report::run::Verdict;
+use report::sweep_scope::SweepScope;
 use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, OptionalExtension, Result, Row, params};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::output::DATABASE_ID;
 
 pub struct SweepStore(Connection);
 
+/// `result` is the whole run as JSON. The columns before it are for ad hoc queries.
 const SCHEMA: &str = "
     CREATE TABLE IF NOT EXISTS runs (
         scenario TEXT NOT NULL,
@@ -19,22 +23,15 @@ const SCHEMA: &str = "
         fingerprint TEXT NOT NULL,
         violated_invariant TEXT,
         message TEXT,
-        failure_key TEXT NOT NULL,
-        coverage_points TEXT NOT NULL,
-        events INTEGER NOT NULL,
-        simulated_seconds REAL NOT NULL,
-        cpu_seconds REAL NOT NULL,
-        reproduce TEXT NOT NULL,
-        known_failure TEXT,
-        report_command TEXT,
-        known TEXT NOT NULL,
-        impact TEXT NOT NULL,
-        not_evaluated TEXT NOT NULL,
-        partly_evaluated TEXT NOT NULL,
-        exemptions TEXT NOT NULL,
+        failure_key TEXT,
+        result TEXT NOT NULL,
         PRIMARY KEY (scenario, seed)
     ) WITHOUT ROWID;
-    CREATE TABLE IF NOT EXISTS scenarios (name TEXT PRIMARY KEY, digest TEXT NOT NULL);
+    CREATE TABLE IF NOT EXISTS scenarios (
+        name TEXT PRIMARY KEY,
+        digest TEXT NOT NULL,
+        scope TEXT NOT NULL
+    );
     CREATE TABLE IF NOT EXISTS shard (
         id INTEGER PRIMARY KEY CHECK (id = 1),
         sweep TEXT NOT NULL,
@@ -80,9 +77,9 @@ impl SweepStore {
 
     /// Records the digest of a scenario's inputs. Returns `false` if earlier runs used a different
     /// digest.
-    pub fn register(&self, scenario: &str, digest: &str) -> Result<bool> {
-        let insert = "INSERT INTO scenarios VALUES (?1, ?2) ON CONFLICT DO NOTHING";
-        self.0.execute(insert, params![scenario, digest])?;
+    pub fn register(&self, scenario: &str, digest: &str, scope: &SweepScope) -> Result<bool> {
+        let insert = "INSERT INTO scenarios VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING";
+        self.0.execute(insert, params![scenario, digest, to_json(scope)])?;
         let select = "SELECT digest = ?2 FROM scenarios WHERE name = ?1";
         self.0.query_row(select, params![scenario, digest], |row| row.get(0))
     }
@@ -109,32 +106,20 @@ impl SweepStore {
     pub fn add(&mut self, runs: &[SweptRun]) -> Result<()> {
         let transaction = self.0.transaction()?;
         {
-            let insert =
-                "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)";
+            let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?)";
             let mut insert = transaction.prepare(insert)?;
             for run in runs {
                 let verdict = VERDICTS.iter().find(|(_, verdict)| *verdict == run.verdict);
-                let (invariant, message) = run.failure.clone().unzip();
+                let failure = run.failures.first();
                 insert.execute(params![
                     run.scenario,
                     run.seed.cast_signed(),
                     verdict.map_or("", |(name, _)| name),
                     run.fingerprint,
-                    invariant,
-                    message,
-                    run.failure_key,
-                    run.coverage_points.join(" "),
-                    run.events.cast_signed(),
-                    run.simulated_seconds,
-                    run.cpu_seconds,
-                    run.reproduce,
-                    run.known_failure,
-                    run.report_command,
-                    serde_json::to_string(&run.known).expect("strings serialise to JSON"),
-                    serde_json::to_string(&run.impact).expect("numbers serialise to JSON"),
-                    run.not_evaluated.join(" "),
-                    run.partly_evaluated.join(" "),
-                    run.exemptions.join(" "),
+                    failure.map(|failure| &failure.invariant),
+                    failure.map(|failure| &failure.message),
+                    failure.map(|failure| &failure.key),
+                    to_json(run),
                 ])?;
             }
         }
@@ -144,40 +129,21 @@ impl SweepStore {
     /// All runs so far, ordered by seed.
     pub fn runs(&self) -> Result<Vec<SweptRun>> {
         let mut select = self.0.prepare("SELECT * FROM runs ORDER BY seed, scenario")?;
-        select.query_map([], read)?.collect()
+        select.query_map([], |row| from_json(row, "result"))?.collect()
+    }
+
+    /// The title of each scenario, and what its runs are checked for.
+    pub fn scopes(&self) -> Result<Vec<(String, SweepScope)>> {
+        let mut select = self.0.prepare("SELECT * FROM scenarios ORDER BY name")?;
+        select.query_map([], |row| Ok((row.get("name")?, from_json(row, "scope")?)))?.collect()
     }
 }
 
-fn read(row: &Row<'_>) -> Result<SweptRun> {
-    let verdict: String = row.get("verdict")?;
-    let verdict = VERDICTS.iter().find(|(name, _)| *name == verdict);
-    let (invariant, message): (Option<String>, Option<String>) =
-        (row.get("violated_invariant")?, row.get("message")?);
-    let words = |column| {
-        let text: String = row.get(column)?;
-        Result::<_>::Ok(text.split_whitespace().map(str::to_owned).collect())
-    };
-    let known = serde_json::from_str(&row.get::<_, String>("known")?);
-    let known = known.map_err(|error| FromSqlError::Other(error.into()))?;
-    let impact = serde_json::from_str(&row.get::<_, String>("impact")?);
-    Ok(SweptRun {
-        impact: impact.map_err(|error| FromSqlError::Other(error.into()))?,
-        scenario: row.get("scenario")?,
-        seed: row.get::<_, i64>("seed")?.cast_unsigned(),
-        verdict: verdict.map_or(Verdict::Fail, |(_, verdict)| *verdict),
-        fingerprint: row.get("fingerprint")?,
-        failure: invariant.zip(message),
-        known_failure: row.get("known_failure")?,
-        report_command: row.get("report_command")?,
-        known,
-        failure_key: row.get("failure_key")?,
-        coverage_points: words("coverage_points")?,
-        not_evaluated: words("not_evaluated")?,
-        partly_evaluated: words("partly_evaluated")?,
-        exemptions: words("exemptions")?,
-        events: row.get::<_, i64>("events")?.cast_unsigned(),
-        simulated_seconds: row.get("simulated_seconds")?,
-        cpu_seconds: row.get("cpu_seconds")?,
-        reproduce: row.get("reproduce")?,
-    })
+fn to_json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("text and numbers serialise to JSON")
+}
+
+fn from_json<T: DeserializeOwned>(row: &Row<'_>, column: &str) -> Result<T> {
+    let text: String = row.get(column)?;
+    Ok(serde_json::from_str(&text).map_err(|error| FromSqlError::Other(error.into()))?)
 }

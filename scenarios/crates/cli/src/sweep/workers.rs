@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use explore::parallel;
 use indicatif::ProgressBar;
-use render::sweep::SweptRun;
+use render::sweep::{FailureClass, SweptRun};
 use scenario::ScenarioError;
 
 use super::jobs::Sweep;
@@ -52,7 +52,13 @@ pub fn run(
         let mut stored_at = Instant::now();
         while !is_done {
             match events.recv_timeout(COMMIT_INTERVAL) {
-                Ok(WorkerEvent::Finished(run)) => runs.push(*run),
+                Ok(WorkerEvent::Finished(run)) => {
+                    let class = run.failures.first().map(|failure| failure.class);
+                    if sweep.stops_at_counterexample && class == Some(FailureClass::Expectation) {
+                        stop.store(true, Ordering::Relaxed);
+                    }
+                    runs.push(*run);
+                }
                 Ok(WorkerEvent::WorkersDone) => is_done = true,
                 Ok(WorkerEvent::NotDeterministic(text)) => {
                     progress.suspend(|| diagnostics::print_message(&text, None));

@@ -156,7 +156,11 @@ impl<'a> FaultGenerator<'a> {
         generated.extend(self.retirement());
         generated.extend(self.quiet_read_back(&broken));
         generated.sort_by_key(|(at, _)| *at);
-        Timeline { faults: generated.into_iter().map(|(_, fault)| fault).collect(), replaced_disk }
+        // Faults are generated without knowing the cluster state at injection time.
+        let faults = generated
+            .into_iter()
+            .map(|(_, fault)| GeneratedFault { step: fault.step.best_effort(true), ..fault });
+        Timeline { faults: faults.collect(), replaced_disk }
     }
 
     fn aimed_faults(&self, lost: &[String]) -> Vec<(Duration, GeneratedFault)> {
@@ -508,7 +512,7 @@ impl<'a> FaultGenerator<'a> {
         Duration::from_millis(rng.between(min, max))
     }
 
-    fn steps(
+    pub fn steps(
         &self,
         number: usize,
         kind: ChaosFault,

@@ -11,13 +11,18 @@
 //! first selects which fault types are enabled, how many nodes they affect, and how long they last.
 //! For example, a run with only short pauses finds bugs that a mix of all fault types would mask.
 //!
+//! That mix searches for violated invariants. If the scenario has expectations that name no step,
+//! they apply to every run, and the faults are limited to failure domains instead.
+//!
 //! The result is an ordinary scenario, which can be run, saved and shrunk like any other.
 
 mod aimed;
+mod budget;
 mod client_options;
 mod faults;
 mod known_rates;
 mod operations;
+mod property;
 mod quiet_phase;
 mod requests;
 mod workload;
@@ -26,7 +31,8 @@ use std::borrow::Cow;
 
 use cluster::Cluster;
 use machine::{Duration, Rng, RngKey, SortedMap, SortedSet};
-use scenario::build::{self, Builder, ClientOperation, END, START, kill, start, time_of};
+use report::sweep_scope::SweepScope;
+use scenario::build::{self, Builder, kill, start, time_of};
 use scenario::chaos::{ChaosFault, ChaosSection};
 use scenario::client::{Acks, ClientEntry};
 use scenario::cluster_section::ServerSource;
@@ -37,12 +43,16 @@ use scenario::selector::{Role, Selector};
 use scenario::{Scenario, ScenarioError, ScenarioNames};
 
 use crate::runbook::{FINISHED, Operation};
+use budget::FaultBudget;
 use faults::{COORDINATOR_FAULTS, FaultGenerator, MAINTENANCE_FAULTS, Timeline};
 pub use known_rates::runs_max;
+use property::Property;
 use workload::default_scenario;
 
 /// The earliest time of a fault. Clients have started by then.
-const FIRST_FAULT_AT: Duration = Duration::from_secs(10);
+pub(crate) const FIRST_FAULT_AT: Duration = Duration::from_secs(10);
+/// The default of `lasts`.
+const FAULT_TIME: Duration = Duration::from_secs(30);
 /// The interval at which dead processes are restarted after the faults, as a service manager would
 /// do.
 const RESTART_INTERVAL: Duration = Duration::from_secs(5);
@@ -74,6 +84,30 @@ pub enum ChaosSource {
 }
 
 impl ChaosSource {
+    /// Says what the runs are checked for, and under which faults.
+    ///
+    /// # Errors
+    /// Returns an error if the `[chaos]` table does not fit the cluster.
+    pub fn scope(&self) -> Result<SweepScope, ScenarioError> {
+        let mut scope = SweepScope {
+            faults: "any number of nodes at a time, some of them permanently".to_owned(),
+            ..SweepScope::default()
+        };
+        let Self::Scenario(base, cluster) = self else { return Ok(scope) };
+        let property = Property::of(base, cluster);
+        let section = base.chaos.clone().unwrap_or_default();
+        let names = ScenarioNames::new(base, cluster);
+        if let Some(budget) = FaultBudget::new(base, &section, &property, &names, cluster)? {
+            scope.faults = budget.to_string();
+        } else if base.chaos.is_some() {
+            scope.faults = "any combination that [chaos] allows, and permanent losses".to_owned();
+        }
+        scope.expectations = property.claims;
+        scope.not_applicable = property.not_applicable;
+        scope.sometimes.clone_from(&base.expect.sometimes);
+        Ok(scope)
+    }
+
     /// Generates the random scenario for `seed`, and its cluster.
     ///
     /// # Errors
@@ -106,16 +140,23 @@ impl ChaosSource {
         };
         let mut section = base.chaos.clone().unwrap_or_default();
         if matches!(self, Self::Default | Self::KafkaVariant(_)) {
+            section.faults = survivable_faults();
             section.faults.extend(workload::destructive_operations(seed));
         }
         if operation == Some(Operation::Migrate) {
-            section.lasts = Duration::from_secs(60);
+            section.lasts = Some(Duration::from_secs(60));
         }
         let operation = operation.or(cluster.is_migrating().then_some(Operation::Migrate));
         let scenario = Scenario::try_from(generate(&base, section, &cluster, operation, seed)?)?;
         let problems = scenario.check(&cluster);
         if problems.is_empty() { Ok((scenario, cluster)) } else { Err(problems.into()) }
     }
+}
+
+/// The default kinds of faults, unless they are limited to failure domains.
+fn survivable_faults() -> Vec<ChaosFault> {
+    let all = ChaosFault::ALL.into_iter().map(|(_, fault)| fault);
+    all.filter(|fault| !fault.destroys_data()).collect()
 }
 
 fn generate(
@@ -125,6 +166,123 @@ fn generate(
     operation: Option<Operation>,
     seed: u64,
 ) -> Result<Builder, ScenarioError> {
+    let property = Property::of(base, cluster);
+    let budget =
+        FaultBudget::new(base, &section, &property, &ScenarioNames::new(base, cluster), cluster)?;
+    if let Some(budget) = &budget {
+        section.faults.clone_from(&budget.faults);
+    }
+    choose_fault_kinds(&mut section, base, cluster)?;
+    // Removing the timeline also removes the topics and group members that its steps create.
+    let declared = Scenario { seed: Some(seed), fingerprint: None, ..base.without_timeline() };
+    let base = &*declared.with_members();
+    let names = ScenarioNames::new(base, cluster);
+    let episodes = budget.as_ref().map(|budget| budget.episodes(seed)).unwrap_or_default();
+    let healed_at = match episodes.last() {
+        Some(last) => last.end(),
+        None => FIRST_FAULT_AT + section.lasts.unwrap_or(FAULT_TIME),
+    };
+    let mut swarm = Swarm::new(base, &section, &names, seed);
+    if budget.is_some() {
+        swarm.faults = section.faults;
+        swarm.is_long_run = false;
+    }
+    let voters = match base.cluster_section.source {
+        ServerSource::Controllers { voters, .. } => names.servers.len().min(voters as usize),
+        _ => names.servers.len(),
+    };
+    let operation = operation.or(swarm.has_roll.then_some(Operation::Restart));
+    // Applications under test and maintenance operations need every node to come back.
+    let lost = if base.application.is_some() || operation.is_some() || budget.is_some() {
+        Vec::new()
+    } else {
+        swarm.choose_lost_nodes(&names, voters)
+    };
+    let generator = FaultGenerator::new(&swarm, &names, cluster, &base.clients, healed_at);
+    let Timeline { faults, replaced_disk } = match budget {
+        Some(_) => budget::timeline(&episodes, &generator, &names),
+        None => generator.generate(&lost),
+    };
+    let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
+    let kinds = kinds.into_iter().collect::<Vec<_>>().join(", ");
+    let nodes = Selector::nodes(names.cluster_nodes().filter(|node| !lost.contains(node)));
+    let restart_dead = start(nodes.clone()).best_effort(true);
+    let recovery_time = quiet_phase::recovery_time(&base.clients, cluster);
+    let restarts_in = |time: Duration| time.as_millis() / RESTART_INTERVAL.as_millis();
+    let restarts = if cluster.is_migrating() {
+        RESTARTS_BEFORE_ROLLBACK
+    } else {
+        restarts_in(recovery_time.saturating_sub(UNSUPERVISED_TIME))
+    };
+    let repeated = |step: build::Step<_>, times| {
+        step.every(RESTART_INTERVAL).times(times).starting(time_of(HEALED) + RESTART_INTERVAL)
+    };
+    let mut quiet_time = recovery_time + RESTART_INTERVAL;
+    if operation.is_some() {
+        quiet_time = quiet_time + operations::time_limit(cluster);
+    }
+    let mut scenario = Builder::from(declared.clone())
+        .description(&format!("Random faults generated from seed {seed}: {kinds}."))
+        .duration(healed_at + quiet_time)
+        .steps(faults.into_iter().map(|fault| fault.step))
+        .step(restart_dead.clone().id(HEALED).at(healed_at))
+        .step(repeated(restart_dead.id(RESTARTED[0]), restarts));
+
+    let deleted_topic = swarm.deleted_topic.as_ref().map(|(topic, _)| topic.name.as_str());
+    let mut new_clients = Vec::new();
+    // Probes would change the totals that the expectations read.
+    if base.application.is_none() && property.claims.is_empty() {
+        for (name, client) in quiet_phase::new_clients(
+            &base.clients,
+            deleted_topic,
+            healed_at + Duration::from_secs(1),
+        ) {
+            scenario = scenario.client(client);
+            new_clients.push(name);
+        }
+    }
+    let so_far = Scenario::try_from(scenario.clone())?;
+    let supervised =
+        quiet_phase::supervised_clients(&so_far, cluster, healed_at + RESTART_INTERVAL);
+    if !supervised.is_empty() {
+        let restart = start(Selector::nodes(&supervised)).best_effort(true);
+        scenario = scenario.step(repeated(restart.id(RESTARTED[1]), restarts_in(quiet_time)));
+    }
+
+    let (last_step, nodes) = match &operation {
+        None => (HEALED, nodes),
+        Some(operation) => {
+            let rng = &mut stream(seed, "migration");
+            scenario = scenario.steps(operations::steps(
+                operation,
+                cluster,
+                replaced_disk.as_deref(),
+                rng,
+            ));
+            if !new_clients.is_empty() {
+                let renewed =
+                    kill(Selector::nodes(&new_clients)).lasting(Duration::from_millis(10));
+                scenario = scenario.step(renewed.when(Condition::done(FINISHED)).best_effort(true));
+            }
+            (FINISHED, Selector::union([Selector::Servers, Selector::Brokers]))
+        }
+    };
+    let recovery = build::recovers(recovery_time, time_of(last_step))
+        .nodes(nodes)
+        .ends_run(!swarm.is_long_run && property.allows_early_end());
+    let scenario = property.add_to(scenario.try_into()?, last_step, healed_at, &lost);
+    Ok(relax_invariants(scenario.expect(recovery.into_phase(new_clients)), base, &swarm))
+}
+
+/// Fills in the default kinds of faults, and removes those that do not suit the scenario.
+fn choose_fault_kinds(
+    section: &mut ChaosSection,
+    base: &Scenario,
+    cluster: &Cluster,
+) -> Result<(), ScenarioError> {
+    if section.faults.is_empty() {
+        section.faults = survivable_faults();
+    }
     if missing_precondition(ChaosFault::ChangeVoters, base, cluster).is_some()
         && section.faults.len() > 1
     {
@@ -148,85 +306,7 @@ fn generate(
             .faults
             .retain(|fault| ![ChaosFault::PowerLoss, ChaosFault::ReplaceDisk].contains(fault));
     }
-    // Removing the timeline also removes the topics and group members that its steps create.
-    let declared = Scenario { seed: Some(seed), fingerprint: None, ..base.without_timeline() };
-    let base = &*declared.with_members();
-    let names = ScenarioNames::new(base, cluster);
-    let healed_at = FIRST_FAULT_AT + section.lasts;
-    let swarm = Swarm::new(base, &section, &names, seed);
-    let voters = match base.cluster_section.source {
-        ServerSource::Controllers { voters, .. } => names.servers.len().min(voters as usize),
-        _ => names.servers.len(),
-    };
-    let operation = operation.or(swarm.has_roll.then_some(Operation::Restart));
-    // Applications under test and maintenance operations need every node to come back.
-    let lost = if base.application.is_some() || operation.is_some() {
-        Vec::new()
-    } else {
-        swarm.choose_lost_nodes(&names, voters)
-    };
-    let generator = FaultGenerator::new(&swarm, &names, cluster, &base.clients, healed_at);
-    let Timeline { faults, replaced_disk } = generator.generate(&lost);
-    let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
-    let kinds = kinds.into_iter().collect::<Vec<_>>().join(", ");
-    let nodes = Selector::nodes(names.cluster_nodes().filter(|node| !lost.contains(node)));
-    let restart_dead = start(nodes.clone()).best_effort(true);
-    let recovery_time = quiet_phase::recovery_time(&base.clients, cluster);
-    let restarts_in = |time: Duration| time.as_millis() / RESTART_INTERVAL.as_millis();
-    let restarts = if cluster.is_migrating() {
-        RESTARTS_BEFORE_ROLLBACK
-    } else {
-        restarts_in(recovery_time.saturating_sub(UNSUPERVISED_TIME))
-    };
-    let repeated = |step: build::Step<_>, times| {
-        step.every(RESTART_INTERVAL).times(times).starting(time_of(HEALED) + RESTART_INTERVAL)
-    };
-    let mut quiet_time = recovery_time + RESTART_INTERVAL;
-    if operation.is_some() {
-        quiet_time = quiet_time + operations::time_limit(cluster);
-    }
-    let mut scenario = Builder::from(declared.clone())
-        .description(&format!("Random faults generated from seed {seed}: {kinds}."))
-        .duration(healed_at + quiet_time)
-        // Faults are generated without knowing the cluster state at injection time.
-        .steps(faults.into_iter().map(|fault| fault.step.best_effort(true)))
-        .step(restart_dead.clone().id(HEALED).at(healed_at))
-        .step(repeated(restart_dead.id(RESTARTED[0]), restarts));
-
-    let deleted_topic = swarm.deleted_topic.as_ref().map(|(topic, _)| topic.name.as_str());
-    let mut new_clients = Vec::new();
-    if base.application.is_none() {
-        for (name, client) in quiet_phase::new_clients(
-            &base.clients,
-            deleted_topic,
-            healed_at + Duration::from_secs(1),
-        ) {
-            scenario = scenario.client(client);
-            new_clients.push(name);
-        }
-    }
-    let so_far = Scenario::try_from(scenario.clone())?;
-    let supervised =
-        quiet_phase::supervised_clients(&so_far, cluster, healed_at + RESTART_INTERVAL);
-    if !supervised.is_empty() {
-        let restart = start(Selector::nodes(&supervised)).best_effort(true);
-        scenario = scenario.step(repeated(restart.id(RESTARTED[1]), restarts_in(quiet_time)));
-    }
-
-    let Some(operation) = operation else {
-        let recovery = build::recovers(recovery_time, time_of(HEALED)).nodes(nodes);
-        return Ok(add_expectations(scenario, base, &swarm, recovery));
-    };
-    let rng = &mut stream(seed, "migration");
-    scenario =
-        scenario.steps(operations::steps(&operation, cluster, replaced_disk.as_deref(), rng));
-    if !new_clients.is_empty() {
-        let renewed = kill(Selector::nodes(&new_clients)).lasting(Duration::from_millis(10));
-        scenario = scenario.step(renewed.when(Condition::done(FINISHED)).best_effort(true));
-    }
-    let nodes = Selector::union([Selector::Servers, Selector::Brokers]);
-    let recovery = build::recovers(recovery_time, time_of(FINISHED)).nodes(nodes);
-    Ok(add_expectations(scenario, base, &swarm, recovery))
+    Ok(())
 }
 
 /// If a fault type can have no effect in this scenario, returns the missing precondition.
@@ -265,23 +345,12 @@ fn missing_precondition(
     (!is_met).then_some(precondition)
 }
 
-/// Adds the expectations of a random run. Outages are allowed at any time, as are the losses that
-/// Kafka's design permits for these faults. The cluster must recover in the end. Known issues are
-/// reported but do not fail the run.
-fn add_expectations(
-    mut scenario: Builder,
-    base: &Scenario,
-    swarm: &Swarm,
-    recovery: build::Recovery,
-) -> Builder {
-    let mut operations = SortedSet::new();
+/// Tells the invariants to allow known issues, and the losses that Kafka's design permits for these
+/// faults. The scenario's own expectations still apply to both.
+fn relax_invariants(mut scenario: Builder, base: &Scenario, swarm: &Swarm) -> Builder {
     let mut losses = SortedSet::new();
     for client in &base.clients {
-        operations.insert(client.work.keyword());
-        let Some(topic) = client.work.topic() else {
-            operations.insert("session");
-            continue;
-        };
+        let Some(topic) = client.work.topic() else { continue };
         let is_loose = client.work.producer().is_some_and(|producer| producer.acks != Acks::All);
         let acks_one = is_loose.then_some(LossCause::AcksOne);
         for cause in swarm.allowed_losses().into_iter().chain(acks_one) {
@@ -290,10 +359,6 @@ fn add_expectations(
             losses.extend(topics.map(|topic| (topic, cause)));
         }
     }
-    for work in operations {
-        let outage = build::outage(ClientOperation::new(work, "*"));
-        scenario = scenario.expect(outage.may_begin(START..=END));
-    }
     for (topic, cause) in losses {
         scenario = scenario.expect(build::allowed_loss(topic, cause));
     }
@@ -301,7 +366,7 @@ fn add_expectations(
     if destroys_metadata.iter().any(|fault| swarm.faults.contains(fault)) {
         scenario = scenario.expect(build::allowed_metadata_loss());
     }
-    scenario.expect(recovery.ends_run(!swarm.is_long_run)).expect(build::known_issue(ALL_KNOWN))
+    scenario.expect(build::known_issue(ALL_KNOWN))
 }
 
 /// The swarm configuration: the per-seed choices that apply to all faults.
@@ -371,10 +436,11 @@ impl Swarm {
             nodes.truncate(nodes_rng.between(1, nodes.len() as u64 - 1) as usize);
         }
         let most = section.at_once.unwrap_or(nodes.len() as u64).max(1);
+        let longest = section.lasts.unwrap_or(FAULT_TIME);
         let lasts = match rng("lasts").below(3) {
             0 => (Duration::from_millis(10), Duration::from_secs(2)),
-            1 => (Duration::from_secs(2), section.lasts),
-            _ => (Duration::from_millis(10), section.lasts),
+            1 => (Duration::from_secs(2), longest),
+            _ => (Duration::from_millis(10), longest),
         };
         // Fault combinations choose their own nodes, so they are disabled if the scenario limits
         // the targets.

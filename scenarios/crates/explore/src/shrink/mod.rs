@@ -4,26 +4,31 @@
 //! change after which the same invariant is still violated, until no single step can be removed
 //! ("delta debugging", Zeller and Hildebrandt, TSE 2002).
 //!
+//! A random run that breaks an expectation is a counterexample for the user's own cluster. Only its
+//! faults are reduced, and never in a way that makes them worse.
+//!
 //! Every candidate defines or imports its own cluster, so that the saved result can be replayed on
 //! its own.
 
 mod edits;
 
+use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use cluster::Cluster;
 use machine::Duration;
 
+use report::known::ViolationKind;
 use report::run::{Run, Violation};
-use runner::invariant_list::RECOVERY;
+use runner::invariant_list::{EXPECT, RECOVERY};
 use runner::{Engine, RunObserver};
 use scenario::action::ActionKind;
-use scenario::expect::Expectations;
+use scenario::expect::{Expectations, ExpectedOutage};
 use scenario::step::{StepEntry, StepTime, default_id};
 use scenario::time::{Anchor, Window};
 use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 
-use crate::chaos::{LOST, RESTARTED};
+use crate::chaos::{FIRST_FAULT_AT, LOST, RESTARTED};
 use edits::{FEWER_NODES, SIMPLER_CLUSTER, SIMPLER_TOPIC, workload_edits};
 
 /// The result of shrinking.
@@ -48,6 +53,27 @@ pub struct ShrinkProgress {
     pub steps: usize,
 }
 
+/// Which of a run's violations the shrunk scenario must still have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Preserve {
+    MainViolation,
+    /// The first unmet expectation, even if an invariant was violated before it.
+    UnmetExpectation,
+}
+
+impl Preserve {
+    fn violation(self, run: &Run) -> Option<&Violation> {
+        let mut all = run.violations.iter();
+        match (self, run.main_violation()?) {
+            (Self::UnmetExpectation, _) => all.find(|one| one.is_expectation()),
+            (Self::MainViolation, main) if main.is_expectation() => {
+                all.find(|one| one.kind == ViolationKind::Unexplained).or(Some(main))
+            }
+            (Self::MainViolation, main) => Some(main),
+        }
+    }
+}
+
 /// Shrinks the run of `scenario` with this seed, preserving its main violation. `cluster` is the
 /// cluster that the scenario defines or imports. If the scenario accepts the violation as a known
 /// issue, the shrunk scenario does not.
@@ -61,11 +87,23 @@ pub fn shrink(
     seed: u64,
     on_progress: &mut dyn FnMut(ShrinkProgress),
 ) -> Result<ShrunkScenario, ScenarioError> {
-    shrink_on(&Engine::Model, scenario, cluster, &[], seed, on_progress)
+    let mut on_progress = |progress| {
+        on_progress(progress);
+        ControlFlow::Continue(())
+    };
+    shrink_on(
+        &Engine::Model,
+        scenario,
+        cluster,
+        &[],
+        seed,
+        Preserve::MainViolation,
+        &mut on_progress,
+    )
 }
 
 /// Like [`shrink`], but on any engine, and for a cluster that was imported from `files`. The
-/// result imports the same files.
+/// result imports the same files. If `on_progress` breaks, the result is the best one so far.
 ///
 /// # Errors
 /// The same as for [`shrink`].
@@ -75,7 +113,8 @@ pub fn shrink_on(
     cluster: &Cluster,
     files: &[PathBuf],
     seed: u64,
-    on_progress: &mut dyn FnMut(ShrinkProgress),
+    preserve: Preserve,
+    on_progress: &mut dyn FnMut(ShrinkProgress) -> ControlFlow<()>,
 ) -> Result<ShrunkScenario, ScenarioError> {
     if original.application.as_ref().is_some_and(|application| application.has_real_clock) {
         let message = "runs on the real clock are not reproducible, so they cannot be shrunk";
@@ -87,7 +126,7 @@ pub fn shrink_on(
     }
     let first =
         engine.run(&plan::make_plan(original, cluster, seed), cluster, &mut RunObserver::default());
-    let Some(violation) = first.main_violation().cloned() else {
+    let Some(violation) = preserve.violation(&first).cloned() else {
         let message =
             format!("the run with seed {seed} does not fail, so there is nothing to shrink");
         return Err(ScenarioError::new(
@@ -110,6 +149,9 @@ pub fn shrink_on(
         runs: 1,
         best: best.clone(),
         last: (violation, first.fingerprint),
+        preserve,
+        effective_steps: Vec::new(),
+        is_interrupted: false,
         on_progress,
     };
     if !shrinker.try_candidate(best) {
@@ -118,8 +160,12 @@ pub fn shrink_on(
         return Err(ScenarioError::new(&original.source.file, message, help));
     }
     let steps_before = shrinker.best.steps.len();
-    shrinker.remove_recovery();
-    shrinker.reduce();
+    if shrinker.last.0.is_expectation() && original.expect.recovery_phase.is_some() {
+        shrinker.reduce_faults();
+    } else {
+        shrinker.remove_recovery();
+        shrinker.reduce();
+    }
     shrinker.remove_names();
     shrinker.remove_unneeded_expectations();
     let Shrinker { best, last: (violation, fingerprint), runs, .. } = shrinker;
@@ -146,7 +192,11 @@ struct Shrinker<'a> {
     best: Scenario,
     /// The violation and the fingerprint of the last run that failed.
     last: (Violation, String),
-    on_progress: &'a mut dyn FnMut(ShrinkProgress),
+    preserve: Preserve,
+    /// The ids of the steps that had an effect in the last run that failed.
+    effective_steps: Vec<String>,
+    is_interrupted: bool,
+    on_progress: &'a mut dyn FnMut(ShrinkProgress) -> ControlFlow<()>,
 }
 
 impl Shrinker<'_> {
@@ -157,18 +207,45 @@ impl Shrinker<'_> {
             self.end_early();
             self.remove_clients();
             self.simplify_cluster();
-            self.simplify_steps();
+            // Not recovering from a permanent fault would be a different failure.
+            self.simplify_steps(self.invariant != RECOVERY.name);
             if self.best == before {
                 return;
             }
         }
     }
 
-    /// Removes the `recovers` expectation unless it is the one that is violated. Other violations
+    /// Removes and shortens faults. Repairs stay for as long as they have something to repair.
+    fn reduce_faults(&mut self) {
+        for index in (0..self.best.steps.len()).rev() {
+            if !self.best.steps[index].action.kind.is_repair() {
+                self.try_edit(|scenario| _ = scenario.steps.remove(index));
+            }
+        }
+        self.simplify_steps(false);
+        self.remove_recovery();
+        for index in (0..self.best.steps.len()).rev() {
+            if !self.effective_steps.contains(&self.best.steps[index].id) {
+                self.try_edit(|scenario| _ = scenario.steps.remove(index));
+            }
+        }
+        // A condition could fail merely because it is evaluated at another time.
+        if self.invariant != EXPECT.name {
+            self.try_edit(remove_idle_time);
+        }
+        self.try_edit(|scenario| {
+            if scenario.expect.outages.iter().all(ExpectedOutage::allows_anything) {
+                scenario.expect.lists_outages = scenario.expect.outages.is_empty();
+                scenario.expect.outages.clear();
+            }
+        });
+    }
+
+    /// Removes the recovery phase unless its invariant is the one that is violated. Other violations
     /// occur long before recovery.
     fn remove_recovery(&mut self) {
         if self.invariant != RECOVERY.name {
-            self.try_edit(|scenario| scenario.expect.recovery = None);
+            self.try_edit(|scenario| scenario.expect.recovery_phase = None);
         }
     }
 
@@ -214,10 +291,12 @@ impl Shrinker<'_> {
         let Some(run) = self.run(&mut candidate) else { return false };
         let (wanted, _) = &self.last;
         // A violation with a different reason counts as a different failure.
-        let same = run.main_violation().filter(|violation| {
+        let same = self.preserve.violation(&run).filter(|violation| {
             !run.violations.is_empty() && violation.identity() == wanted.identity()
         });
         let Some(violation) = same.cloned() else { return false };
+        let effective = run.steps.into_iter().filter(|step| step.had_effect());
+        self.effective_steps = effective.map(|step| step.id).collect();
         self.last = (violation, run.fingerprint);
         self.best = candidate;
         true
@@ -227,12 +306,17 @@ impl Shrinker<'_> {
     /// expectations that refer to removed clients, topics or steps, or to times after the end of
     /// the scenario.
     fn run(&mut self, candidate: &mut Scenario) -> Option<Run> {
+        if self.is_interrupted {
+            return None;
+        }
         let cluster = self.target.resolve(candidate).ok().or_else(|| {
-            remove_invalid_expectations(candidate, &self.target)?;
+            let bare = Scenario { expect: Expectations::default(), ..candidate.clone() };
+            candidate.remove_invalid_expectations(&self.target.resolve(&bare).ok()?);
             self.target.resolve(candidate).ok()
         })?;
         self.runs += 1;
-        (self.on_progress)(ShrinkProgress { runs: self.runs, steps: self.best.steps.len() });
+        let progress = ShrinkProgress { runs: self.runs, steps: self.best.steps.len() };
+        self.is_interrupted = (self.on_progress)(progress).is_break();
         let plan = plan::make_plan(candidate, &cluster, self.seed);
         Some(self.engine.run(&plan, &cluster, &mut RunObserver::default()))
     }
@@ -245,8 +329,8 @@ impl Shrinker<'_> {
             while from < self.best.steps.len() {
                 let mut candidate = self.best.clone();
                 let to = (from + size).min(candidate.steps.len());
-                // `recovers` excludes permanently lost nodes, so those must stay lost. Removing the
-                // restart of an exited process would make `recovers` fail for a trivial reason.
+                // `recovery` excludes permanently lost nodes, so those must stay lost. Removing the
+                // restart of an exited process would make `recovery` fail for a trivial reason.
                 let has_exit = self.last.0.reason.as_str().ends_with("-exited");
                 let changes_goal = candidate.steps.drain(from..to).any(|step| {
                     step.id.starts_with(LOST) || has_exit && RESTARTED.contains(&step.id.as_str())
@@ -299,11 +383,10 @@ impl Shrinker<'_> {
     }
 
     /// Tries to make faults permanent or shorter, and to round their times.
-    fn simplify_steps(&mut self) {
+    fn simplify_steps(&mut self, may_prolong: bool) {
         for index in 0..self.best.steps.len() {
             if let Some(length) = length_of(&self.best.steps[index]) {
-                // Not recovering from a permanent fault would be a different failure.
-                if self.invariant != RECOVERY.name && self.try_length(index, None) {
+                if may_prolong && self.try_length(index, None) {
                     continue;
                 }
                 let lengths = [100, 1_000, 2_000, 5_000, 10_000, 20_000].map(Duration::from_millis);
@@ -350,32 +433,17 @@ fn fixed_time_ms(step: &StepEntry) -> Option<u64> {
     is_fixed.then(|| window.from.at(0) / 1_000)
 }
 
-/// Keeps only the expectations that are valid on their own. Returns `None` if the scenario is
-/// invalid even without expectations.
-fn remove_invalid_expectations(scenario: &mut Scenario, target: &TargetCluster) -> Option<()> {
-    fn retain_valid<T: Clone>(
-        entries: impl Fn(&mut Expectations) -> &mut Vec<T>,
-        expect: &mut Expectations,
-        is_valid: &mut impl FnMut(Expectations) -> bool,
-    ) {
-        entries(expect).retain(|entry| {
-            let mut alone = Expectations::default();
-            entries(&mut alone).push(entry.clone());
-            is_valid(alone)
-        });
+/// Moves the steps to the start of the run, and ends the run a minute after the last of them. Does
+/// nothing unless all steps have fixed times.
+fn remove_idle_time(scenario: &mut Scenario) {
+    let times: Option<Vec<u64>> = scenario.steps.iter().map(fixed_time_ms).collect();
+    let Some(times) = times else { return };
+    let idle = times.iter().min().unwrap_or(&0).saturating_sub(FIRST_FAULT_AT.as_millis());
+    let mut end = Duration::ZERO;
+    for (step, at) in scenario.steps.iter_mut().zip(times) {
+        let at = Duration::from_millis(at - idle);
+        step.when = StepTime::At(Window::from(at).into());
+        end = end.max(at + length_of(step).unwrap_or_default());
     }
-    let mut probe = Scenario { expect: Expectations::default(), ..scenario.clone() };
-    let cluster = target.resolve(&probe).ok()?;
-    let is_valid = &mut |expect| {
-        probe.expect = expect;
-        probe.check(&cluster).is_empty()
-    };
-    let expect = &mut scenario.expect;
-    retain_valid(|all| &mut all.outages, expect, is_valid);
-    retain_valid(|all| &mut all.allowed_losses, expect, is_valid);
-    retain_valid(|all| &mut all.eventually, expect, is_valid);
-    retain_valid(|all| &mut all.always, expect, is_valid);
-    retain_valid(|all| &mut all.never, expect, is_valid);
-    retain_valid(|all| &mut all.finally, expect, is_valid);
-    Some(())
+    scenario.duration.value = scenario.duration.value.min(end + Duration::from_secs(60));
 }

@@ -11,12 +11,8 @@ fn orders_survive_a_broker() -> Result<(), ScenarioError> {
         .cluster(cluster().controllers(3).brokers(3).topic(orders))
         .client(client("shop").does(produce("orders").rate(20).acks(Acks::All)))
         .step(kill("leader(orders-0)").id("down").at(secs(5)))
-        .expect(
-            outage("produce(shop)")
-                .begins(time_of("down")..=time_of("down") + secs(1))
-                .ends_by(time_of("down") + secs(15)),
-        )
-        .expect(finally("lost(orders) = 0"))
+        .expect(no_data_loss())
+        .expect(max_outage(secs(15)))
         .build()?;
     scenario.seeds(1..=5).assert_holds();
     Ok(())

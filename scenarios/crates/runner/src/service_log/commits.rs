@@ -54,6 +54,12 @@ impl CommitLog {
         }
     }
 
+    pub fn has_late_commit(&self, now: Instant) -> bool {
+        self.members.values().any(|member| {
+            member.uncommitted_since.is_some_and(|since| since + member.interval < now)
+        })
+    }
+
     pub fn finish(mut self, end: Instant) -> Vec<CommitOutage> {
         for member in self.members.values_mut() {
             self.outages.extend(member.end_wait(end, false));
@@ -72,6 +78,12 @@ impl Member {
         }
         let to = has_ended.then(|| duration(now.as_micros()));
         let period = Period { from: duration(due.as_micros()), to };
-        Some(CommitOutage { group: self.group.clone(), member: self.name.clone(), period })
+        Some(CommitOutage {
+            group: self.group.clone(),
+            member: self.name.clone(),
+            period,
+            interval: duration(self.interval.as_micros()),
+            is_expected: false,
+        })
     }
 }

@@ -226,6 +226,11 @@ impl ServiceLog {
         }
     }
 
+    /// Whether a group member has read records that it should have committed by now.
+    pub fn has_late_commit(&self, now: Instant) -> bool {
+        self.commits.has_late_commit(now)
+    }
+
     pub fn process_paused(&mut self, node: NodeId, now: Instant) {
         self.commits.settled(node, now);
     }

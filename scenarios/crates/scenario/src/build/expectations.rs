@@ -3,7 +3,8 @@
 use super::support::{Errors, collect_errors, setters, take};
 use super::{ClientOperation, ConditionArg, Nodes};
 use crate::expect::{
-    Expectations, ExpectedOutage, ExpectedRecovery, LossCause, LossEntry, OutageEnd, find_known,
+    Expectations, ExpectedOutage, ExpectedRecovery, LossCause, LossEntry, OutageEnd, RecoveryPhase,
+    find_known,
 };
 use crate::time::{DurationRange, TimePoint, TimeSpan, Window};
 
@@ -21,14 +22,27 @@ enum Entry {
     Loss(LossEntry),
     MetadataLoss,
     Recovery(Recovery),
+    RecoveryPhase(Recovery, Vec<String>),
     Known(String),
+    NoOtherOutages,
+    MaxOutage(TimeSpan),
+    NoDataLoss,
+    NoDuplicates,
 }
 
 impl Expectation {
     pub(super) fn add_to(self, expect: &mut Expectations, errors: &mut Errors) {
-        expect.are_given |= !matches!(self.0, Entry::Known(_));
         match self.0 {
-            Entry::Outage(outage) => expect.outages.extend(outage.finish(errors)),
+            Entry::Outage(outage) => {
+                expect.lists_outages = true;
+                expect.outages.extend(outage.finish(errors));
+            }
+            Entry::NoOtherOutages => expect.lists_outages = true,
+            Entry::MaxOutage(limit) => {
+                expect.outage_max = Some(expect.outage_max.unwrap_or(limit.0).min(limit.0));
+            }
+            Entry::NoDataLoss => expect.denies_data_loss = true,
+            Entry::NoDuplicates => expect.denies_duplicates = true,
             Entry::Eventually(condition, window) => {
                 expect.eventually.extend(take(condition.0, errors).zip(Some(window.into())));
             }
@@ -40,10 +54,10 @@ impl Expectation {
             Entry::Sometimes(coverage_point) => expect.sometimes.push(coverage_point),
             Entry::Loss(entry) => expect.allowed_losses.push(entry),
             Entry::MetadataLoss => expect.allows_metadata_loss = true,
-            Entry::Recovery(Recovery { nodes, within, ends_run }) => {
-                let within = within.into();
-                let nodes = take(nodes.0, errors);
-                expect.recovery = nodes.map(|nodes| ExpectedRecovery { nodes, within, ends_run });
+            Entry::Recovery(recovery) => expect.recovery = recovery.finish(errors),
+            Entry::RecoveryPhase(recovery, probes) => {
+                expect.recovery_phase =
+                    recovery.finish(errors).map(|goal| RecoveryPhase { goal, probes });
             }
             Entry::Known(name) => {
                 let found = collect_errors(errors, |cx| find_known(&name.into(), cx));
@@ -58,12 +72,32 @@ fn window_after(start: impl Into<TimePoint>, length: impl Into<TimeSpan>) -> Win
     Window { to: from.plus(length.into().0), from }
 }
 
+/// Expects that no acknowledged record and no committed metadata is lost, whatever the cause.
+pub fn no_data_loss() -> Expectation {
+    Expectation(Entry::NoDataLoss)
+}
+
+/// Expects that no record is stored twice, or delivered twice to a consumer group.
+pub fn no_duplicates() -> Expectation {
+    Expectation(Entry::NoDuplicates)
+}
+
+/// Expects that no client and no partition is unavailable for longer than `limit`.
+pub fn max_outage(limit: impl Into<TimeSpan>) -> Expectation {
+    Expectation(Entry::MaxOutage(limit.into()))
+}
+
+/// Expects no client outages, except those that [`outage`] lists.
+pub fn no_outages() -> Expectation {
+    Expectation(Entry::NoOtherOutages)
+}
+
 /// An expected outage whose start window is not set yet; see [`outage`].
 #[derive(Clone, Debug)]
 pub struct OutageOf(ClientOperation);
 
-/// Expects an outage of a client operation, such as `"produce(shop)"`. If the scenario has any
-/// expectation other than [`known_issue`], an unexpected outage fails the run.
+/// Expects an outage of a client operation, such as `"produce(shop)"`. Any outage that is not
+/// expected in this way then fails the run.
 pub fn outage(operation: impl Into<ClientOperation>) -> OutageOf {
     OutageOf(operation.into())
 }
@@ -195,16 +229,39 @@ impl From<Throughout> for Expectation {
 pub struct Recovery {
     nodes: Nodes,
     within: Window,
+    follows_last_step: bool,
     ends_run: bool,
 }
 
 /// Expects the cluster and its clients to recover no later than `within` after `start`.
 pub fn recovers(within: impl Into<TimeSpan>, start: impl Into<TimePoint>) -> Recovery {
     let nodes = ExpectedRecovery::all_nodes().into();
-    Recovery { nodes, within: window_after(start, within), ends_run: false }
+    Recovery {
+        nodes,
+        within: window_after(start, within),
+        follows_last_step: false,
+        ends_run: false,
+    }
+}
+
+/// Expects the cluster and its clients to recover no later than `limit` after the last step.
+pub fn recovers_within(limit: impl Into<TimeSpan>) -> Recovery {
+    Recovery { follows_last_step: true, ..recovers(limit, TimePoint::START) }
 }
 
 impl Recovery {
+    /// Makes this the `recovery-phase`: an invariant that exempts whatever cannot recover by
+    /// Kafka's design. `probes` are the clients that only exist to test the recovery.
+    pub fn into_phase(self, probes: Vec<String>) -> Expectation {
+        Expectation(Entry::RecoveryPhase(self, probes))
+    }
+
+    fn finish(self, errors: &mut Errors) -> Option<ExpectedRecovery> {
+        let Self { nodes, within, follows_last_step, ends_run } = self;
+        let nodes = take(nodes.0, errors)?;
+        Some(ExpectedRecovery { nodes, within: within.into(), follows_last_step, ends_run })
+    }
+
     setters! {
         /// The nodes that must recover: all servers and brokers by default.
         nodes(nodes: impl Into<Nodes>) => nodes = nodes.into();

@@ -39,8 +39,8 @@ pub use clients::{
 pub use cluster::{Cluster, Topic, cluster, topic};
 pub use expectations::{
     Eventually, Expectation, Outage, OutageOf, Recovery, Throughout, allowed_loss,
-    allowed_metadata_loss, always, eventually, finally, known_issue, never, outage, recovers,
-    sometimes,
+    allowed_metadata_loss, always, eventually, finally, known_issue, max_outage, never,
+    no_data_loss, no_duplicates, no_outages, outage, recovers, recovers_within, sometimes,
 };
 pub use kafka_client::GroupProtocol;
 pub use kafka_wire::Api;

@@ -93,6 +93,7 @@ fn analyze(condition: &Condition, next: &mut usize, lint: &LintContext<'_>) -> S
     let mut all =
         |parts: &[Condition]| parts.iter().map(|part| analyze(part, next, lint)).collect();
     let known = match condition {
+        Condition::Believed(inner) => return analyze(inner, next, lint),
         Condition::Not(inner) => {
             let inner = analyze(inner, next, lint);
             let truth = match inner.truth {
@@ -140,7 +141,7 @@ fn combine(parts: Vec<StaticResult>, decisive: StaticTruth, all: StaticTruth) ->
 /// The number of comparisons in the condition.
 fn comparison_count(condition: &Condition) -> usize {
     match condition {
-        Condition::Not(inner) => comparison_count(inner),
+        Condition::Not(inner) | Condition::Believed(inner) => comparison_count(inner),
         Condition::All(parts) | Condition::Any(parts) => parts.iter().map(comparison_count).sum(),
         _ => 1,
     }

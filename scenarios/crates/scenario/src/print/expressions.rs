@@ -189,6 +189,7 @@ impl Display for Condition {
                 write!(f, " is {}{predicate}", if *negated { "not " } else { "" })
             }
             Self::TopicExists(topic) => write!(f, "topic({topic}) exists"),
+            Self::Believed(inner) => write!(f, "believed({inner})"),
             Self::Done(step) => write!(f, "done({step})"),
             Self::Migration(phase) => {
                 write!(f, "migration is {}", keyword_of(&MigrationPhase::ALL, phase))

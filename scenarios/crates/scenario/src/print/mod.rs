@@ -138,7 +138,12 @@ fn sample(sample: &Sample) -> Value {
 
 fn expectations(expect: &Expectations) -> Table {
     let mut table = Table::default();
-    table.unless_empty("outage", Value::list(expect.outages.iter().map(outage)));
+    table.flag("no-data-loss", expect.denies_data_loss);
+    table.flag("no-duplicates", expect.denies_duplicates);
+    table.optional("max-outage", expect.outage_max);
+    if expect.lists_outages {
+        table.set("outage", Value::list(expect.outages.iter().map(outage)));
+    }
     table.unless_empty("eventually", Value::list(expect.eventually.iter().map(eventually)));
     table.unless_empty("never", Value::list(expect.never.iter().map(throughout)));
     table.unless_empty("always", Value::list(expect.always.iter().map(throughout)));
@@ -152,12 +157,11 @@ fn expectations(expect: &Expectations) -> Table {
     let metadata = expect.allows_metadata_loss.then(|| loss("metadata", LossCause::ExternalDamage));
     table.unless_empty("allowed-losses", Value::list(losses.chain(metadata)));
     table.optional("recovers", expect.recovery.as_ref().map(recovery));
-    if expect.are_given && table.is_empty() {
-        // An empty list forbids all outages. If `[expect]` had no keys, outages would be reported
-        // but would not fail the run.
-        table.set("outage", Value::List(Vec::new()));
+    if let Some(phase) = &expect.recovery_phase {
+        let mut entry = recovery(&phase.goal);
+        entry.unless_empty("probes", Value::texts(&phase.probes));
+        table.set("recovery-phase", entry);
     }
-    table.flag("no-data-loss", expect.denies_data_loss);
     if expect.known == KnownIssue::ALL {
         table.set("known-issues", Value::texts([ALL_KNOWN]));
     } else {
@@ -213,7 +217,12 @@ fn throughout((stated, window): &WindowedCondition) -> Value {
 }
 
 fn recovery(recovery: &ExpectedRecovery) -> Table {
-    let mut table = Table::from_iter([("within", within(&recovery.within))]);
+    let deadline = if recovery.follows_last_step {
+        Value::text(recovery.time_limit())
+    } else {
+        within(&recovery.within)
+    };
+    let mut table = Table::from_iter([("within", deadline)]);
     if recovery.nodes != ExpectedRecovery::all_nodes() {
         table.set("nodes", Value::text(&recovery.nodes));
     }
@@ -222,13 +231,13 @@ fn recovery(recovery: &ExpectedRecovery) -> Table {
 }
 
 fn chaos(section: &ChaosSection) -> Table {
-    let default = ChaosSection::default();
     let mut table = Table::default();
-    if section.faults != default.faults {
+    if !section.faults.is_empty() {
         table.set("faults", Value::texts(section.faults.iter().map(|fault| fault.keyword())));
     }
     table.optional("nodes", section.nodes.as_ref().map(Value::text));
+    table.optional("failure-domain", section.domain.map(|domain| domain.keyword()));
     table.optional("at-once", section.at_once);
-    table.unless_default("lasts", section.lasts, default.lasts);
+    table.optional("lasts", section.lasts);
     table
 }

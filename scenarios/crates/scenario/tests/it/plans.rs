@@ -118,6 +118,11 @@ impl ClusterQuery for FakeCluster {
 }
 
 impl KafkaQuery for FakeCluster {
+    fn under_replicated_partition_count(&self) -> u64 {
+        let all = self.partitions().into_iter();
+        all.filter(|one| self.isr(one).len() < self.replicas(one).len()).count() as u64
+    }
+
     fn brokers(&self) -> Vec<String> {
         names(["kafka-1", "kafka-2", "kafka-3"])
     }

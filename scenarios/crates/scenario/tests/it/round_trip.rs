@@ -29,9 +29,10 @@ fn shipped_scenarios_round_trip() {
 }
 
 #[test]
-fn an_empty_expect_table_still_forbids_outages() {
-    let scenario = good("name = \"a\"\nduration = \"9s\"\ncluster = { zookeeper = 1 }\n[expect]");
-    assert!(scenario.expect.are_given);
+fn an_empty_outage_list_forbids_outages() {
+    let scenario =
+        good("name = \"a\"\nduration = \"9s\"\ncluster = { zookeeper = 1 }\nexpect.outage = []");
+    assert!(scenario.expect.lists_outages);
     assert_round_trip(&scenario);
 }
 
@@ -322,6 +323,12 @@ const EXPECTATIONS: &[fn(u32) -> Expectation] = &[
     |_| allowed_loss("orders", LossCause::AcksOne),
     |_| allowed_metadata_loss(),
     |n| recovers(seconds(n), START).into(),
+    |n| recovers_within(seconds(n)).into(),
+    |n| recovers(seconds(n), START).into_phase(Vec::new()),
+    |n| max_outage(seconds(n)),
+    |_| no_data_loss(),
+    |_| no_duplicates(),
+    |_| no_outages(),
     |n| recovers(seconds(n), secs(1)).nodes("kafka-1").ends_run(true).into(),
     |n| known_issue(["*", "hanging-transaction"][n as usize % 2]),
 ];

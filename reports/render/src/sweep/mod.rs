@@ -1,16 +1,19 @@
 //! The result of a sweep with random faults: failures grouped by type rather than by seed, and a
 //! statistical upper bound on the failure rate.
 
+mod page;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use report::known::{KnownIssueInfo, UNEXPLAINED};
+use report::known::{KnownIssueInfo, UNEXPLAINED, ViolationKind};
 use report::not_simulated::NotSimulated;
-use report::run::{Run, Verdict};
-use report::style::{Paint, Style, escape_control_chars, group_digits, pluralize};
+use report::run::{Run, Verdict, Violation};
+use report::style::{Paint, Style, escape_control_chars, first_names, group_digits, pluralize};
+use report::sweep_scope::SweepScope;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::impact::{ImpactCounts, ImpactDigest};
+use crate::impact::{ImpactCounts, ImpactDigest, SeedCount};
 use crate::markdown;
 
 /// The subset of a run's results that a sweep keeps.
@@ -20,18 +23,12 @@ pub struct SweptRun {
     pub seed: u64,
     pub verdict: Verdict,
     pub fingerprint: String,
-    /// The invariant name and message of the main violation that fails the run.
-    pub failure: Option<(String, String)>,
-    /// The name of the known issue that caused the failure.
-    pub known_failure: Option<String>,
+    /// Why the run did not pass, most important first.
+    pub failures: Vec<SweptFailure>,
     /// The command that shrinks the run for a bug report, if the run has an unexplained violation.
     pub report_command: Option<String>,
     /// All known issues that occurred in the run, whether accepted or not.
     pub known: Vec<KnownIssueInfo>,
-    /// The key by which failed runs are grouped: the name of the known issue, the
-    /// [identity](report::run::Violation::identity) of the violation, or, for an inconclusive run,
-    /// the kind of reason.
-    pub failure_key: String,
     /// The coverage points that were reached.
     pub coverage_points: Vec<String>,
     /// The invariants whose precondition was never met.
@@ -47,23 +44,86 @@ pub struct SweptRun {
     pub reproduce: String,
 }
 
+/// A violation, or a reason why a run is inconclusive.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SweptFailure {
+    pub class: FailureClass,
+    /// The key by which runs are grouped, and by which a baseline accepts them: the name of the known
+    /// issue, the [identity](Violation::identity) of the violation, or the kind of reason.
+    pub key: String,
+    pub invariant: String,
+    pub message: String,
+    /// The name of the known issue that caused the violation.
+    pub known_issue: Option<String>,
+}
+
+/// Whom a failure concerns, from most to least important.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FailureClass {
+    /// The cluster did not do what the scenario expects.
+    Expectation,
+    /// An invariant was violated, and the scenario or a denied known issue explains it.
+    Explained,
+    /// An invariant was violated: a new finding in Kafka, or a simulator bug.
+    Unexplained,
+    Inconclusive,
+}
+
+impl SweptFailure {
+    /// A result that is not a violation in one run.
+    pub fn new(verdict: Verdict, invariant: &str, key: String, message: String) -> Self {
+        let class = if verdict == Verdict::Fail {
+            FailureClass::Explained
+        } else {
+            FailureClass::Inconclusive
+        };
+        Self { class, key, invariant: invariant.to_owned(), message, known_issue: None }
+    }
+
+    fn verdict(&self) -> Verdict {
+        if self.class == FailureClass::Inconclusive { Verdict::Inconclusive } else { Verdict::Fail }
+    }
+
+    /// The invariant, with the known issue that caused the violation.
+    pub(crate) fn title(&self) -> String {
+        match &self.known_issue {
+            Some(name) => format!("{} (known: {name})", self.invariant),
+            None => self.invariant.clone(),
+        }
+    }
+}
+
+impl From<&Violation> for SweptFailure {
+    fn from(violation: &Violation) -> Self {
+        let known_issue = violation.kind.known().map(|known| known.name.clone());
+        Self {
+            class: match violation.kind {
+                _ if violation.is_expectation() => FailureClass::Expectation,
+                ViolationKind::Unexplained => FailureClass::Unexplained,
+                _ => FailureClass::Explained,
+            },
+            key: known_issue.clone().unwrap_or_else(|| violation.identity().to_string()),
+            invariant: violation.invariant.clone(),
+            message: violation.message.clone(),
+            known_issue,
+        }
+    }
+}
+
 impl From<&Run> for SweptRun {
     fn from(run: &Run) -> Self {
-        let first = if run.violations.is_empty() { None } else { run.main_violation() };
-        let inconclusive = run.inconclusive_reasons.first();
-        let (failure, failure_key) = match (first, inconclusive) {
-            (Some(violation), _) => (
-                Some((violation.invariant.clone(), violation.message.clone())),
-                violation.identity().to_string(),
-            ),
-            (None, Some(reason)) => (
-                Some((String::new(), reason.message.clone())),
-                format!("inconclusive {:?}", reason.kind),
-            ),
-            (None, None) => (None, String::new()),
-        };
-        let known_failure =
-            first.and_then(|violation| violation.kind.known()).map(|known| known.name.clone());
+        let mut failures: Vec<_> = run.violations.iter().map(SweptFailure::from).collect();
+        if let Some(reason) = run.inconclusive_reasons.first() {
+            let key = format!("inconclusive {:?}", reason.kind);
+            failures.push(SweptFailure::new(
+                Verdict::Inconclusive,
+                "inconclusive",
+                key,
+                reason.message.clone(),
+            ));
+        }
+        failures.sort_by_key(|failure| failure.class);
         let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
         let exemptions: BTreeSet<_> =
             run.exemptions.iter().map(|period| period.exemption).collect();
@@ -72,9 +132,7 @@ impl From<&Run> for SweptRun {
             seed: run.seed,
             verdict: run.verdict,
             fingerprint: run.fingerprint.clone(),
-            failure_key: known_failure.clone().unwrap_or(failure_key),
-            failure,
-            known_failure,
+            failures,
             report_command: run.report_command().map(str::to_owned),
             known: run.known_issues().into_iter().cloned().collect(),
             coverage_points: run.coverage_points.clone(),
@@ -94,18 +152,32 @@ impl From<&Run> for SweptRun {
 #[derive(Clone, Debug, Default)]
 pub struct SweepSummary {
     runs: u64,
-    failures: BTreeMap<String, RunGroup>,
+    /// What is searched for, by scenario title.
+    scopes: Vec<(String, SweepScope)>,
+    /// The seed of each run that did not pass, with its most important failure.
+    failed: Vec<(u64, FailureClass)>,
+    /// The lowest and the highest seed.
+    seed_range: Option<(u64, u64)>,
+    failures: BTreeMap<String, (SweptFailure, RunGroup)>,
+    /// The keys of the unexplained violations that are accepted, with the runs that had them.
+    baseline: BTreeMap<String, SeedCount>,
+    /// The seed and scenario of the first run that did not meet an expectation.
+    first_counterexample: Option<(u64, String)>,
+    /// The coverage points that each scenario has reached.
+    reached: BTreeMap<String, BTreeSet<String>>,
+    /// The coverage points that no run reached.
+    unreached: Vec<&'static str>,
     known: KnownGroups,
     passed_with_known: u64,
     impact: ImpactCounts,
     /// Why some of the requested runs are missing, if any are.
     incomplete: Option<String>,
     /// The number of runs that did not evaluate each invariant.
-    not_evaluated: BTreeMap<String, u64>,
+    not_evaluated: BTreeMap<String, SeedCount>,
     /// The number of runs that evaluated each invariant for only some subjects.
-    partly_evaluated: BTreeMap<String, u64>,
+    partly_evaluated: BTreeMap<String, SeedCount>,
     /// The number of runs that used each exemption.
-    exemptions: BTreeMap<String, u64>,
+    exemptions: BTreeMap<String, SeedCount>,
     /// The settings in the inputs that are not simulated.
     not_simulated: Vec<NotSimulated>,
     /// The scenarios that cannot run on a requested Kafka version, each with the reason.
@@ -119,6 +191,8 @@ pub struct SweepSummary {
 struct RunGroup {
     /// The run with the fewest events, which is the easiest to debug.
     simplest: SweptRun,
+    /// The keys of all unexplained violations in these runs.
+    unexplained_keys: BTreeSet<String>,
     seeds: BTreeSet<u64>,
     /// The number of runs. It can exceed the number of seeds, because a seed may be run with
     /// several scenarios or Kafka versions.
@@ -142,6 +216,18 @@ impl KnownGroups {
         let mut groups: Vec<_> = self.0.values().collect();
         groups.sort_by_key(|(_, group)| std::cmp::Reverse(group.runs));
         groups
+    }
+
+    /// One line for each known issue.
+    fn names(&self, style: &Style) -> String {
+        let mut text = String::new();
+        for (issue, group) in self.sorted() {
+            text += &style.wrap_after(
+                "Known issue: ",
+                &format!("{} (seeds {})", issue.name, group.seeds_text()),
+            );
+        }
+        text
     }
 
     pub(crate) fn render(&self, style: &Style) -> String {
@@ -168,18 +254,90 @@ impl SweepSummary {
             (&run.partly_evaluated, &mut self.partly_evaluated),
             (&run.exemptions, &mut self.exemptions),
         ] {
-            names.iter().for_each(|name| *counts.entry(name.clone()).or_default() += 1);
+            names.iter().for_each(|name| counts.entry(name.clone()).or_default().add(run.seed));
         }
         self.known.add(run);
         self.impact.add(run.seed, &run.impact);
-        if run.verdict != Verdict::Pass {
-            self.failures
-                .entry(run.failure_key.clone())
-                .or_insert_with(|| RunGroup::new(run))
-                .add(run);
-        } else if !run.known.is_empty() {
-            self.passed_with_known += 1;
+        let (first, last) = self.seed_range.unwrap_or((run.seed, run.seed));
+        self.seed_range = Some((first.min(run.seed), last.max(run.seed)));
+        self.reached.entry(run.scenario.clone()).or_default().extend(run.coverage_points.clone());
+        let failures = self.reported_failures(run);
+        match failures.first() {
+            Some(worst) => self.failed.push((run.seed, worst.class)),
+            None => self.passed_with_known += u64::from(!run.known.is_empty()),
         }
+        for failure in failures {
+            if failure.class == FailureClass::Expectation {
+                let own = (run.seed, run.scenario.clone());
+                self.first_counterexample =
+                    self.first_counterexample.take().into_iter().chain([own]).min();
+            }
+            let entry = self.failures.entry(failure.key.clone());
+            let (shown, group) = entry.or_insert_with(|| (failure.clone(), RunGroup::new(run)));
+            group.add(run);
+            if group.simplest == *run {
+                *shown = failure.clone();
+            }
+        }
+    }
+
+    /// The failures that a run is listed under. One failure often causes others, so each class has
+    /// only its first one that the baseline does not accept.
+    fn reported_failures<'r>(&mut self, run: &'r SweptRun) -> Vec<&'r SweptFailure> {
+        assert_eq!(run.verdict == Verdict::Pass, run.failures.is_empty(), "a failure has a reason");
+        let mut reported: Vec<&SweptFailure> = Vec::new();
+        let mut accepted = BTreeSet::new();
+        for failure in &run.failures {
+            if failure.class == FailureClass::Unexplained
+                && let Some(count) = self.baseline.get_mut(&failure.key)
+            {
+                if accepted.insert(&failure.key) {
+                    count.add(run.seed);
+                }
+            } else if reported.last().is_none_or(|last| {
+                last.class != failure.class && failure.class != FailureClass::Inconclusive
+            }) {
+                reported.push(failure);
+            }
+        }
+        reported
+    }
+
+    /// Accepts the unexplained violations with this key in the runs that are added from now on.
+    pub fn add_to_baseline(&mut self, key: &str) {
+        self.baseline.entry(key.to_owned()).or_default();
+    }
+
+    /// Records what the runs of a scenario are checked for.
+    pub fn add_scope(&mut self, title: String, scope: SweepScope) {
+        let entry = (title, scope);
+        if !self.scopes.contains(&entry) {
+            self.scopes.push(entry);
+        }
+    }
+
+    /// Evaluates `sometimes`, and notes which of `all` coverage points no run has reached.
+    pub fn check_coverage(&mut self, all: &[&'static str]) {
+        let mut messages = Vec::new();
+        for (title, scope) in &self.scopes {
+            let Some(reached) = self.reached.get(title) else { continue };
+            for point in scope.sometimes.iter().filter(|point| !reached.contains(*point)) {
+                messages.push(format!("no run of {title} reached `{point}`"));
+            }
+        }
+        messages.into_iter().for_each(|message| self.add_unreached_point(message));
+        self.unreached = all.to_vec();
+        self.unreached.retain(|point| self.reached.values().all(|one| !one.contains(*point)));
+    }
+
+    /// The seed and scenario title of the first run that did not meet an expectation.
+    pub fn first_counterexample(&self) -> Option<&(u64, String)> {
+        self.first_counterexample.as_ref()
+    }
+
+    /// The most important class of failure that occurred.
+    pub fn worst_class(&self) -> Option<FailureClass> {
+        self.failures.values().map(|(failure, _)| failure.class).min()
     }
 
     /// Records a setting in the inputs that is not simulated.
@@ -224,9 +382,7 @@ impl SweepSummary {
             seed: 0,
             verdict,
             fingerprint: String::new(),
-            failure_key: message.clone(),
-            failure: Some((invariant.to_owned(), message.clone())),
-            known_failure: None,
+            failures: Vec::new(),
             report_command: None,
             known: Vec::new(),
             coverage_points: Vec::new(),
@@ -239,7 +395,8 @@ impl SweepSummary {
             cpu_seconds: 0.0,
             reproduce: String::new(),
         };
-        self.failures.insert(message, RunGroup::new(&simplest));
+        let failure = SweptFailure::new(verdict, invariant, message.clone(), message.clone());
+        self.failures.insert(message, (failure, RunGroup::new(&simplest)));
     }
 
     /// Records that runs are missing, so that the verdict cannot be PASS.
@@ -249,7 +406,8 @@ impl SweepSummary {
 
     /// The simplest run that shows the most frequent failure.
     pub fn simplest_failure(&self) -> Option<&SweptRun> {
-        self.groups().into_iter().find(|group| group.runs > 0).map(|group| &group.simplest)
+        let (_, group) = self.groups().into_iter().find(|(_, group)| group.runs > 0)?;
+        Some(&group.simplest)
     }
 
     pub fn runs(&self) -> u64 {
@@ -257,13 +415,11 @@ impl SweepSummary {
     }
 
     pub fn failed_runs(&self) -> u64 {
-        self.failures.values().map(|group| group.runs).sum()
+        self.failed.len() as u64
     }
 
     fn inconclusive_runs(&self) -> u64 {
-        let groups = self.failures.values();
-        let groups = groups.filter(|group| group.simplest.verdict == Verdict::Inconclusive);
-        groups.map(|group| group.runs).sum()
+        self.failed.iter().filter(|(_, class)| *class == FailureClass::Inconclusive).count() as u64
     }
 
     /// The reason why the sweep cannot pass regardless of its results, if any.
@@ -274,13 +430,15 @@ impl SweepSummary {
     /// PASS only if there were runs, none is missing, and all of them passed.
     pub fn verdict(&self) -> Verdict {
         let best = self.why_incomplete().map_or(Verdict::Pass, |_| Verdict::Inconclusive);
-        self.failures.values().map(|group| group.simplest.verdict).fold(best, Verdict::max)
+        self.failures.values().map(|(failure, _)| failure.verdict()).fold(best, Verdict::max)
     }
 
-    /// The failure groups, most frequent first.
-    fn groups(&self) -> Vec<&RunGroup> {
+    /// The failure groups, most important and then most frequent first.
+    fn groups(&self) -> Vec<&(SweptFailure, RunGroup)> {
         let mut groups: Vec<_> = self.failures.values().collect();
-        groups.sort_by_key(|group| (std::cmp::Reverse(group.runs), group.simplest.seed));
+        groups.sort_by_key(|(failure, group)| {
+            (failure.class, std::cmp::Reverse(group.runs), group.simplest.seed)
+        });
         groups
     }
 
@@ -320,6 +478,20 @@ impl SweepSummary {
         })
     }
 
+    /// What was searched for, as pairs of a label and a text.
+    fn scope_rows(&self) -> Vec<(&'static str, String)> {
+        let are_equal = self.scopes.windows(2).all(|pair| pair[0].1 == pair[1].1);
+        let mut rows = Vec::new();
+        for (title, scope) in &self.scopes {
+            if are_equal {
+                return scope.rows();
+            }
+            rows.push(("Scenario", title.clone()));
+            rows.extend(scope.rows());
+        }
+        rows
+    }
+
     /// The caveats that follow the verdict.
     fn remarks(&self) -> impl Iterator<Item = String> {
         let is_pass = self.verdict() == Verdict::Pass;
@@ -328,25 +500,42 @@ impl SweepSummary {
             self.not_simulated.iter().map(|setting| format!("Not simulated: {setting}."));
         let skipped =
             self.skipped.iter().map(|(title, reason)| format!("Not run: {title} ({reason})."));
-        data_loss.into_iter().chain(self.accepted_text()).chain(not_simulated).chain(skipped)
+        let accepted = self.baseline.iter().filter(|(_, count)| count.runs > 0);
+        let accepted =
+            accepted.map(|(key, count)| format!("Accepted by the baseline: {key}, in {count}."));
+        let only_invariants = (self.worst_class() == Some(FailureClass::Unexplained))
+            .then(|| "No expectation was violated, but an invariant was.".to_owned());
+        only_invariants
+            .into_iter()
+            .chain(data_loss)
+            .chain(accepted)
+            .chain(self.accepted_text())
+            .chain(not_simulated)
+            .chain(skipped)
     }
 
     /// The invariants that were not fully evaluated, and the exemptions that were used.
     fn coverage_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        let never = self.not_evaluated.values().filter(|runs| **runs == self.runs).count() as u64;
+        let never =
+            self.not_evaluated.values().filter(|count| count.runs == self.runs).count() as u64;
         if never > 0 {
             let invariants = pluralize(never, "invariant", "invariants");
             lines.push(format!("{invariants} not exercised by any run (listed by `--json`)"));
         }
-        if let Some((name, runs)) = self.partly_evaluated.iter().max_by_key(|(_, runs)| **runs) {
+        if let Some((name, runs)) = self.partly_evaluated.iter().max_by_key(|(_, count)| count.runs)
+        {
             let count = pluralize(self.partly_evaluated.len() as u64, "invariant", "invariants");
-            let runs = pluralize(*runs, "run", "runs");
-            lines.push(format!("{count} only partly evaluated, most often {name} ({runs})"));
+
+            lines.push(format!("{count} only partly evaluated, most often {name}, in {runs}"));
         }
         for (name, runs) in &self.exemptions {
-            let runs = pluralize(*runs, "run", "runs");
-            lines.push(format!("a violation was exempted in {runs} (exemption: {name})"));
+            lines.push(format!("the exemption {name} applied in {runs}"));
+        }
+        if !self.unreached.is_empty() {
+            let points =
+                pluralize(self.unreached.len() as u64, "coverage point", "coverage points");
+            lines.push(format!("{points} never reached: {}", first_names(&self.unreached, 4)));
         }
         lines
     }
@@ -359,21 +548,40 @@ impl SweepSummary {
             Verdict::Fail => style.paint(Paint::Failure, "FAIL"),
         };
         let mut text = format!("{verdict}  {}\n", self.bound());
+        for (label, row) in self.scope_rows() {
+            text += &style.wrap_after(&format!("{label}: "), &escape_control_chars(&row));
+        }
         text.extend(self.remarks().map(|remark| style.wrap_after("", &remark)));
-        for group in self.groups() {
+        for (failure, group) in self.groups() {
             let run = &group.simplest;
-            let (invariant, message) = group.failure();
+            let (invariant, message) = (failure.title(), &failure.message);
             let heading = format!("{invariant}  {}", group.runs_text());
             text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, &heading)));
-            text.push_str(&style.wrap_after("  ", &escape_control_chars(&message)));
+            text.push_str(&style.wrap_after("  ", &escape_control_chars(message)));
             if group.runs == 0 {
                 continue;
             }
             text.push_str(&format!("  seeds   {}\n", group.seeds_text()));
             text.push_str(&format!("  replay  {}\n", style.paint(Paint::Dim, &run.reproduce)));
-            if let Some(command) = &run.report_command {
+            if let Some(command) = group.report_command(failure) {
+                for key in
+                    group.unexplained_keys.iter().filter(|key| !self.baseline.contains_key(*key))
+                {
+                    text.push_str(&format!("  id      {}\n", escape_control_chars(key)));
+                }
                 text.push_str(&format!("{}    {command}\n", style.wrap_after("  ", UNEXPLAINED)));
             }
+        }
+        // The counterexample follows, and is what the reader needs.
+        if self.first_counterexample.is_some() {
+            return text + &self.known.names(style);
+        }
+        if self.worst_class() == Some(FailureClass::Unexplained) {
+            text += &style.wrap_after(
+                "",
+                "To accept a failure meanwhile, add its ids to a file, one per line, \
+                 and pass that file as `--baseline`.",
+            );
         }
         text.push_str(&self.impact.render(style));
         let coverage = self.coverage_lines();
@@ -390,13 +598,15 @@ impl SweepSummary {
 
     /// Formats the result as one line of JSON.
     pub fn to_json(&self) -> serde_json::Value {
-        let failure = |group: &&RunGroup| {
+        let failure = |(failure, group): &&(SweptFailure, RunGroup)| {
             let run = &group.simplest;
-            let (invariant, message) = run.failure.clone().unwrap_or_default();
+            let SweptFailure { invariant, message, .. } = failure;
             json!({
                 "invariant": invariant,
                 "message": message,
-                "known_issue": run.known_failure,
+                "class": failure.class,
+                "id": failure.key,
+                "known_issue": failure.known_issue,
                 "runs": group.runs,
                 "seeds": group.seeds,
                 "reproduce": run.reproduce,
@@ -415,6 +625,9 @@ impl SweepSummary {
             "verdict": self.verdict(),
             "runs": self.runs,
             "incomplete": self.why_incomplete(),
+            "scopes": BTreeMap::from_iter(self.scopes.clone()),
+            "runs_accepted_by_baseline": self.baseline,
+            "unreached_coverage_points": self.unreached,
             "failed_runs": self.failed_runs(),
             "not_simulated": self.not_simulated,
             "impact": self.impact.to_json(),
@@ -431,22 +644,25 @@ impl SweepSummary {
     /// Formats the result as Markdown, for pull requests and job summaries.
     pub fn markdown(&self) -> String {
         let mut text = format!("### rehearsal: {}\n\n", self.bound());
+        for (label, row) in self.scope_rows() {
+            text += &format!("**{label}:** {}\n\n", markdown::text(&row));
+        }
         if !self.failures.is_empty() {
             text.push_str("| invariant | runs | observed | replay |\n|---|---|---|---|\n");
-            for group in self.groups() {
-                let (invariant, message) = group.failure();
+            for (failure, group) in self.groups() {
+                let (invariant, message) = (failure.title(), &failure.message);
                 text.push_str(&markdown::row([
                     markdown::text(&invariant),
                     group.runs.to_string(),
-                    markdown::text(&message),
+                    markdown::text(message),
                     markdown::code(&group.simplest.reproduce),
                 ]));
             }
             text.push('\n');
         }
-        for group in self.groups() {
-            if let Some(command) = &group.simplest.report_command {
-                let (invariant, _) = group.failure();
+        for (failure, group) in self.groups() {
+            if let Some(command) = group.report_command(failure) {
+                let invariant = failure.title();
                 let command = markdown::code(command);
                 text.push_str(&format!("**{invariant}**: {UNEXPLAINED} {command}\n\n"));
             }
@@ -467,8 +683,8 @@ impl SweepSummary {
 
     /// Formats one GitHub Actions error annotation per failure group.
     pub fn github_annotations(&self) -> String {
-        let annotation = |group: &&RunGroup| {
-            let (invariant, message) = group.failure();
+        let annotation = |(failure, group): &&(SweptFailure, RunGroup)| {
+            let (invariant, message) = (failure.title(), &failure.message);
             let text = format!("{message}\n{}", group.simplest.reproduce);
             let text = text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
             format!("::error title=rehearsal {invariant}::{text}\n")
@@ -492,17 +708,17 @@ impl SweepSummary {
              name=\"rehearsal\" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\" \
              skipped=\"{skipped}\" time=\"{time:.3}\">\n"
         );
-        for group in self.groups() {
-            let (invariant, message) = group.simplest.failure.clone().unwrap_or_default();
+        for (failure, group) in self.groups() {
+            let SweptFailure { invariant, message, .. } = failure;
             let scenario = escape_xml(&group.simplest.scenario);
-            let failure_key = escape_xml(&group.simplest.failure_key);
-            let invariant = escape_xml(&invariant);
-            let message = escape_xml(&message);
+            let failure_key = escape_xml(&failure.key);
+            let invariant = escape_xml(invariant);
+            let message = escape_xml(message);
             let mut details = vec![format!("seeds {}", group.seeds_text())];
             details.push(group.simplest.reproduce.clone());
-            let known = self.known.0.get(&group.simplest.failure_key);
+            let known = self.known.0.get(&failure.key);
             details.extend(known.map(|(issue, _)| issue.paragraph()));
-            let report = group.simplest.report_command.as_ref();
+            let report = group.report_command(failure);
             details.extend(report.map(|command| format!("{UNEXPLAINED} {command}")));
             let details: Vec<_> = details.iter().map(|line| escape_xml(line)).collect();
             let details = details.join("\n");
@@ -568,25 +784,27 @@ pub fn junit_of_analysis(name: &str, verdict: Verdict, details: &str) -> String 
 impl RunGroup {
     /// An empty group for runs with the same failure as `run`.
     fn new(run: &SweptRun) -> Self {
-        Self { simplest: run.clone(), seeds: BTreeSet::new(), runs: 0 }
+        Self {
+            simplest: run.clone(),
+            unexplained_keys: BTreeSet::new(),
+            seeds: BTreeSet::new(),
+            runs: 0,
+        }
     }
 
     fn add(&mut self, run: &SweptRun) {
         self.runs += 1;
         self.seeds.insert(run.seed);
+        let unexplained = run.failures.iter().filter(|one| one.class == FailureClass::Unexplained);
+        self.unexplained_keys.extend(unexplained.map(|failure| failure.key.clone()));
         if (run.events, run.seed) < (self.simplest.events, self.simplest.seed) {
             self.simplest = run.clone();
         }
     }
 
-    /// Returns the invariant name and the violation message. If a known issue caused the violation,
-    /// its name is appended to the invariant name.
-    fn failure(&self) -> (String, String) {
-        let (invariant, message) = self.simplest.failure.clone().unwrap_or_default();
-        match &self.simplest.known_failure {
-            Some(name) => (format!("{invariant} (known: {name})"), message),
-            None => (invariant, message),
-        }
+    /// The command that shrinks the simplest run, if this failure should be reported to us.
+    fn report_command(&self, failure: &SweptFailure) -> Option<&String> {
+        self.simplest.report_command.as_ref().filter(|_| failure.class == FailureClass::Unexplained)
     }
 
     fn runs_text(&self) -> String {

@@ -1,0 +1,84 @@
+//! Turns the first run that breaks an expectation into a small scenario file, and explains it.
+
+use std::path::Path;
+
+use cluster::Cluster;
+use cluster::shell::quote;
+use explore::diagnosis;
+use explore::shrink::Preserve;
+use report::run::Run;
+use runner::{Engine, RunObserver};
+use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
+
+use super::jobs::Sweep;
+use crate::load::LoadedScenario;
+use crate::output::{Destination, Kind, Outputs};
+use crate::shrink;
+use crate::terminal::{self, Exit};
+
+pub struct Counterexample {
+    /// The run of the shrunk scenario, with its diagnosis.
+    pub run: Run,
+    /// The shrunk scenario as TOML.
+    pub text: String,
+    /// Where the scenario was saved; `None` if that failed, or if it went to a stream.
+    pub file: Option<String>,
+    pub interruption: Option<Exit>,
+}
+
+impl Counterexample {
+    /// Shrinks a run and saves it, by default in the working directory. `has_html` records the run
+    /// for an HTML report.
+    pub fn find(
+        sweep: &Sweep,
+        (loaded, seed): (&LoadedScenario, u64),
+        save: Option<Destination>,
+        outputs: &mut Outputs,
+        has_html: bool,
+    ) -> Result<Self, ScenarioError> {
+        let files = sweep.target.files();
+        let (shrunk, interruption) =
+            shrink::with_progress(&loaded.fixed_at(seed), files, seed, Preserve::UnmetExpectation)?;
+        let text = record::saved_text(&shrunk.scenario);
+        let name = format!("{}-seed-{seed}.toml", loaded.scenario.name);
+        let save = save.map_or_else(|| outputs.file_in(Path::new(""), &name, Kind::Scenario), Ok);
+        let file = match save.and_then(|save| save.write(&text).map(|()| save)) {
+            Ok(save) => save.file().map(|path| path.display().to_string()),
+            // The sweep has its verdict all the same.
+            Err(error) => {
+                terminal::print_warning(&format!("the counterexample was not saved: {error}"));
+                terminal::print_to_stderr(&text);
+                None
+            }
+        };
+        let options = loaded.cluster.import_options.permissions();
+        let cluster = TargetCluster::FromScenario.resolve_with(&shrunk.scenario, &options)?;
+        let command = format!("rehearsal run {}", quote(file.as_deref().unwrap_or("FILE")));
+        let run = explain(&shrunk.scenario, &cluster, seed, &loaded.engine, command, has_html);
+        Ok(Self { run, text, file, interruption })
+    }
+}
+
+/// Runs a scenario and diagnoses the result. `command` replays it.
+pub fn explain(
+    scenario: &Scenario,
+    cluster: &Cluster,
+    seed: u64,
+    engine: &Engine,
+    command: String,
+    has_html: bool,
+) -> Run {
+    let plan = plan::make_plan(scenario, cluster, seed);
+    let mut observer = RunObserver { reproduce_command: command, ..RunObserver::default() };
+    if has_html {
+        observer = observer.with_report(&plan);
+    }
+    let mut run = engine.run(&plan, cluster, &mut observer);
+    // Re-runs on Apache's code are slow, so they are left to `explain`.
+    if engine.is_model() {
+        let subjects = run.leading_subjects();
+        diagnosis::diagnose(&mut run, &subjects, &plan, cluster, engine);
+    }
+    runner::add_traffic(&mut run, &plan, cluster);
+    run
+}

@@ -1,0 +1,425 @@
+//! Compares the outages in a run's [`Impact`] with `outage` and `max-outage`.
+//!
+//! The two keys are independent. Without either, an outage fails the run only if it lasts until the
+//! end.
+
+use locales::{Message, message};
+use machine::{Duration, Instant};
+use report::impact::{Impact, PartitionState};
+use report::run::ExpectationStatus::{self, Held, NotEvaluated, Violated};
+use report::run::{ExpectationKind, Outage};
+use report::service::CommitOutage;
+use report::style::format_length;
+use report::time::{Micros, Period};
+use scenario::expect::OutageEnd;
+use scenario::plan::{ExpectedOutage, Plan};
+use scenario::time::{Anchor, TimePoint, Window};
+
+use crate::windows::{FiringTimes, instant};
+use crate::{ExpectationResults, UnmetExpectation};
+
+/// An operation that was requested this long before a window may be pending when the window begins.
+const IN_FLIGHT_TIME: Duration = Duration::from_secs(1);
+
+/// The widest window in which the scenario expects an operation to be unavailable.
+#[derive(Debug)]
+pub struct ExpectedOutageWindow {
+    /// The operation, such as `produce(p1)`.
+    pub service: String,
+    pub from: Instant,
+    pub to: Instant,
+}
+
+/// Returns all windows in which the scenario expects outages.
+pub fn expected_windows(
+    plan: &Plan,
+    firings: &FiringTimes,
+    end: Instant,
+) -> Vec<ExpectedOutageWindow> {
+    let mut windows = Vec::new();
+    for outage in &plan.expectations.outages {
+        let entry = OutageEntry::new(outage, plan, firings, end);
+        for service in &entry.operations {
+            for occurrence in &entry.occurrences {
+                let (from, to) = (occurrence.begins.0, entry.latest_end(occurrence).unwrap_or(end));
+                windows.push(ExpectedOutageWindow { service: service.clone(), from, to });
+            }
+        }
+    }
+    windows
+}
+
+/// Every period in which a client could not work or commit, with its operation.
+pub(crate) fn client_outages(impact: &Impact) -> impl Iterator<Item = (String, Period)> {
+    let own = impact.outages.iter().map(|outage| (outage.operation.clone(), outage.period()));
+    own.chain(impact.commit_outages.iter().map(|outage| (outage.operation(), outage.period)))
+}
+
+/// Evaluates the outages, and marks those in `impact` that an entry of `outage` matches.
+/// `is_complete` is set if the run was not aborted. For a client that never succeeded, `last_error`
+/// returns a suffix with its last error.
+pub fn evaluate(
+    plan: &Plan,
+    firings: &FiringTimes,
+    impact: &mut Impact,
+    (end, is_complete): (Instant, bool),
+    last_error: impl Fn(&Outage) -> Option<Message>,
+    results: &mut ExpectationResults,
+) {
+    let expect = &plan.expectations;
+    let entries = expect.outages.iter().map(|entry| OutageEntry::new(entry, plan, firings, end));
+    let mut list = OutageList {
+        entries: entries.collect(),
+        is_exhaustive: expect.lists_outages,
+        rejects_lasting: is_complete && expect.outage_max.is_none(),
+        end,
+        unmet: Vec::new(),
+    };
+    for outage in &mut impact.outages {
+        outage.expected = list.find(&outage.operation, outage.period());
+        if outage.expected.is_some() {
+            continue;
+        }
+        if let Some(error) = last_error(outage).filter(|_| outage.to.is_none()) {
+            let name = &outage.operation;
+            let reason = format!("never-succeeded{error}");
+            let message = message!("never-succeeded", "{name} never succeeded{@error}");
+            results.unmet.push(unmet(instant(outage.from), reason, message));
+            outage.is_rejected = true;
+        } else {
+            let work = format!("{:?}", outage.work);
+            outage.is_rejected = list.reject(&outage.operation, &work, outage.period());
+        }
+    }
+    for outage in &mut impact.commit_outages {
+        outage.is_expected = list.find(&outage.operation(), outage.period).is_some()
+            || list.entries.iter().any(|entry| entry.covers_commits(outage, end));
+        // If the consumer's own outage fails the run, its commits are not a second failure.
+        let is_reported = impact.outages.iter().any(|other| {
+            other.is_rejected
+                && other.client == outage.member
+                && other.period().overlaps(outage.period)
+        });
+        if !outage.is_expected && !is_reported {
+            list.reject(&outage.operation(), "Commit", outage.period);
+        }
+    }
+    list.finish(results);
+    if let Some(limit) = expect.outage_max {
+        evaluate_limit(limit, plan, impact, end, results);
+    }
+}
+
+fn unmet(at: Instant, reason: String, message: Message) -> UnmetExpectation {
+    UnmetExpectation { kind: ExpectationKind::Outage, at, reason, message }
+}
+
+fn length(period: Period, end: Instant) -> Duration {
+    period.to.map_or(end, instant).duration_since(instant(period.from))
+}
+
+/// Evaluates `max-outage`. An offline partition of a declared topic counts even without a client.
+fn evaluate_limit(
+    limit: Duration,
+    plan: &Plan,
+    impact: &mut Impact,
+    end: Instant,
+    results: &mut ExpectationResults,
+) {
+    for outage in &mut impact.outages {
+        outage.is_rejected |= length(outage.period(), end) > limit;
+    }
+    let mut outages = Vec::from_iter(client_outages(impact));
+    for outage in &impact.partitions {
+        let is_declared = plan.topics.iter().any(|topic| topic.name == outage.topic());
+        if is_declared && outage.state == PartitionState::Offline {
+            outages.push((outage.partition.clone(), outage.period()));
+        }
+    }
+    let kind = ExpectationKind::OutageLimit;
+    let text = format!("max-outage {limit}");
+    let longest = outages.iter().max_by_key(|(_, period)| length(*period, end));
+    let longest_time = longest.map(|(_, period)| length(*period, end)).unwrap_or_default();
+    let time = format_length(longest_time.as_micros());
+    if let Some((name, period)) = longest.filter(|_| longest_time > limit) {
+        let from = instant(period.from);
+        let why = message!("outage-too-long", "{name} was unavailable for {time} from {from}");
+        results.add_violated(kind, text, from, why);
+    } else if let Some((name, _)) = outages.iter().find(|(_, period)| period.to.is_none()) {
+        let why = format!("{name} was still unavailable when the run ended; increase `duration`");
+        results.add(kind, text, NotEvaluated, &why);
+    } else if plan.clients.is_empty() {
+        results.add(kind, text, NotEvaluated, "the scenario has no client that could notice one");
+    } else {
+        results.add(kind, text, Held, &format!("the longest outage lasted {time}"));
+    }
+}
+
+/// The entries of `outage`, and the outages that do not match them.
+struct OutageList<'p> {
+    entries: Vec<OutageEntry<'p>>,
+    /// Whether every outage must match an entry.
+    is_exhaustive: bool,
+    /// Whether an outage that lasts until the end must match an entry.
+    rejects_lasting: bool,
+    end: Instant,
+    unmet: Vec<UnmetExpectation>,
+}
+
+impl OutageList<'_> {
+    /// Credits an outage to the entries that match it, and describes the first of them.
+    fn find(&mut self, operation: &str, period: Period) -> Option<String> {
+        let mut description = None;
+        for entry in self.entries.iter_mut().filter(|entry| entry.names(operation)) {
+            if entry.credit(operation, period, self.end) {
+                description.get_or_insert_with(|| entry.describe());
+            }
+        }
+        description
+    }
+
+    /// Handles an outage that matches no entry. Returns whether it fails the run.
+    fn reject(&mut self, name: &str, work: &str, period: Period) -> bool {
+        if !self.is_exhaustive && (period.to.is_some() || !self.rejects_lasting) {
+            return false;
+        }
+        let near = self.entries.iter_mut().find(|entry| {
+            entry.names(name) && entry.occurrences.iter().any(|one| one.has_start_of(period))
+        });
+        let (reason, why) = match near {
+            Some(entry) => {
+                entry.has_other_times = true;
+                let why = message!(
+                    "outage-expected",
+                    "but the scenario expects an outage that {outage}",
+                    outage = entry.describe()
+                );
+                ("other-times", why)
+            }
+            None => {
+                ("unexpected", message!("outage-unexpected", "which the scenario does not expect"))
+            }
+        };
+        let from = instant(period.from);
+        let message = match period.to.map(instant) {
+            Some(to) => {
+                message!("outage-violation", "{name} had an outage from {from} to {to}, {@why}")
+            }
+            None => message!(
+                "lasting-outage-violation",
+                "{name} had an outage from {from} until the end of the run, {@why}"
+            ),
+        };
+        let lasting = if period.to.is_none() { " permanent" } else { "" };
+        self.unmet.push(unmet(from, format!("{reason} {work}{lasting}"), message));
+        true
+    }
+
+    fn finish(mut self, results: &mut ExpectationResults) {
+        for entry in &self.entries {
+            if let Some((status, why)) = entry.result(self.end, &mut self.unmet) {
+                let text = format!("outage of {} that {}", entry.outage.text, entry.describe());
+                results.add(ExpectationKind::Outage, text, status, why);
+            }
+        }
+        self.unmet.sort_by_key(|unmet| (unmet.at, unmet.message.to_string()));
+        results.unmet.append(&mut self.unmet);
+    }
+}
+
+/// One entry of `outage`, and what has matched it.
+struct OutageEntry<'p> {
+    outage: &'p ExpectedOutage,
+    operations: Vec<String>,
+    occurrences: Vec<Occurrence>,
+    /// Whether an outage began as expected, but did not end as expected.
+    has_other_times: bool,
+    /// Whether a matching outage has a maximum length, and was ongoing at the end of the run.
+    is_unfinished: bool,
+}
+
+/// An expected outage for one repetition of its step.
+struct Occurrence {
+    /// The earliest and the latest start.
+    begins: (Instant, Instant),
+    /// The earliest and the latest end, if the entry has such a window and its step has fired.
+    ends: Option<(Instant, Instant)>,
+    /// The operations that had the outage.
+    matched: Vec<String>,
+}
+
+impl Occurrence {
+    fn has_start_of(&self, period: Period) -> bool {
+        let (first, last) = self.begins;
+        let from = instant(period.from);
+        let was_pending = from < first
+            && first.duration_since(from) <= IN_FLIGHT_TIME
+            && period.to.is_none_or(|to| first < instant(to));
+        was_pending || (first..=last).contains(&from)
+    }
+}
+
+impl<'p> OutageEntry<'p> {
+    fn new(outage: &'p ExpectedOutage, plan: &Plan, firings: &FiringTimes, end: Instant) -> Self {
+        let mut occurrences = Vec::new();
+        for (index, interval) in firings.intervals(&outage.opens, plan).into_iter().enumerate() {
+            // A run with an application can continue after its `duration`.
+            let is_open = outage.opens.to == TimePoint::END;
+            let Some(to) = interval.to else { continue };
+            let begins = (interval.from, if is_open { to.max(end) } else { to });
+            let ends = match &outage.closes {
+                OutageEnd::Within(window) => {
+                    let from = firings.time_in_repetition(&window.from, index, plan);
+                    from.zip(firings.time_in_repetition(&window.to, index, plan))
+                }
+                OutageEnd::Anytime | OutageEnd::Never => None,
+            };
+            occurrences.push(Occurrence { begins, ends, matched: Vec::new() });
+        }
+        let operations = outage.clients.iter().map(|client| format!("{}({client})", outage.work));
+        let operations = operations.collect();
+        Self { outage, operations, occurrences, has_other_times: false, is_unfinished: false }
+    }
+
+    fn names(&self, operation: &str) -> bool {
+        self.operations.iter().any(|own| own == operation)
+    }
+
+    /// Records an outage if it matches, and returns whether it does.
+    fn credit(&mut self, operation: &str, period: Period, end: Instant) -> bool {
+        let ExpectedOutage { closes, lasts, .. } = self.outage;
+        let length = length(period, end);
+        if lasts.min.is_some_and(|min| length < min) || lasts.max.is_some_and(|max| max < length) {
+            return false;
+        }
+        let to = period.to.map(instant);
+        let mut is_match = false;
+        for occurrence in &mut self.occurrences {
+            let ends_in_time = match (closes, occurrence.ends.zip(to)) {
+                (OutageEnd::Anytime, _) => true,
+                (OutageEnd::Never, _) => to.is_none(),
+                (OutageEnd::Within(_), Some(((first, last), to))) => (first..=last).contains(&to),
+                (OutageEnd::Within(_), None) => false,
+            };
+            if ends_in_time && occurrence.has_start_of(period) {
+                occurrence.matched.push(operation.to_owned());
+                is_match = true;
+            }
+        }
+        self.is_unfinished |=
+            is_match && to.is_none() && lasts.max.is_some() && *closes != OutageEnd::Never;
+        is_match
+    }
+
+    /// The time by which the outage must have ended, if there is one.
+    fn latest_end(&self, occurrence: &Occurrence) -> Option<Instant> {
+        let by_length = self.outage.lasts.max.map(|max| occurrence.begins.1 + max);
+        occurrence.ends.map(|(_, last)| last).or(by_length)
+    }
+
+    /// A consumer that is allowed to be unavailable is also allowed not to commit. Its commits fail
+    /// and resume up to one commit interval later.
+    fn covers_commits(&self, outage: &CommitOutage, end: Instant) -> bool {
+        let delay = Duration::from_micros(outage.interval.micros()) + IN_FLIGHT_TIME;
+        let from = instant(outage.period.from);
+        let to = outage.period.to.map(instant);
+        let covers = |occurrence: &Occurrence| {
+            let latest_end = self.latest_end(occurrence);
+            let latest_start = latest_end.unwrap_or(occurrence.begins.1);
+            (occurrence.begins.0..=latest_start + delay).contains(&(from + IN_FLIGHT_TIME))
+                && latest_end.is_none_or(|last| to.is_some_and(|to| to <= last + delay))
+        };
+        self.names(&format!("consume({})", outage.member))
+            && self.outage.lasts.max.is_none_or(|max| length(outage.period, end) <= max + delay)
+            && self.occurrences.iter().any(covers)
+    }
+
+    /// Returns `None` if the entry only allows an outage, and nothing is wrong with it.
+    fn result(
+        &self,
+        end: Instant,
+        failures: &mut Vec<UnmetExpectation>,
+    ) -> Option<(ExpectationStatus, &'static str)> {
+        if self.has_other_times {
+            return Some((Violated, "the outage occurred, but with different timing"));
+        }
+        if self.is_unfinished {
+            let why = "the outage was ongoing when the run ended, so its duration is unknown";
+            return Some((NotEvaluated, why));
+        }
+        if !self.outage.must {
+            return None;
+        }
+        let begun: Vec<_> = self.occurrences.iter().filter(|one| one.begins.0 < end).collect();
+        let mut result = (Held, "the outage occurred");
+        if begun.is_empty() || begun.len() < self.occurrences.len() {
+            result = (NotEvaluated, "the window never started");
+        }
+        for name in &self.operations {
+            let Some(index) = begun.iter().position(|one| !one.matched.contains(name)) else {
+                continue;
+            };
+            let mut outage = self.describe();
+            if begun.len() > 1 {
+                outage += &format!(" (repetition {})", index + 1);
+            }
+            let message = message!(
+                "outage-missing",
+                "{name} had no outage, but the scenario expects one that {outage}"
+            );
+            failures.push(unmet(end, format!("missing {}", self.outage.work), message));
+            result = (Violated, "the outage did not occur");
+        }
+        Some(result)
+    }
+
+    /// Describes the expected timing as a verb phrase, such as "starts at 5s and never ends".
+    fn describe(&self) -> String {
+        let ExpectedOutage { opens, closes, lasts, .. } = self.outage;
+        let closes = match closes {
+            OutageEnd::Anytime => String::new(),
+            OutageEnd::Within(window) => format!(" and ends {}", describe_window(&window.value)),
+            OutageEnd::Never => " and never ends".to_owned(),
+        };
+        let lasts = match (lasts.min, lasts.max) {
+            (None, None) => String::new(),
+            (Some(min), None) => format!(", lasting at least {min}"),
+            (None, Some(max)) => format!(", lasting at most {max}"),
+            (Some(min), Some(max)) => format!(", lasting {min} to {max}"),
+        };
+        format!("starts {}{closes}{lasts}", describe_window(&opens.value))
+    }
+}
+
+/// Describes a window in words, such as "4s to 10s after step `down`".
+fn describe_window(window: &Window) -> String {
+    let Window { from, to } = window;
+    let span = |point: &TimePoint| Duration::from_micros(point.offset.unsigned_abs());
+    let words = |point: &TimePoint| {
+        let anchor = match &point.anchor {
+            Anchor::Start if point.offset >= 0 => return span(point).to_string(),
+            Anchor::Start => "the start of the run".to_owned(),
+            Anchor::End => "the end of the run".to_owned(),
+            Anchor::Step(step) => format!("step `{step}`"),
+        };
+        match point.offset {
+            0 => anchor,
+            1.. => format!("{} after {anchor}", span(point)),
+            _ => format!("{} before {anchor}", span(point)),
+        }
+    };
+    let follows_one_step =
+        matches!((&from.anchor, &to.anchor), (Anchor::Step(a), Anchor::Step(b)) if a == b);
+    if *window == Window::WHOLE_RUN {
+        "at any time".to_owned()
+    } else if from == to {
+        let is_relative = from.offset != 0 && !matches!(from.anchor, Anchor::Start);
+        if is_relative { words(from) } else { format!("at {}", words(from)) }
+    } else if *from == TimePoint::START {
+        format!("no later than {}", words(to))
+    } else if follows_one_step && from.offset >= 0 {
+        format!("{} to {}", span(from), words(to))
+    } else {
+        format!("between {} and {}", words(from), words(to))
+    }
+}

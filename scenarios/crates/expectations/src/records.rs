@@ -1,0 +1,82 @@
+//! Evaluates `no-data-loss` and `no-duplicates`.
+
+use locales::{Message, message};
+use machine::Instant;
+use report::impact::{Impact, RecordLoss};
+use report::run::ExpectationStatus::{Held, NotEvaluated, Violated};
+use report::run::{ClientSummary, ExpectationKind};
+use scenario::plan::Plan;
+
+use crate::{ExpectationResults, UnmetExpectation};
+
+pub fn evaluate(
+    plan: &Plan,
+    impact: &Impact,
+    clients: &[ClientSummary],
+    end: Instant,
+    results: &mut ExpectationResults,
+) {
+    if plan.expectations.denies_data_loss {
+        evaluate_data_loss(impact, end, results);
+    }
+    if plan.expectations.denies_duplicates {
+        evaluate_duplicates(impact, clients, end, results);
+    }
+}
+
+fn evaluate_data_loss(impact: &Impact, end: Instant, results: &mut ExpectationResults) {
+    let mut losses = Vec::new();
+    for RecordLoss { topic, cause, records, .. } in impact.data_losses() {
+        let message = message!(
+            "topic-lost-records",
+            "{topic} lost acknowledged records ({records} in total; cause: {cause})"
+        );
+        losses.push((cause.as_str(), message));
+    }
+    for (topic, records) in &impact.never_stored {
+        let message = message!(
+            "topic-never-stored",
+            "{topic} never stored records that were sent with acks=0 ({records} in total)"
+        );
+        losses.push(("acks=0", message));
+    }
+    if let Some(text) = impact.lost_old_data_text() {
+        losses.push(("old-data", Message::Verbatim(text)));
+    }
+    if impact.lost_metadata {
+        losses.push(("metadata", message!("metadata-lost", "committed metadata was lost")));
+    }
+
+    let kind = ExpectationKind::DataLoss;
+    let text = "no-data-loss".to_owned();
+    match (losses.first(), impact.unknown_loss_text()) {
+        (Some((_, message)), _) => results.add(kind, text, Violated, &message.to_string()),
+        (None, Some(why)) => results.add(kind, text, NotEvaluated, &why),
+        (None, None) => results.add(kind, text, Held, "nothing was lost"),
+    }
+    for (reason, message) in losses {
+        results.unmet.push(UnmetExpectation { kind, at: end, reason: reason.to_owned(), message });
+    }
+}
+
+fn evaluate_duplicates(
+    impact: &Impact,
+    clients: &[ClientSummary],
+    end: Instant,
+    results: &mut ExpectationResults,
+) {
+    let kind = ExpectationKind::Condition;
+    let text = "no-duplicates".to_owned();
+    let Impact { duplicated, redelivered, .. } = impact;
+    if duplicated + redelivered > 0 {
+        let why = message!(
+            "records-duplicated",
+            "records stored twice: {duplicated}; delivered again to a group: {redelivered}"
+        );
+        results.add_violated(kind, text, end, why);
+    } else if clients.iter().any(|client| client.counts_records && client.acknowledged > 0) {
+        results.add(kind, text, Held, "no record was duplicated");
+    } else {
+        results.add(kind, text, NotEvaluated, "no client produced a record");
+    }
+}

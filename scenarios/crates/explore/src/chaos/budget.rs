@@ -1,0 +1,270 @@
+//! The faults under which a property must hold. No cluster keeps its promises if everything fails at
+//! once, so faults strike a limited number of failure domains, and are repaired before the next.
+
+use std::fmt;
+
+use cluster::{Cluster, StartTime};
+use machine::{Duration, Rng};
+use scenario::build::{Step, isolate, kill, partition, pause, power_loss, start, stop};
+use scenario::chaos::{ChaosFault, ChaosSection, FailureDomain};
+use scenario::plan::power_groups;
+use scenario::selector::Selector;
+use scenario::{Scenario, ScenarioError, ScenarioNames};
+
+use super::faults::{FaultGenerator, GeneratedFault, Timeline};
+use super::property::Property;
+use super::{FAULT_TIME, FIRST_FAULT_AT, stream};
+
+/// The ways in which a machine or a zone ordinarily fails.
+const DEFAULT_FAULTS: [ChaosFault; 5] = [
+    ChaosFault::Kill,
+    ChaosFault::Pause,
+    ChaosFault::PowerLoss,
+    ChaosFault::Isolate,
+    ChaosFault::Stop,
+];
+/// The longest fault outlasts the outage limit by this time, so that waiting for the repair does
+/// not meet the limit.
+const BEYOND_LIMIT: Duration = Duration::from_secs(15);
+/// A tour applies one kind of fault to the failure domains in turn. A round has one tour per kind.
+const TOUR_ROUNDS: u64 = 3;
+const TOUR_LENGTH_MAX: u64 = 6;
+/// The least time from the end of one fault to the next.
+const SETTLE_TIME: Duration = Duration::from_secs(30);
+
+#[derive(Debug)]
+pub(super) struct FaultBudget {
+    pub faults: Vec<ChaosFault>,
+    domain: FailureDomain,
+    /// The nodes of each failure domain.
+    domains: Vec<Vec<String>>,
+    at_once: usize,
+    longest: Duration,
+    /// [`SETTLE_TIME`], plus the time that this cluster's nodes need to restart.
+    settle_time: Duration,
+}
+
+/// One fault on the nodes of one or more failure domains.
+pub(super) struct Episode {
+    kind: ChaosFault,
+    nodes: Vec<String>,
+    at: Duration,
+    lasts: Duration,
+}
+
+impl Episode {
+    pub fn end(&self) -> Duration {
+        self.at + self.lasts
+    }
+}
+
+impl FaultBudget {
+    /// Returns `None` if the faults are not limited to failure domains.
+    pub fn new(
+        base: &Scenario,
+        section: &ChaosSection,
+        property: &Property,
+        names: &ScenarioNames,
+        cluster: &Cluster,
+    ) -> Result<Option<Self>, ScenarioError> {
+        let zones = names.hosts("zone(*)");
+        let domain = match section.domain {
+            Some(domain) => domain,
+            // Invariants hold under any faults. Applications and migrations have their own mixes.
+            None if property.claims.is_empty()
+                || base.application.is_some()
+                || cluster.is_migrating() =>
+            {
+                FailureDomain::Cluster
+            }
+            None if zones.len() > 1 => FailureDomain::Zone,
+            None => FailureDomain::Host,
+        };
+        let zones = match domain {
+            FailureDomain::Cluster => return Ok(None),
+            FailureDomain::Host => Vec::new(),
+            FailureDomain::Zone if zones.is_empty() => {
+                let help = "add `zones` to [cluster], or use `failure-domain = \"host\"`";
+                return Err(ScenarioError::new("[chaos]", "the cluster has no zones", help));
+            }
+            FailureDomain::Zone => zones,
+        };
+        let unbounded = [ChaosFault::Roll, ChaosFault::DeleteTopic, ChaosFault::UnregisterBroker];
+        if let Some(fault) = section.faults.iter().find(|fault| unbounded.contains(fault)) {
+            let message =
+                format!("`{}` cannot be limited to one {}", fault.keyword(), domain.keyword());
+            let help = "remove it from `faults`, or add `failure-domain = \"cluster\"`";
+            return Err(ScenarioError::new("[chaos]", message, help));
+        }
+        let domains = domains(&zones, base, section, names);
+        if domains.is_empty() {
+            let message = "`nodes` selects no server or broker";
+            return Err(ScenarioError::new("[chaos]", message, "use a selector such as `brokers`"));
+        }
+        let needed = property.outage_limit().unwrap_or_default() + BEYOND_LIMIT;
+        Ok(Some(Self {
+            faults: if section.faults.is_empty() {
+                DEFAULT_FAULTS.to_vec()
+            } else {
+                section.faults.clone()
+            },
+            domain,
+            at_once: (section.at_once.unwrap_or(1) as usize).min(domains.len()),
+            domains,
+            longest: section.lasts.unwrap_or(needed.max(FAULT_TIME)),
+            settle_time: SETTLE_TIME + restart_time(cluster),
+        }))
+    }
+
+    /// Chooses the faults of one run. The first seeds of every hundred are systematic, so that even a
+    /// test with a few seeds leaves out no kind of fault and no failure domain.
+    pub fn episodes(&self, seed: u64) -> Vec<Episode> {
+        let rng = &mut stream(seed, "episodes");
+        let (kinds, domains) = (self.faults.len() as u64, self.domains.len() as u64);
+        let round = seed.wrapping_sub(1) % 100 / kinds;
+        let mut chosen = Vec::new();
+        if round < TOUR_ROUNDS {
+            // Another round continues with the next domains, or takes them in another order.
+            let length = domains.min(TOUR_LENGTH_MAX);
+            let mut tour =
+                Vec::from_iter((0..length).map(|step| (round * length + step) % domains));
+            rng.shuffle(&mut tour);
+            chosen.extend(
+                tour.into_iter().map(|domain| (seed.wrapping_sub(1) % kinds, domain, self.longest)),
+            );
+        } else {
+            for _ in 0..rng.between(1, 3) {
+                chosen.push((rng.below(kinds), rng.below(domains), self.length(rng)));
+            }
+        }
+        let mut at = FIRST_FAULT_AT;
+        let mut episodes = Vec::new();
+        for (kind, domain, lasts) in chosen {
+            let kind = self.faults[kind as usize];
+            let mut others = self.domains.clone();
+            let mut nodes = others.swap_remove(domain as usize);
+            rng.shuffle(&mut others);
+            let more =
+                if round == 0 { self.at_once - 1 } else { rng.below(self.at_once as u64) as usize };
+            nodes.extend(others[..more].concat());
+            at = at + Duration::from_millis(rng.below(5_000));
+            episodes.push(Episode { kind, nodes, at, lasts });
+            // TCP may take as long to retransmit as the network was down.
+            let is_process_fault =
+                matches!(kind, ChaosFault::Kill | ChaosFault::Stop | ChaosFault::Pause);
+            let backoff = if is_process_fault { Duration::ZERO } else { lasts };
+            at = at + lasts + backoff + self.settle_time;
+        }
+        episodes
+    }
+
+    /// A fault is too short for any timeout, as long as possible, or anything in between.
+    fn length(&self, rng: &mut Rng) -> Duration {
+        let longest = self.longest.as_millis().max(1);
+        Duration::from_millis(match rng.below(3) {
+            0 => rng.between(1, longest.min(2_000)),
+            1 => rng.between(1, longest.min(FAULT_TIME.as_millis())),
+            _ => longest,
+        })
+    }
+}
+
+impl fmt::Display for FaultBudget {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kinds = Vec::from_iter(self.faults.iter().map(|fault| fault.keyword())).join(", ");
+        let Self { at_once, longest, settle_time, .. } = self;
+        let (domain, count) = (self.domain.keyword(), self.domains.len());
+        match at_once {
+            1 => write!(f, "one {domain} at a time (of {count})")?,
+            _ => write!(f, "up to {at_once} {domain}s at a time (of {count})")?,
+        }
+        write!(f, ": {kinds}; for up to {longest}, at least {settle_time} apart")
+    }
+}
+
+/// The target nodes of each zone, and of each host outside these zones.
+fn domains(
+    zones: &[String],
+    base: &Scenario,
+    section: &ChaosSection,
+    names: &ScenarioNames,
+) -> Vec<Vec<String>> {
+    let mut remaining: Vec<String> = names.cluster_nodes().cloned().collect();
+    if let Some(selected) = section.nodes.as_ref().and_then(|nodes| names.static_nodes(nodes)) {
+        remaining.retain(|node| selected.contains(node));
+    }
+    let mut domains: Vec<Vec<String>> = Vec::new();
+    let zones = zones.chunks(1).map(|zone| names.on_hosts(zone));
+    for nodes in zones.chain(power_groups(base, names).into_values()) {
+        domains.push(remaining.extract_if(.., |node| nodes.contains(node)).collect());
+    }
+    domains.retain(|nodes| !nodes.is_empty());
+    domains
+}
+
+/// The longest time that a node needs to stop, start and catch up.
+fn restart_time(cluster: &Cluster) -> Duration {
+    let hardware = &cluster.hardware;
+    let mut start_time = Duration::ZERO;
+    for time in
+        [hardware.broker_start_time, hardware.controller_start_time, hardware.zookeeper_start_time]
+    {
+        let (StartTime::Always(_, longest) | StartTime::Restarts(_, longest)) = time;
+        start_time = start_time.max(longest);
+    }
+    hardware.broker_stop_time + start_time + hardware.catch_up_time
+}
+
+/// The steps of the episodes. A node that a fault has made exit is started again.
+pub(super) fn timeline(
+    episodes: &[Episode],
+    generator: &FaultGenerator<'_>,
+    names: &ScenarioNames,
+) -> Timeline {
+    let mut faults = Vec::new();
+    for (number, episode) in episodes.iter().enumerate() {
+        let mut steps = episode.steps(number, generator, names);
+        if number + 1 < episodes.len() {
+            let restart = start(Selector::nodes(names.cluster_nodes()));
+            let repeated = restart.every(super::RESTART_INTERVAL).times(5).starting(episode.end());
+            steps.push(repeated.best_effort(true).general());
+        }
+        let kind = episode.kind.keyword();
+        faults.extend(steps.into_iter().map(|step| GeneratedFault { kind, step }));
+    }
+    Timeline { faults, replaced_disk: None }
+}
+
+impl Episode {
+    fn steps(
+        &self,
+        number: usize,
+        generator: &FaultGenerator<'_>,
+        names: &ScenarioNames,
+    ) -> Vec<Step> {
+        let Self { kind, at, lasts, .. } = *self;
+        let nodes = Selector::nodes(&self.nodes);
+        let others: Vec<_> =
+            names.cluster_nodes().filter(|node| !self.nodes.contains(node)).collect();
+        let step = match kind {
+            ChaosFault::Kill => kill(nodes),
+            ChaosFault::Stop => stop(nodes),
+            ChaosFault::PowerLoss => power_loss(nodes),
+            ChaosFault::Pause => pause(nodes),
+            ChaosFault::Isolate => isolate(nodes),
+            // Unlike with `isolate`, the clients still reach both sides.
+            ChaosFault::Partition if !others.is_empty() => {
+                partition(nodes, Selector::nodes(others))
+            }
+            _ => {
+                let mut steps = Vec::new();
+                for (index, node) in self.nodes.iter().enumerate() {
+                    let number = number * names.cluster_nodes().count() + index;
+                    steps.extend(generator.steps(number, kind, node, &[], at, lasts));
+                }
+                return steps.into_iter().map(|step| step.best_effort(true)).collect();
+            }
+        };
+        vec![step.at(at).lasting(lasts)]
+    }
+}
