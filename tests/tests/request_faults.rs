@@ -104,3 +104,33 @@ fn failing_requests_are_an_outage_for_a_client_that_is_starting_or_idle() {
         assert!(problems(&run).contains("had an outage"), "{api}: {}", problems(&run));
     }
 }
+
+#[test]
+fn requests_between_servers_can_be_faulted() {
+    for (cluster, apis) in [
+        ("controllers = 1", ["BrokerHeartbeat", "AlterPartition", "WriteTxnMarkers"]),
+        (
+            "zookeeper = 1, kafka-version = '3.9'",
+            ["LeaderAndIsr", "AlterPartition", "WriteTxnMarkers"],
+        ),
+    ] {
+        let faults = apis.map(|api| {
+            format!("{{ request.api = '{api}', starting = '9s', do = 'drop-response' }}")
+        });
+        let source = format!(
+            "name = 'servers'\nduration = '40s'\n\
+             cluster = {{ {cluster}, brokers = 3, \
+                 topics = [{{ name = 't', replication-factor = 3 }}] }}\n\
+             clients = [{{ id = 'p', produce = {{ topic = 't', transactional = true }} }}]\n\
+             expect = {{ no-data-loss = true, recovers = '25s after down' }}\n\
+             timeline.steps = [{}, \
+                 {{ request = {{ api = 'Fetch', from = 'kafka-2' }}, do = 'drop-request' }}, \
+                 {{ id = 'down', at = '10s', do = 'restart', nodes = 'kafka-3' }}]",
+            faults.join(", ")
+        );
+        let run = run_source(&source, "servers", 1);
+        assert_eq!(run.verdict, Verdict::Pass, "{source}\n{}", problems(&run));
+        let dropped = run.steps.iter().filter(|step| step.action.contains("from kafka-"));
+        assert_eq!(dropped.count(), 4, "{:?}", run.steps);
+    }
+}

@@ -1,4 +1,5 @@
-//! A state machine that wraps a client and intercepts all its requests and responses.
+//! A state machine that wraps a client and intercepts all its requests and responses. The client may
+//! be a broker or controller, whose other traffic passes unchanged.
 
 #![expect(clippy::disallowed_types, reason = "one rule counts the requests of several clients")]
 
@@ -9,8 +10,8 @@ use std::rc::Rc;
 use bytes::Bytes;
 use kafka_wire::{Api, DecodedRequest, Request};
 use machine::{
-    CloseReason, Conn, Context, Duration, FrameDecoder, Input, Instant, Machine, SocketCall,
-    SortedMap,
+    CloseReason, Conn, Context, Duration, FrameDecoder, Input, Instant, Machine, Peer, SocketCall,
+    SortedMap, SortedSet,
 };
 
 use crate::errors;
@@ -28,6 +29,8 @@ pub struct Proxy<M> {
     rules: Rc<RefCell<Rules>>,
     topics: TopicNames,
     connections: SortedMap<Conn, Connection>,
+    /// The connections that a server has accepted, or has opened to ZooKeeper.
+    untouched: SortedSet<Conn>,
 }
 
 struct Connection {
@@ -39,6 +42,7 @@ struct Connection {
     /// Whether a request was dropped. If so, no later request on this connection reaches the
     /// broker.
     is_broken: bool,
+    has_sent: bool,
     fetch_session: FetchSession,
 }
 
@@ -53,7 +57,14 @@ struct Exchange {
 impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
     pub fn new(client: M, name: &str, rules: Rc<RefCell<Rules>>) -> Self {
         let connections = SortedMap::new();
-        Self { client, name: name.to_owned(), rules, topics: TopicNames::default(), connections }
+        Self {
+            client,
+            name: name.to_owned(),
+            rules,
+            topics: TopicNames::default(),
+            connections,
+            untouched: SortedSet::new(),
+        }
     }
 
     pub fn client(&self) -> &M {
@@ -75,8 +86,10 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
     }
 
     fn pass_to_client(&mut self, input: Input, cx: &mut Context<'_, M::Event>) {
-        if let Input::Closed { conn, .. } = &input {
-            self.connections.remove(conn);
+        match &input {
+            Input::Closed { conn, .. } => self.forget(*conn),
+            Input::Opened { conn, peer: Peer::Accepted { .. } } => _ = self.untouched.insert(*conn),
+            _ => {}
         }
         for call in cx.capture_socket_calls(|cx| self.client.handle(input, cx)) {
             match call {
@@ -87,24 +100,40 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
                         responses: FrameDecoder::new(i32::MAX as usize),
                         exchanges: VecDeque::new(),
                         is_broken: false,
+                        has_sent: false,
                         fetch_session: FetchSession::default(),
                     };
                     self.connections.insert(conn, connection);
                 }
                 SocketCall::Send(conn, bytes) => self.send_requests(conn, &bytes, cx),
                 SocketCall::Close(conn) => {
-                    self.connections.remove(&conn);
+                    self.forget(conn);
                     cx.close(conn);
                 }
                 SocketCall::Abort(conn) => {
-                    self.connections.remove(&conn);
+                    self.forget(conn);
                     cx.abort(conn);
                 }
             }
         }
     }
 
+    fn forget(&mut self, conn: Conn) {
+        self.connections.remove(&conn);
+        self.untouched.remove(&conn);
+    }
+
     fn send_requests(&mut self, conn: Conn, bytes: &Bytes, cx: &mut Context<'_, M::Event>) {
+        if let Some(connection) = self.connections.get_mut(&conn)
+            && !std::mem::replace(&mut connection.has_sent, true)
+            && frames::opens_zookeeper_session(bytes)
+        {
+            self.connections.remove(&conn);
+            self.untouched.insert(conn);
+        }
+        if self.untouched.contains(&conn) {
+            return cx.send(conn, bytes.clone());
+        }
         let Self { name, rules, topics, connections, .. } = self;
         let Some(connection) = connections.get_mut(&conn) else { return };
         connection.requests.push(bytes);
@@ -224,7 +253,9 @@ impl<M: Machine<Event: From<RuleFired>>> Machine for Proxy<M> {
     #[inline(never)]
     fn handle(&mut self, input: Input, cx: &mut Context<'_, M::Event>) {
         match input {
-            Input::Received { conn, bytes } => self.receive_responses(conn, &bytes, cx),
+            Input::Received { conn, bytes } if !self.untouched.contains(&conn) => {
+                self.receive_responses(conn, &bytes, cx);
+            }
             other => self.pass_to_client(other, cx),
         }
         while let Some(input) = self.take_due_outcome(cx.now()) {

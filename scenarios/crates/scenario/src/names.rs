@@ -172,6 +172,18 @@ impl ScenarioNames {
         nodes
     }
 
+    /// The senders that a request's `from` names. Brokers only match if no client does, or if only
+    /// servers use the API, so that `Fetch` from `*` does not include replication.
+    pub fn senders_of(&self, pattern: &str, is_between_servers: bool) -> Vec<String> {
+        let clients = self.senders(pattern);
+        if !is_between_servers && (pattern == "*" || !clients.is_empty()) {
+            return clients;
+        }
+        let mut nodes = self.nodes(pattern);
+        nodes.retain(|node| self.is_broker(node) || self.migration_controllers.contains(node));
+        nodes
+    }
+
     /// The nodes that match a name, a pattern or a list of names.
     pub fn named(&self, selector: &Selector) -> Option<Vec<String>> {
         Some(match selector {
@@ -550,8 +562,9 @@ impl NameChecker<'_> {
                 self.cx.error("E0206", span, message).suggest(name, words);
             }
             ReferenceKind::Broker => self.check_broker(name, span),
-            ReferenceKind::Sender if names.senders(name).is_empty() => {
-                let message = format!("`{name}` is neither a Kafka client nor the application");
+            ReferenceKind::Sender if names.senders_of(name, false).is_empty() => {
+                let message =
+                    format!("`{name}` is not a Kafka client, a broker or the application");
                 let senders = names.senders("*");
                 self.cx
                     .error("E0301", span, message)

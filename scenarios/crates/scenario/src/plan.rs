@@ -25,6 +25,7 @@ use crate::application::Application;
 use crate::client::{ClientEntry, ClientWorkload, KnownServers};
 use crate::cluster_section::{KRaftOverrides, KafkaOverrides, ZooKeeperOverrides, client_address};
 use crate::names::ScenarioNames;
+use crate::request::SERVER_APIS;
 use crate::selector::Selector;
 use crate::step::{StepEntry, StepTime};
 use crate::time::{Anchor, TimePoint};
@@ -403,7 +404,8 @@ impl<'n> Planner<'n> {
                 )]
             }
             StepTime::Request { request, after } => {
-                let clients = self.names.senders(request.from.as_deref().unwrap_or("*"));
+                let from = request.from.as_deref().unwrap_or("*");
+                let clients = self.names.senders_of(from, SERVER_APIS.contains(&request.api));
                 let pattern = request.pattern.clone();
                 vec![planned(1, Trigger::OnRequest { pattern, clients, after: *after })]
             }

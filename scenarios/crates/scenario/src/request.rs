@@ -12,6 +12,21 @@ use crate::table_reader::TableReader;
 
 pub const VERBS: [&str; 4] = ["drop-request", "drop-response", "delay-response", "return-error"];
 
+/// The APIs that brokers send to other servers, and that clients never use.
+pub const SERVER_APIS: [Api; 11] = [
+    Api::LeaderAndIsr,
+    Api::StopReplica,
+    Api::UpdateMetadata,
+    Api::ControlledShutdown,
+    Api::WriteTxnMarkers,
+    Api::AlterPartition,
+    Api::Envelope,
+    Api::BrokerRegistration,
+    Api::BrokerHeartbeat,
+    Api::AllocateProducerIds,
+    Api::AssignReplicasToDirs,
+];
+
 /// The `request` or `response` trigger of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestEntry {
@@ -26,8 +41,10 @@ pub fn read(fields: &mut TableReader<'_>, moment: Moment) -> Option<Located<Requ
     let cx = fields.cx;
     let name =
         fields.required_text("api", "The Kafka API, such as Produce, OffsetCommit or EndTxn");
-    let from = fields
-        .text("from", "The client, group or application that sends the request (default: any)");
+    let from = fields.text(
+        "from",
+        "The client, group, application or broker that sends the request (default: any)",
+    );
     let topic = fields.text("topic", "Only match requests for this topic");
     let nth =
         fields.number("nth", "Trigger on the nth matching request (default: 1)", limits::POSITIVE);

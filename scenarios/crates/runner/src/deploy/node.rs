@@ -38,7 +38,7 @@ pub enum Node {
     KafkaClient(Box<kafka_client::Client>),
     /// A process of the user's application.
     Application(Box<Bridge>),
-    /// A Kafka client or application behind a proxy, used when a step is triggered by one of its
+    /// A client, server or application behind a proxy, used when a step is triggered by one of its
     /// requests.
     Proxied(Box<Proxy<Node>>),
     /// Test code that runs as a node in the simulation.
@@ -87,6 +87,14 @@ impl Node {
             Program::Client(config) => {
                 Self::KafkaClient(kafka_client::Client::new(Rc::unwrap_or_clone(config)).into())
             }
+        }
+    }
+
+    /// The node itself, whether or not its requests are intercepted.
+    pub(crate) fn behind_proxy(&self) -> &Self {
+        match self {
+            Self::Proxied(proxy) => proxy.client(),
+            node => node,
         }
     }
 
@@ -171,7 +179,7 @@ impl Machine for Node {
     }
 
     fn scrape(&self, scrape: &mut Scrape) {
-        if let Self::Broker(broker) = self {
+        if let Self::Broker(broker) = self.behind_proxy() {
             broker.scrape(scrape);
         }
     }

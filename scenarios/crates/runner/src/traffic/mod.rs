@@ -350,7 +350,7 @@ impl TrafficRecorder {
 fn countdowns_of(owner: NodeId, deployment: &Deployment) -> Countdowns {
     let world = &deployment.world;
     let mut countdowns = Countdowns::new(world.clock_of(owner), world.wall_time_of(owner));
-    match world.machine(owner) {
+    match world.machine(owner).map(Node::behind_proxy) {
         Some(Node::ZooKeeper(server)) => server.list_countdowns(&mut countdowns),
         Some(Node::Broker(process)) => process.list_countdowns(&mut countdowns),
         _ => {}
