@@ -32,7 +32,7 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
         ReassignmentKeepsOldList => {
             "admin-command-takes-effect--second-reassignment-removes-kept-replica"
         }
-        BrokerAheadOfQuorum => "broker-rejoins--broker-ahead-of-quorum-epoch",
+        BrokerAheadOfQuorum => "recovery--broker-ahead-of-quorum-epoch",
         UnregisteredBrokerLeads => "transaction-is-atomic--unregistered-broker-repeats-marker",
         RegistrationKeepsLeadership => "fenced-broker-in-isr--registration-keeps-leadership",
         MarkerSkipped => "markers-before-completion--leaderless-partition-skipped",
@@ -58,7 +58,7 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
             "leader-answers-producer--dead-follower-blocks-high-watermark"
         }
         FollowerJoinsInOldEpoch => "isr-joined-too-early--follower-joins-with-stale-epoch",
-        EmptyEpochStallsFollower => "isr-follows-replicas--empty-epoch-stalls-follower",
+        EmptyEpochStallsFollower => "recovery--empty-epoch-stalls-follower",
         NewerBrokerEpochRejected => "broker-rejoins--rejects-newer-broker-epoch",
         FollowerMissesTombstone => "compaction-keeps-latest--follower-misses-a-tombstone",
         FollowerMissesMarker => "read-committed--follower-misses-a-marker",
@@ -91,7 +91,7 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
         HybridMissesDeletion => "topic-stays-deleted--deletion-missed-in-hybrid-mode",
         HybridDiskNeverLeads => "preferred-leader-returns--new-disk-in-hybrid-mode",
         RollbackLosesChanges => "rollback-keeps-metadata--controllers-stopped-too-early",
-        RollbackPartitionEpoch => "isr-follows-replicas--partition-epoch-mismatch-after-rollback",
+        RollbackPartitionEpoch => "recovery--partition-epoch-mismatch-after-rollback",
         RollbackMeetsNewDisk => "recovery--rollback-fails-on-reformatted-disk",
     }
 }

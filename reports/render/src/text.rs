@@ -42,7 +42,6 @@ pub const INVARIANT_GROUPS: [(&str, &[&str]); 3] = [
             "one-zookeeper-leader-at-a-time",
             "one-zookeeper-leader-per-epoch",
             "committed-write-lost",
-            "zookeeper-elects-leader",
         ],
     ),
     (

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use kafka_wire::id::{Offset, TopicPartition};
 use locales::Message;
-use machine::Duration;
+use machine::{Duration, Instant};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Guarantee {
@@ -62,6 +62,8 @@ pub struct Finding {
     pub absent_partitions: Vec<i32>,
     /// If something happened too early, the clock error that would be needed to explain it.
     pub early_by: Option<Duration>,
+    /// For a member that was removed early, when its last heartbeat was accepted.
+    pub promised_at: Option<Instant>,
     /// Set if two members own the same partition: the partition's topic, and the range between the
     /// members' generations.
     pub contested: Option<(Arc<str>, Range<i32>)>,
@@ -81,6 +83,7 @@ impl Finding {
             records: Vec::new(),
             absent_partitions: Vec::new(),
             early_by: None,
+            promised_at: None,
             contested: None,
         }
     }

@@ -20,6 +20,8 @@ pub struct Members(SortedMap<ClientId, Member>);
 struct Member {
     /// The time until which the member's heartbeats keep it in the group.
     session_end: Instant,
+    /// When the heartbeat that promised this session was accepted.
+    heartbeat_at: Instant,
     /// Whether another client has the same `group.instance.id` and may replace this one at any
     /// time.
     is_replaceable: bool,
@@ -56,7 +58,8 @@ impl Members {
         use KafkaClientEvent::*;
         match event {
             HeartbeatAccepted { session_left } if !self.member(client).is_replaceable => {
-                self.member(client).session_end = now + *session_left
+                self.member(client).heartbeat_at = now;
+                self.member(client).session_end = now + *session_left;
             }
             JoinGroupSent { .. }
             | PollTimerExpired { .. }
@@ -81,7 +84,8 @@ impl Members {
                         "a member of group {group} gets {code}, although its session does not \
                          expire for another {left}"
                     );
-                    return vec![finding(group, message).early_by(left)];
+                    let promised_at = Some(self.member(client).heartbeat_at);
+                    return vec![Finding { promised_at, ..finding(group, message).early_by(left) }];
                 }
             }
             PartitionsRevoked { partitions, .. } => {

@@ -46,7 +46,6 @@ pub enum Anomaly {
     OutdatedMetadata(NodeId, TopicPartition),
     /// The replica is neither leader nor follower, or is in a stale leader epoch.
     NoCurrentRole(NodeId, TopicPartition),
-    ReplicationStalled(NodeId, TopicPartition),
     NotInIsr(NodeId, TopicPartition),
     JoinsInOldEpoch(NodeId, TopicPartition),
     /// The replica's leader epoch cache wrongly starts an epoch at this offset.
@@ -118,7 +117,6 @@ impl Anomaly {
             | Self::AckedWithoutAppend(_, name)
             | Self::OutdatedMetadata(_, name)
             | Self::NoCurrentRole(_, name)
-            | Self::ReplicationStalled(_, name)
             | Self::NotInIsr(_, name)
             | Self::JoinsInOldEpoch(_, name)
             | Self::WrongEpochStart(_, name, _)

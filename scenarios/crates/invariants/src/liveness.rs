@@ -1,12 +1,12 @@
-//! Liveness invariants: elections, registrations, ISR changes and responses must complete within a
-//! time limit once nothing prevents them. The limits are derived from the ZooKeeper and broker
-//! configuration.
+//! Liveness invariants with their own time limits, which are derived from the configuration. They
+//! cover what the recovery phase cannot see: progress during other faults, and stale state that
+//! looks healthy. Do not add one for a condition that the `recovery` invariant already requires.
 
+use history::ObservedServerState;
 use history::kafka::{
     BrokerKey, ObservedPartition, ObservedReplica, PartitionKey, PendingBatch, ReplicaRole,
 };
-use history::{History, ObservedServerState, ObservedZkServer, WorldQuery};
-use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
+use kafka_wire::id::{BrokerId, ControllerEpoch};
 use locales::{message, phrase};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use world::NodeId;
@@ -14,120 +14,6 @@ use world::NodeId;
 use crate::anomaly::Anomaly;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::skip::SkipReason;
-
-declare_invariant! {
-    /// If a quorum of servers stays up, healthy and connected, the ensemble has a leader that
-    /// serves clients.
-    ///
-    /// Example bug: every server keeps voting for itself.
-    ///
-    /// The time limit uses the largest settings in the ensemble. It is the sum of `(syncLimit + 1)
-    /// · tickTime` to detect an unresponsive leader, `2 · initLimit · tickTime` for one failed
-    /// attempt (waiting for a quorum, then for synchronisation), 60 s until isolated servers resend
-    /// their votes, and 10 s for voting and disk reads. "Healthy" means that disks respond within
-    /// one second and links within half a second. Slower disks or links may prevent an election
-    /// indefinitely.
-    EnsembleLeader {
-        name: "zookeeper-elects-leader",
-        rule: "A connected quorum of ZooKeeper servers elects a leader within a time limit.",
-        subscription: Ticks,
-        exempt_during: [Faulted],
-    }
-}
-
-#[derive(Default)]
-pub struct EnsembleLeader {
-    ensembles: Vec<LeaderlessEnsemble>,
-}
-
-#[derive(Clone, Default)]
-struct LeaderlessEnsemble {
-    /// The members of a possible quorum, each with its incarnation.
-    quorum: SortedSet<(NodeId, u64)>,
-    since: Instant,
-    is_reported: bool,
-}
-
-/// The maximum interval at which a server resends its notifications while it receives none
-/// (`maxNotificationInterval`).
-const MAX_NOTIFICATION_INTERVAL: Duration = Duration::from_secs(60);
-const VOTING_TIME: Duration = Duration::from_secs(10);
-
-impl Invariant for EnsembleLeader {
-    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
-        let state = cx.state;
-        let world = cx.world;
-        self.ensembles.resize(state.ensembles.len(), LeaderlessEnsemble::default());
-        for (ensemble, wait) in self.ensembles.iter_mut().enumerate() {
-            let quorum = healthy_quorum(ensemble, state, world);
-            // The timer resets when a server leaves the healthy quorum, but not when one joins it.
-            let continues = !wait.quorum.is_empty() && wait.quorum.is_subset(&quorum);
-            let has_leader = state.leader(ensemble, world).is_some();
-            cx.mark_evaluated_if(has_leader);
-            if !continues || has_leader {
-                *wait = LeaderlessEnsemble { quorum, since: state.now, is_reported: false };
-                continue;
-            }
-            let waited = state.now.duration_since(wait.since);
-            if waited > max_election_time(ensemble, state) && !wait.is_reported {
-                wait.is_reported = true;
-                let names = wait.quorum.iter().map(|(node, _)| &*state.servers[node].name);
-                let names = names.collect::<Vec<_>>().join(", ");
-                cx.fail(message!(
-                    "no-quorum-leader",
-                    "{names} are healthy and connected, but had no leader for {waited}"
-                ));
-            }
-        }
-    }
-}
-
-/// Healthy and connected members that form a quorum; empty if there are not enough.
-fn healthy_quorum(
-    ensemble: usize,
-    state: &History,
-    world: &dyn WorldQuery,
-) -> SortedSet<(NodeId, u64)> {
-    type Member<'a> = (NodeId, &'a ObservedZkServer);
-    let voters = state.voters(ensemble);
-    // Servers that list different voters may never agree on a leader.
-    let takes_part =
-        |(_, member): &Member<'_>| voters.contains(member.sid) && state.voters_of(member) == voters;
-    let members: Vec<Member<'_>> = state.members(ensemble).filter(takes_part).collect();
-    let connected = |(a, server): &Member<'_>, (b, other): &Member<'_>| {
-        server.ensemble_config.peers.contains(b)
-            && other.ensemble_config.peers.contains(a)
-            && world.has_healthy_connection(*a, *b)
-    };
-    // Build a group from each member in turn, adding every server that is connected to all servers
-    // already in the group. This greedy search is sufficient for small ensembles.
-    let groups = members.iter().map(|first| {
-        let mut group: Vec<&Member<'_>> = Vec::new();
-        for candidate in std::iter::once(first).chain(&members) {
-            let fits =
-                group.iter().all(|other| other.0 != candidate.0 && connected(candidate, other));
-            if fits && world.is_healthy(candidate.0) {
-                group.push(candidate);
-            }
-        }
-        group
-    });
-    let largest = groups.max_by_key(Vec::len).unwrap_or_default();
-    if !voters.is_quorum(largest.iter().map(|(_, member)| member.sid)) {
-        return SortedSet::new();
-    }
-    largest.iter().map(|(node, member)| (*node, member.incarnation)).collect()
-}
-
-fn max_election_time(ensemble: usize, state: &History) -> Duration {
-    let configs = state.members(ensemble).map(|(_, server)| &server.ensemble_config);
-    let slowest = configs
-        .map(|config| {
-            config.tick_time.saturating_mul(config.sync_limit + 1 + 2 * config.init_limit)
-        })
-        .max();
-    slowest.unwrap_or_default() + MAX_NOTIFICATION_INTERVAL + VOTING_TIME
-}
 
 declare_invariant! {
     /// A partition with a live in-sync or eligible replica has a leader, provided that ZooKeeper or
@@ -262,19 +148,18 @@ fn is_catching_up(
 }
 
 declare_invariant! {
-    /// A running broker is registered, and is a leader or follower, in the latest leader epoch, of
-    /// every partition assigned to it.
+    /// A registered broker is a leader or follower, in the latest leader epoch, of every partition
+    /// assigned to it.
     ///
-    /// A broker that is unregistered or stuck in an old epoch appears healthy but does not
-    /// replicate (KAFKA-7165, KAFKA-9839). Example bug: a broker drops requests that arrive before
-    /// it learns of its own registration.
+    /// A broker that is stuck in an old epoch appears healthy but does not replicate (KAFKA-9839).
+    /// Example bug: a broker drops requests that arrive before it learns of its own registration.
     ///
     /// The time limit is the sum of the failover time (the session timeout, two ZooKeeper ticks and
     /// 5 s) for the broker's previous incarnation, one inter-broker request timeout, and 10 s to
     /// load logs.
     BrokerRejoin {
         name: "broker-rejoins",
-        rule: "A restarted broker registers and resumes replication within a time limit.",
+        rule: "A registered broker resumes replication within a time limit.",
         subscription: Ticks,
         exempt_during: [Faulted, OldRelease, LostMetadata],
     }
@@ -299,29 +184,15 @@ impl Invariant for BrokerRejoin {
             }
         }
         for (index, broker) in kafka.brokers.iter().enumerate() {
-            if !broker.is_alive || kafka.is_too_old(broker.node) {
+            if !broker.is_serving
+                || !kafka.is_registered(broker.node)
+                || kafka.is_too_old(broker.node)
+            {
                 continue;
             }
             let name = &broker.name;
             let stable =
                 stability.stable_for(broker.node, state).is_some_and(|duration| duration >= limit);
-            let unregistered = !kafka.is_registered(broker.node);
-            let condition = (index, usize::MAX);
-            // In ZooKeeper mode, a broker registers without involving the controller.
-            let could_register = if kafka.migration.is_some() {
-                stable
-            } else {
-                stability.connected_for(broker.node, state) >= Some(limit)
-            };
-            if unregistered && cx.has_exceeded(condition, name, limit, could_register) {
-                cx.fail_with(
-                    Anomaly::NotRegistered(broker.node),
-                    message!(
-                        "not-registered",
-                        "{name} is healthy but is still not registered after {limit}"
-                    ),
-                );
-            }
             let controlled = stable && stability.has_stable_controller(limit, state);
             for &(place, partition) in assigned.get(&broker.id).into_iter().flatten() {
                 let replica = partition.replicas.get(index);
@@ -364,125 +235,48 @@ impl Invariant for BrokerRejoin {
 }
 
 declare_invariant! {
-    /// A follower replicates the records that it lacks, and is added to the ISR once it has all
-    /// committed records. A dead follower is removed from the ISR.
+    /// A dead follower is removed from the ISR.
     ///
-    /// A partition whose ISR never expands again is one failure away from an outage (KAFKA-1382,
-    /// KAFKA-2729). While a dead replica is in the ISR, no acks=all request succeeds. Example bug:
-    /// the leader keeps using a stale version of the partition state in ZooKeeper.
+    /// While a dead replica is in the ISR, no acks=all request succeeds. Example bug: brokers that
+    /// stop sending heartbeats are never fenced.
     ///
-    /// The time limit for joining is the sum of one inter-broker request timeout, two fetches and
-    /// 10 s, and does not run while the follower is fenced. The time limit for removal is the sum
-    /// of the session timeout, two ZooKeeper ticks, one inter-broker request timeout and 5 s.
+    /// The time limit is the sum of the session timeout, two ZooKeeper ticks, one inter-broker
+    /// request timeout and 5 s.
     IsrMembership {
         name: "isr-follows-replicas",
-        rule: "Followers join the ISR when they catch up and leave it when they die.",
+        rule: "Followers leave the ISR when they die.",
         subscription: Ticks,
-        exempt_during: [Faulted, CatchingUp, OldRelease, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
 #[derive(Default)]
-pub struct IsrMembership {
-    /// The log end offsets of followers that lack committed records, keyed by partition and broker.
-    lagging: SortedMap<(usize, usize), Offset>,
-    /// The current controller epoch and when it was first observed.
-    tenure: Option<(ControllerEpoch, Instant)>,
-}
-
-const CATCH_UP_SLACK: Duration = Duration::from_secs(10);
+pub struct IsrMembership;
 
 impl Invariant for IsrMembership {
     fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         let stability = cx.stability;
-        let limits = &kafka.limits;
-        let join_limit = limits.socket_timeout
-            + limits.replica_fetch_wait_max.saturating_mul(2)
-            + CATCH_UP_SLACK;
-        let leave_limit = limits.max_failover_time() + limits.socket_timeout;
-        let controlled = stability.has_stable_controller(leave_limit, state);
-        self.tenure.take_if(|(epoch, _)| *epoch != kafka.controller_epoch());
-        let (_, since) = *self.tenure.get_or_insert((kafka.controller_epoch(), state.now));
-        // A leader has at most one AlterPartition request in flight, and a request to the previous
-        // controller may have to time out first.
-        let may_wait_for_former = state.now < since + limits.socket_timeout;
-        let can_write_isr = !limits.does_controller_write_isr
-            || stability.has_stable_controller(join_limit, state) && !may_wait_for_former;
-        let mut lagging = SortedMap::new();
-        for (place, partition) in cx.unsettled.iter(kafka) {
-            for (index, replica) in partition.replicas.iter().enumerate() {
-                let broker = &kafka.brokers[index];
-                let who = &broker.name;
-                let name = &partition.name;
-                let in_sync = partition.isr.iter().any(|member| member.index() == index);
-                let is_assigned = partition.assigned_replicas.contains(&broker.id);
-                if !in_sync && !is_assigned {
+        let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
+        let is_controlled = stability.has_stable_controller(limit, state);
+        for (place, partition) in cx.unsettled.iter(kafka).filter(|(_, one)| one.isr.len() > 1) {
+            for member in &partition.isr {
+                let broker = kafka.broker(*member);
+                if cx.world.is_up(broker.node) {
                     continue;
                 }
-                let end = replica.log.end();
-                let leader = partition.leader_replica().filter(|leader| {
-                    matches!(replica.role, ReplicaRole::Following(_))
-                        && replica.epoch == leader.epoch
-                        && is_assigned
-                        && !kafka.is_too_old(broker.node)
-                        && !is_catching_up(broker.node, partition, cx)
-                });
-                let has_caught_up = leader.is_some_and(|leader| end >= leader.high_watermark);
-                if leader.is_some() && !has_caught_up {
-                    lagging.insert((place, index), end);
-                    let condition = (place, 3 * index + 2);
-                    let stable = stability.stable_for(broker.node, state);
-                    let applies = stable.is_some_and(|stable| stable > join_limit)
-                        && stability.stable_leader(partition, join_limit, state).is_some();
-                    if self.lagging.get(&(place, index)) == Some(&end)
-                        && cx.has_exceeded(condition, name, join_limit, applies)
-                    {
-                        let anomaly = Anomaly::ReplicationStalled(broker.node, name.clone());
-                        cx.fail_with(
-                            anomaly,
-                            message!(
-                                "follower-stuck",
-                                "{who} stops replicating {name} at offset {end}"
-                            ),
-                        );
-                    }
-                }
-                if !in_sync && has_caught_up && kafka.is_fenced(broker.id) {
-                    // A fenced replica may not join (KIP-841). `broker-rejoins` limits that time.
-                    cx.pause((place, 3 * index), name);
-                } else if !in_sync && has_caught_up {
-                    let stable = stability.stable_for(broker.node, state);
-                    let applies = stable.is_some_and(|stable| stable > join_limit)
-                        && stability.stable_leader(partition, join_limit, state).is_some()
-                        && can_write_isr;
-                    let condition = (place, 3 * index);
-                    if cx.has_exceeded(condition, name, join_limit, applies) {
-                        let anomaly = Anomaly::NotInIsr(broker.node, name.clone());
-                        cx.fail_with(
-                            anomaly,
-                            message!(
-                                "isr-not-expanded",
-                                "{who} has caught up with {name} but is not in the ISR"
-                            ),
-                        );
-                    }
-                }
-                if in_sync && !cx.world.is_up(broker.node) && partition.isr.len() > 1 {
-                    let condition = (place, 3 * index + 1);
-                    let applies = controlled
-                        && stability.partition_stable_for(partition, state) > Some(leave_limit);
-                    if cx.has_exceeded(condition, name, leave_limit, applies) {
-                        cx.fail_with(
-                            Anomaly::DeadInIsr(name.clone()),
-                            message!("dead-in-isr", "{who} is dead but still in the ISR of {name}"),
-                        );
-                    }
+                let (who, name) = (&broker.name, &partition.name);
+                let applies =
+                    is_controlled && stability.partition_stable_for(partition, state) > Some(limit);
+                if cx.has_exceeded((place, member.index()), name, limit, applies) {
+                    cx.fail_with(
+                        Anomaly::DeadInIsr(name.clone()),
+                        message!("dead-in-isr", "{who} is dead but still in the ISR of {name}"),
+                    );
                 }
             }
         }
-        self.lagging = lagging;
     }
 }
 

@@ -134,7 +134,6 @@ pub const ALL_INVARIANTS: &[InvariantDefinition] = &[
     kafka::admin::ConfigPropagation::DEFINITION,
     kafka::admin::LeadershipHandover::DEFINITION,
     crashes::ServerCrashes::DEFINITION,
-    liveness::EnsembleLeader::DEFINITION,
     liveness::PartitionLeader::DEFINITION,
     liveness::BrokerRejoin::DEFINITION,
     liveness::IsrMembership::DEFINITION,

@@ -127,13 +127,6 @@ impl StabilityTracker {
         Some(own.min(controller).min(state.now.duration_since(self.led_since)))
     }
 
-    /// Like [`Self::stable_for`], but for broker operations that involve only the quorum and not
-    /// the controller.
-    pub fn connected_for(&self, node: NodeId, state: &History) -> Option<Duration> {
-        let own = self.nodes.get(&node)?.available_for(state.now)?;
-        Some(own.min(state.now.duration_since(self.quorum_led_since)))
-    }
-
     pub fn broker_stable_for(&self, broker: BrokerKey, state: &History) -> Option<Duration> {
         self.stable_for(state.kafka.broker(broker).node, state)
     }

@@ -36,9 +36,7 @@ pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssu
             let is_cause = has_missed_deletion(*node, topic, migration, kafka);
             is_cause.then_some(KnownIssue::HybridMissesDeletion)
         }
-        Anomaly::NoCurrentRole(node, name)
-        | Anomaly::NotInIsr(node, name)
-        | Anomaly::ReplicationStalled(node, name)
+        Anomaly::NoCurrentRole(node, name) | Anomaly::NotInIsr(node, name)
             if keeps_deleted_replica(*node, name) =>
         {
             Some(KnownIssue::HybridMissesDeletion)
@@ -63,7 +61,6 @@ pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssu
         | Anomaly::NotHandedOver(name)
         | Anomaly::NotInIsr(_, name)
         | Anomaly::NoCurrentRole(_, name)
-        | Anomaly::ReplicationStalled(_, name)
         | Anomaly::OutdatedMetadata(_, name)
         | Anomaly::ReassignmentUnfinished(name) => stuck_partition(name, migration, kafka),
         _ => None,

@@ -269,7 +269,7 @@ impl ReplicaCauses {
                     && find(&at, kafka)?.epoch < epoch;
                 is_cause.then_some(KnownIssue::FollowerJoinsInOldEpoch)
             }
-            Anomaly::ReplicationStalled(node, name) | Anomaly::NotInIsr(node, name) => {
+            Anomaly::NotInIsr(node, name) => {
                 let at = (name.clone(), *node);
                 let now = find(&at, kafka).map(|follower| (follower.epoch, follower.log.end()));
                 if self.empty_epochs.get(&at).is_some_and(|kept| Some(*kept) == now) {

@@ -73,46 +73,6 @@ fn a_second_failure_extends_the_time_limit_but_does_not_waive_it() {
 }
 
 #[test]
-fn followers_join_the_isr_when_they_have_caught_up() {
-    let mut kafka = InvariantHarness::kafka_with_records(1);
-    kafka.advance_seconds(5);
-    kafka.change_isr(1, 0, &[1, 2]);
-    fails_between(&mut kafka, 20, 100, "isr-follows-replicas");
-
-    let mut kafka = InvariantHarness::kafka_with_records(1);
-    kafka.change_isr(1, 0, &[1, 2]);
-    kafka.replicate(1, &[2], 0, 9);
-    fails_between(&mut kafka, 30, 100, "isr-follows-replicas");
-
-    // The timer resets for a replica that was in the ISR in the meantime.
-    let mut kafka = InvariantHarness::kafka_with_records(1);
-    for _ in 0..2 {
-        kafka.advance_seconds(5);
-        kafka.change_isr(1, 0, &[1, 2]);
-        kafka.advance_seconds(30);
-        kafka.change_isr(1, 0, &[1, 2, 3]);
-    }
-    kafka.expect(&[]);
-}
-
-#[test]
-fn the_time_limit_for_joining_the_isr_starts_when_the_follower_is_unfenced() {
-    let with_fenced_follower = || {
-        let mut kafka = InvariantHarness::kafka_with_records(1);
-        kafka.advance_seconds(100);
-        kafka.delete_znode("/brokers/ids/3");
-        kafka.change_isr(1, 0, &[1, 2]);
-        kafka
-    };
-    let mut kafka = with_fenced_follower();
-    kafka.advance_seconds(35);
-    kafka.set_znode("/brokers/ids/3", b"{}");
-    fails_between(&mut kafka, 35, 10, "isr-follows-replicas");
-
-    fails_between(&mut with_fenced_follower(), 60, 20, "broker-rejoins");
-}
-
-#[test]
 fn paused_brokers_leave_the_isr() {
     let mut kafka = with_controller();
     kafka.advance_seconds(5);
@@ -136,17 +96,6 @@ fn a_healthy_leader_responds_promptly() {
     kafka.advance_seconds(20);
     kafka.change_isr(1, 0, &[1, 2]);
     fails_between(&mut kafka, 42, 5, "leader-answers-producer");
-}
-
-#[test]
-fn restarted_brokers_register() {
-    let mut kafka = InvariantHarness::kafka_with_records(1);
-    kafka.advance_seconds(100);
-    kafka.kill_broker(3);
-    kafka.advance_seconds(1);
-    kafka.change_isr(1, 0, &[1, 2]);
-    kafka.restart_broker(3, 1);
-    fails_between(&mut kafka, 66, 3, "broker-rejoins");
 }
 
 #[test]

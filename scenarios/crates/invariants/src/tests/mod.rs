@@ -188,7 +188,7 @@ impl InvariantHarness {
             ("acknowledged-offset", "fetch-answered-in-time"),
             ("committed-record-lost", "replica-lag-time"),
             ("flushed-record-lost", "partition-epoch-fencing"),
-            ("zookeeper-elects-leader", "isolated-zookeeper-steps-down"),
+            ("partition-gets-leader", "isolated-zookeeper-steps-down"),
         ];
         let mut harness = Self::new(&families, 0..=0);
         for id in 1..=3 {

@@ -54,7 +54,6 @@ impl Observer for ZooKeeperObserver {
             "zookeeper-sync-before-ack",
             "zookeeper-recovers-history",
             "zookeeper-epoch-promise",
-            "zookeeper-elects-leader",
             "isolated-zookeeper-steps-down",
             "one-controller-per-epoch",
             "newest-controller-decides",
