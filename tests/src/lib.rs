@@ -114,6 +114,13 @@ pub fn assert_generated(path: &str, text: &str) {
     assert!(committed == text, "{path} is outdated: run this test with INSTA_UPDATE=always");
 }
 
+/// For a test of the invariants whose run ends during an outage: the run without that failure.
+pub fn allowing_outages(mut run: Run) -> Run {
+    run.violations.retain(|violation| !violation.is_about_outages());
+    run.conclude();
+    run
+}
+
 /// Formats a run's violations and inconclusive reasons for assertion messages.
 pub fn problems(run: &Run) -> String {
     let violations = run.violations.iter();

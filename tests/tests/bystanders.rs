@@ -222,7 +222,7 @@ fn an_unreadable_group_is_reported_and_does_not_mask_other_groups() {
         { at = '25s', do = 'stop', nodes = 'kafka-1', for = '2s' }, \
         { at = '30s', do = 'partition', from = 'kafka-4', to = 'zk-1', for = '25s' }, \
         { at = '42s', do = 'kill', nodes = 'kafka-5' }]";
-    let run = run_source(source, "x", 1);
+    let run = tests::allowing_outages(run_source(source, "x", 1));
     let [violation] = &run.violations[..] else { panic!("{}", problems(&run)) };
     assert!(violation.message.starts_with("group billing"), "{violation:?}");
     let unread = run.exempt_periods.iter().filter(|period| period.exemption == "not-read-back");
@@ -278,7 +278,7 @@ fn a_leader_with_a_long_request_queue_is_not_considered_unresponsive() {
         produce = { topic = 't', rate = '20/s', in-flight = 50, idempotent = false }\n[timeline]\n\
         steps = [\
         { at = '9s', do = 'latency', from = 'kafka-2', to = 'kafka-1', latency = '80ms' }]";
-    let run = run_source(source, "x", 1);
+    let run = tests::allowing_outages(run_source(source, "x", 1));
     assert!(run.clients[0].longest_wait.as_secs() > 6 && run.violations.is_empty());
 }
 

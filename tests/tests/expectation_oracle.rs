@@ -196,10 +196,6 @@ fn is_offline(run: &Value, time: i64) -> Truth {
     for step in list(&run["steps"]) {
         let unsettled = if is_repair(step) { -1_500..10_000 } else { 0..1_500 };
         is_uncertain |= unsettled.contains(&(time - millis(&step["at"])));
-        // An isolated leader can make the value unknown.
-        let node = text(&step["nodes"][0]);
-        is_uncertain |=
-            node.starts_with("kafka") && active_fault(run, node, time).is_some_and(is_isolation);
     }
     for event in impact(run, &["expired_sessions", "node_failures"]) {
         is_uncertain |= (time - millis(&event["at"])).abs() < 1_500;

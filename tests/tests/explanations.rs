@@ -280,8 +280,8 @@ fn a_producer_stays_fenced_if_its_abort_cannot_be_written() {
                 transaction-timeout = '15s' }";
     let steps = "{ at = '15s', do = 'partition', from = 'kafka-1', to = 'kafka-2, kafka-3' }, \
                  { at = '15s', do = 'partition', from = 'kafka-2', to = 'kafka-3' }";
-    let expected = ["PASS", "p exited: the transactional producer is fenced"];
-    assert_mentions(&report(50, cluster, &[("p", work)], steps), &expected, &[]);
+    let expected = ["outage: produce(p)", "p exited: the transactional producer is fenced"];
+    assert_mentions(&report(50, cluster, &[("p", work)], steps), &expected, &["invariant "]);
 }
 
 #[test]

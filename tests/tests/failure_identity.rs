@@ -13,7 +13,7 @@ fn run(rest: &str) -> Run {
 fn never_restarted(node: &str) -> Run {
     run(&format!(
         "timeline = {{ steps = [{{ id = 'down', at = '5s', do = 'kill', nodes = '{node}' }}] }}
-         expect = {{ recovers = {{ within = '20s after down' }} }}"
+         expect = {{ recovery-phase = {{ within = '20s after down' }} }}"
     ))
 }
 

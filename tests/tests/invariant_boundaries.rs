@@ -73,7 +73,7 @@ fn a_completed_isr_expansion_does_not_excuse_a_write_below_min_isr() {
 fn a_run_that_ends_on_recovery_also_ends_once_recovery_has_failed() {
     let source = "name = 'never'\nduration = '500s'\ncluster = { controllers = 1, brokers = 1 }\n\
         timeline = { steps = [{ id = 'last', at = '5s', do = 'kill', nodes = 'kafka-1' }] }\n\
-        expect = { recovers = { within = '20s after last', ends-run = true } }";
+        expect = { recovery-phase = { within = '20s after last', ends-run = true } }";
     let run = run_source(source, "never", 1);
     assert_eq!(run.verdict, Verdict::Fail);
     assert!(run.statistics.simulated_seconds < 30.0, "{:?}", run.statistics);

@@ -242,7 +242,7 @@ fn a_client_that_can_reach_no_broker_has_no_known_issue() {
         steps = [{ id = "wall", at = "10s", do = "isolate", nodes = "p" }]
 [expect]
         outage = [{ operation = "produce(p)", may-begin = "0s..end" }]
-        recovers = { within = "90s after wall" }"#;
+        recovery-phase = { within = "90s after wall" }"#;
     let run = run_accepting(source, "*");
     assert_eq!((run.verdict, run.known_issues().len()), (Verdict::Fail, 0));
 }

@@ -7,6 +7,7 @@ mod ci_tiers;
 mod data_and_limits;
 mod determinism;
 mod expectation_oracle;
+mod expectations;
 mod explanations;
 mod failing_scenarios;
 mod failure_identity;

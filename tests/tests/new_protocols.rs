@@ -55,6 +55,7 @@ fn a_leader_that_cannot_reach_the_coordinator_does_not_fence_producers() {
             "",
             partition,
         );
+        let run = tests::allowing_outages(run);
         assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
     }
 }
@@ -162,5 +163,6 @@ fn a_leader_may_wait_for_a_coordinator_that_has_been_replaced() {
         "replica.socket.timeout.ms" = 3000, "controller.socket.timeout.ms" = 3000,"#;
     let pause = r#"{ at = "40s", do = "pause", nodes = "kafka-3" }"#;
     let run = run(settings, r#"transactional = true, commit-after = "10ms""#, "", pause);
+    let run = tests::allowing_outages(run);
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
 }

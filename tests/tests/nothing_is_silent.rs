@@ -231,7 +231,7 @@ fn a_client_that_succeeded_before_its_restart_only_has_an_outage() {
     let steps = "{ at = '8s', do = 'kill', nodes = 'p, kafka-1, kafka-2' },
         { at = '9s', do = 'start', nodes = 'p' }";
     let restarted = run(40, KAFKA, steps, "[[clients]]\nid = 'p'\nproduce = { topic = 'orders' }");
-    assert_verdict(&restarted, Verdict::Pass, "");
+    assert_verdict(&restarted, Verdict::Fail, "had an outage from");
     assert!(restarted.impact.outages.iter().any(|outage| outage.to.is_none()));
 }
 

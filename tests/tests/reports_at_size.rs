@@ -29,6 +29,8 @@ fn ongoing_outages_are_listed_first_and_internal_topics_last() {
     let (run, svg) = run_with_timeline(&format!(
         "name = 'test'\nduration = '45s'\nclients = [{clients}]\n\
          cluster = {{ controllers = 1, brokers = 3, topics = [{topics}] }}\n\
+         expect.outage = [{{ operation = 'produce(*)', may-begin = '0s..end' }}, \
+             {{ operation = 'consume(*)', may-begin = '0s..end' }}]\n\
          timeline.steps = [{{ at = '20s', do = 'kill', nodes = 'kafka-1' }}]"
     ));
     let names = svg.split("<text class=\"name\"").skip(1);

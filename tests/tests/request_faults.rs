@@ -98,7 +98,7 @@ fn failing_requests_are_an_outage_for_a_client_that_is_starting_or_idle() {
              cluster = {{ controllers = 1, brokers = 3, topics = [{{ name = 't' }}] }}\n\
              clients = [{{ id = 'c', start = '10s', {workload} }}]\n\
              [[timeline.steps]]\nrequest = {{ api = '{api}', nth = {nth} }}\n\
-             do = 'return-error'\nerror = '{error}'\nfor = '8s'\n[expect]\nfinally = ['c is up']"
+             do = 'return-error'\nerror = '{error}'\nfor = '8s'\n[expect]\noutage = []"
         );
         let run = run_source(&source, "late", 1);
         assert!(problems(&run).contains("had an outage"), "{api}: {}", problems(&run));

@@ -19,7 +19,7 @@ const KRAFT: &str = "controllers = 1";
 const ANY_OUTAGE: &str = "outage = [{ operation = 'produce(p)', may-begin = '0s..end' }]";
 
 fn recovery(seconds: u32, cluster: &str, steps: &str, recovers: &str) -> Run {
-    run(seconds, cluster, steps, &format!("{ANY_OUTAGE}\nrecovers = {{ {recovers} }}"))
+    run(seconds, cluster, steps, &format!("{ANY_OUTAGE}\nrecovery-phase = {{ {recovers} }}"))
 }
 
 #[track_caller]
@@ -80,8 +80,10 @@ fn a_recreated_topic_exempts_its_producer_only_until_first_use() {
 #[test]
 fn an_isolated_client_is_not_a_known_issue() {
     let steps = "{ id = 'x', at = '10s', do = 'isolate', nodes = 'p' }";
-    let expect =
-        format!("{ANY_OUTAGE}\nrecovers = {{ within = '90s after x' }}\nknown-issues = ['*']");
+    let expect = format!(
+        "{ANY_OUTAGE}\nrecovery-phase = {{ within = '90s after x' }}\n\
+                 known-issues = ['*']"
+    );
     let run = run(105, KRAFT, steps, &expect);
     assert_verdict(&run, Verdict::Fail, "produce(p) cannot reach the cluster");
     assert_eq!(run.accepted, []);

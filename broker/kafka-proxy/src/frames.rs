@@ -28,8 +28,9 @@ pub fn with_length_prefix(frame: &[u8]) -> Bytes {
     [&(frame.len() as u32).to_be_bytes(), frame].concat().into()
 }
 
-/// Whether the first bytes on a connection are ZooKeeper's `ConnectRequest`, which has protocol version
-/// 0 after its length. For Kafka, that would be version 0 of Produce, which no server sends.
+/// Whether the first bytes on a connection are ZooKeeper's `ConnectRequest`, which has protocol
+/// version 0 after its length. For Kafka, that would be version 0 of Produce, which no server
+/// sends.
 pub fn opens_zookeeper_session(bytes: &[u8]) -> bool {
     bytes.get(4..8) == Some(&[0; 4])
 }

@@ -1,5 +1,5 @@
-//! A state machine that wraps a client and intercepts all its requests and responses. The client may
-//! be a broker or controller, whose other traffic passes unchanged.
+//! A state machine that wraps a client and intercepts all its requests and responses. The client
+//! may be a broker or controller, whose other traffic passes unchanged.
 
 #![expect(clippy::disallowed_types, reason = "one rule counts the requests of several clients")]
 

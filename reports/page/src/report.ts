@@ -83,15 +83,27 @@ export function name(events: Events, event: number): string {
   return events.names[events.who[event]!]!;
 }
 
+const CAUSES_MAX = 10;
+
 /**
  * The causes of an event, oldest first: the diagnosed causal chain if there is one, otherwise the
- * direct causes.
+ * direct causes. For an outage or a violation, their own causes follow, back to the fault.
  */
 export function causesOf({ recording: { events }, chains }: Report, event: number): number[] {
   const isEffect = (event: number) => "~x".includes(events.kinds[event]!);
   const chain = isEffect(event) && chains.find((chain) => chain.includes(event));
   if (chain) return chain.filter((cause) => !isEffect(cause));
-  return events.causes[event]!.map((distance) => event - distance).sort((a, b) => a - b);
+  const direct = (event: number) => events.causes[event]!.map((distance) => event - distance);
+  const fault = direct(event).find((cause) => events.kinds[cause] === "!");
+  if (!isEffect(event) || fault === undefined) return direct(event).sort((a, b) => a - b);
+  // A set also iterates over the elements that are added meanwhile.
+  const found = new Set(direct(event).filter((cause) => cause >= fault));
+  for (const cause of found) {
+    for (const earlier of direct(cause)) {
+      if (earlier > fault && found.size < CAUSES_MAX) found.add(earlier);
+    }
+  }
+  return [...found].sort((a, b) => a - b);
 }
 
 /** The start of the client's outage that is ongoing at `time`, if any. */

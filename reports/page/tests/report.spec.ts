@@ -72,13 +72,13 @@ test("a failing run shows the violated guarantee and the lost records", async ({
   await page.goto(address("failing"));
   await expect(page.locator(".verdict")).toContainText("Failed");
   const headline = await page.getByRole("heading", { level: 1 }).innerText();
-  expect(headline).toMatch(/^\d+ acknowledged records were lost/);
+  const lost = /(\d+) records were acknowledged and then lost/.exec(headline)![1];
   await page.locator("dt.failure + dd").getByRole("link").last().click();
   await open(page, "Replicas");
   // The old leader has the lost records; the other two replicas do not.
   await expect(page.locator(".strips .lost")).toHaveCount(1);
   await expect(page.locator(".strips .missing")).toHaveCount(2);
-  await expect(page.locator(".strips")).toContainText(`${parseInt(headline)} lost`);
+  await expect(page.locator(".strips")).toContainText(`${lost} lost`);
 });
 
 test("a replica shows only the lost records that it has", async ({ page }) => {

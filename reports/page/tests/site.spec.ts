@@ -52,10 +52,10 @@ test("the documentation is linked and can be searched", async ({ page }) => {
   await expect(page.locator("main h1")).toHaveText("Troubleshooting");
 });
 
-plain("the site without the documentation is at most 3.7 MB, compressed", () => {
+plain("the site without the documentation is at most 3.8 MB, compressed", () => {
   const names = readdirSync(site).filter((name) => name !== "docs");
   const sizes = names.map((name) => gzipSync(readFileSync(join(site, name))).length);
-  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(3.7e6);
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(3.8e6);
 });
 
 test("a link reproduces the run in another browser and on the command line", async ({

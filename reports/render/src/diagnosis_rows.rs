@@ -136,6 +136,14 @@ pub fn mitigation_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<
 }
 
 fn what_was_tried(diagnosis: &Diagnosis, run: &Run) -> String {
+    // A change that helped must not be listed as if it had not.
+    if let Some(helped) = diagnosis.experiments.iter().find(|one| one.effect == Effect::Unconfirmed)
+    {
+        return format!(
+            "none; {} helped with this seed, but others did not confirm it",
+            helped.change
+        );
+    }
     let mut names: Vec<&str> = Vec::new();
     for name in diagnosis.experiments.iter().map(|experiment| experiment.change.name()) {
         if !names.contains(&name) {

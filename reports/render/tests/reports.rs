@@ -247,8 +247,8 @@ fn the_summary_of_many_runs_lists_failures_first() {
       lose-the-leader   3      1      1      1              8            zookeeper-epoch-order
 
     Impact
-      - 2 runs had an outage
-      - 2 runs ended during an outage
+      - 2 runs had an outage (first: seed 7)
+      - 2 runs ended during an outage (first: seed 7)
 
     Outages
       operation     runs     shortest   median     longest     expected

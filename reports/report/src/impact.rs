@@ -141,7 +141,8 @@ impl PartitionOutage {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum PartitionState {
-    /// The partition has no running leader. This includes the time until a dead leader is replaced.
+    /// The partition has no running leader that a client could reach. This includes the time until
+    /// a dead leader is replaced.
     Offline,
     /// The ISR is smaller than `min.insync.replicas`, so writes with acks=all are rejected.
     UnderMinIsr,

@@ -13,6 +13,8 @@ pub struct SweepScope {
     pub sometimes: Vec<String>,
     /// The faults that are injected, in words.
     pub faults: String,
+    /// Whether the cluster and the clients come from a scenario, instead of from the seed.
+    pub has_own_clients: bool,
 }
 
 impl SweepScope {

@@ -48,8 +48,8 @@ pub struct SweptRun {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SweptFailure {
     pub class: FailureClass,
-    /// The key by which runs are grouped, and by which a baseline accepts them: the name of the known
-    /// issue, the [identity](Violation::identity) of the violation, or the kind of reason.
+    /// The key by which runs are grouped, and by which a baseline accepts them: the name of the
+    /// known issue, the [identity](Violation::identity) of the violation, or the kind of reason.
     pub key: String,
     pub invariant: String,
     pub message: String,
@@ -573,7 +573,9 @@ impl SweepSummary {
             }
         }
         // The counterexample follows, and is what the reader needs.
-        if self.first_counterexample.is_some() {
+        if self.first_counterexample.is_some()
+            && self.scopes.iter().all(|(_, scope)| scope.has_own_clients)
+        {
             return text + &self.known.names(style);
         }
         if self.worst_class() == Some(FailureClass::Unexplained) {
@@ -699,7 +701,11 @@ impl SweepSummary {
         let errors = usize::from(self.why_incomplete().is_some());
         let mut accepted = self.known.sorted();
         accepted.retain(|(issue, _)| !self.failures.contains_key(&issue.name));
-        let skipped = accepted.len() + self.skipped.len();
+        let mut not_run = self.skipped.clone();
+        for claim in self.scopes.iter().flat_map(|(_, scope)| &scope.not_applicable) {
+            not_run.push((claim.clone(), "not applicable under random faults".to_owned()));
+        }
+        let skipped = accepted.len() + not_run.len();
         let tests = self.failures.len() + skipped + errors + usize::from(passed > 0);
         let failures = self.failures.len();
         let time = self.cpu_seconds;
@@ -738,7 +744,7 @@ impl SweepSummary {
                  message=\"{description}\">seeds {seeds}\n{command}</skipped>\n    </testcase>\n"
             ));
         }
-        for (title, reason) in &self.skipped {
+        for (title, reason) in &not_run {
             let [title, reason] = [title, reason].map(|text| escape_xml(text));
             text.push_str(&format!(
                 "    <testcase classname=\"not run\" name=\"{title}\">\n      <skipped \

@@ -192,7 +192,7 @@ impl TrackedCondition {
         if obligation.interval.to.is_some_and(|to| to <= now) {
             obligation.before_fault(now);
         } else if is_first || requirement == Requirement::Restored {
-            *obligation = Obligation::new(obligation.interval, requirement);
+            *obligation = after_step(&self.stated, obligation.interval, requirement);
             self.first_open = 0;
         }
     }
@@ -217,14 +217,7 @@ impl TrackedCondition {
                 obligation.interval = interval;
                 continue;
             }
-            let mut obligation = Obligation::new(interval, self.requirement(state));
-            if obligation.requirement == Requirement::Restored
-                && self.stated.condition.is_progress_bound()
-            {
-                let why = "it was true before the step, and the total never decreases; use a \
-                           higher number, or `max-outage`";
-                obligation.decision = Some(Decision::NotEvaluated(why.to_owned()));
-            }
+            let obligation = after_step(&self.stated, interval, self.requirement(state));
             self.obligations.push(obligation);
         }
     }
@@ -350,4 +343,19 @@ fn open_ended(interval: Interval, window: &Window) -> Interval {
 
 fn suffix(reading: &Reading) -> String {
     if reading.details.is_empty() { String::new() } else { format!(": {}", reading.details) }
+}
+
+/// The obligation that a step opens.
+fn after_step(
+    stated: &StatedCondition,
+    interval: Interval,
+    requirement: Requirement,
+) -> Obligation {
+    let mut obligation = Obligation::new(interval, requirement);
+    if requirement == Requirement::Restored && stated.condition.is_progress_bound() {
+        let why = "it was true before the step, and the total never decreases; use a \
+                           higher number, or `max-outage`";
+        obligation.decision = Some(Decision::NotEvaluated(why.to_owned()));
+    }
+    obligation
 }

@@ -15,6 +15,7 @@ use scenario::expect::OutageEnd;
 use scenario::plan::{ExpectedOutage, Plan};
 use scenario::time::{Anchor, TimePoint, Window};
 
+use crate::recovery::STABLE_TIME;
 use crate::windows::{FiringTimes, instant};
 use crate::{ExpectationResults, UnmetExpectation};
 
@@ -55,7 +56,7 @@ pub(crate) fn client_outages(impact: &Impact) -> impl Iterator<Item = (String, P
     own.chain(impact.commit_outages.iter().map(|outage| (outage.operation(), outage.period)))
 }
 
-/// Evaluates the outages, and marks those in `impact` that an entry of `outage` matches.
+/// Evaluates `outage`, and marks the outages in `impact` that an entry matches.
 /// `is_complete` is set if the run was not aborted. For a client that never succeeded, `last_error`
 /// returns a suffix with its last error.
 pub fn evaluate(
@@ -105,9 +106,6 @@ pub fn evaluate(
         }
     }
     list.finish(results);
-    if let Some(limit) = expect.outage_max {
-        evaluate_limit(limit, plan, impact, end, results);
-    }
 }
 
 fn unmet(at: Instant, reason: String, message: Message) -> UnmetExpectation {
@@ -119,13 +117,16 @@ fn length(period: Period, end: Instant) -> Duration {
 }
 
 /// Evaluates `max-outage`. An offline partition of a declared topic counts even without a client.
-fn evaluate_limit(
-    limit: Duration,
+/// `absences` are the periods in which steps left a workload without a running client.
+pub fn evaluate_limit(
     plan: &Plan,
     impact: &mut Impact,
+    absences: &[(String, Period)],
+    last_fault_at: Option<Instant>,
     end: Instant,
     results: &mut ExpectationResults,
 ) {
+    let Some(limit) = plan.expectations.outage_max else { return };
     for outage in &mut impact.outages {
         outage.is_rejected |= length(outage.period(), end) > limit;
     }
@@ -148,6 +149,14 @@ fn evaluate_limit(
     } else if let Some((name, _)) = outages.iter().find(|(_, period)| period.to.is_none()) {
         let why = format!("{name} was still unavailable when the run ended; increase `duration`");
         results.add(kind, text, NotEvaluated, &why);
+    } else if let Some((name, period)) = absences.iter().find(|one| length(one.1, end) > limit) {
+        let why = format!(
+            "{name} was down or paused from {}, and no client took over",
+            instant(period.from)
+        );
+        results.add(kind, text, NotEvaluated, &why);
+    } else if last_fault_at.is_some_and(|at| end < at + STABLE_TIME) {
+        results.add(kind, text, NotEvaluated, "the run ended before the last step could show");
     } else if plan.clients.is_empty() {
         results.add(kind, text, NotEvaluated, "the scenario has no client that could notice one");
     } else {

@@ -17,14 +17,32 @@ pub fn evaluate(
     results: &mut ExpectationResults,
 ) {
     if plan.expectations.denies_data_loss {
-        evaluate_data_loss(impact, end, results);
+        evaluate_data_loss(impact, has_only_empty_topics(plan, clients), end, results);
     }
     if plan.expectations.denies_duplicates {
         evaluate_duplicates(impact, clients, end, results);
     }
 }
 
-fn evaluate_data_loss(impact: &Impact, end: Instant, results: &mut ExpectationResults) {
+fn has_records(clients: &[ClientSummary]) -> bool {
+    clients.iter().any(|client| client.counts_records && client.acknowledged > 0)
+}
+
+/// Whether there are topics, but certainly no records that they could lose.
+fn has_only_empty_topics(plan: &Plan, clients: &[ClientSummary]) -> bool {
+    let has_other_writers = plan.application.is_some() || !plan.guests.is_empty();
+    !plan.topics.is_empty()
+        && plan.topics.iter().all(|topic| topic.sizes.is_empty())
+        && !has_other_writers
+        && !has_records(clients)
+}
+
+fn evaluate_data_loss(
+    impact: &Impact,
+    is_untested: bool,
+    end: Instant,
+    results: &mut ExpectationResults,
+) {
     let mut losses = Vec::new();
     for RecordLoss { topic, cause, records, .. } in impact.data_losses() {
         let message = message!(
@@ -52,6 +70,9 @@ fn evaluate_data_loss(impact: &Impact, end: Instant, results: &mut ExpectationRe
     match (losses.first(), impact.unknown_loss_text()) {
         (Some((_, message)), _) => results.add(kind, text, Violated, &message.to_string()),
         (None, Some(why)) => results.add(kind, text, NotEvaluated, &why),
+        (None, None) if is_untested => {
+            results.add(kind, text, NotEvaluated, "no client produced a record");
+        }
         (None, None) => results.add(kind, text, Held, "nothing was lost"),
     }
     for (reason, message) in losses {
@@ -74,7 +95,7 @@ fn evaluate_duplicates(
             "records stored twice: {duplicated}; delivered again to a group: {redelivered}"
         );
         results.add_violated(kind, text, end, why);
-    } else if clients.iter().any(|client| client.counts_records && client.acknowledged > 0) {
+    } else if has_records(clients) {
         results.add(kind, text, Held, "no record was duplicated");
     } else {
         results.add(kind, text, NotEvaluated, "no client produced a record");

@@ -52,6 +52,10 @@ impl RecoveryLog {
         }
     }
 
+    pub fn last_fault_at(&self) -> Option<Instant> {
+        self.faults.last().copied()
+    }
+
     pub fn last_step_at(&self) -> Instant {
         self.last_step_at
     }
@@ -62,12 +66,13 @@ impl RecoveryLog {
         self.last_step_at.max(*since) + STABLE_TIME <= now
     }
 
-    /// Whether the deadline of every window so far has passed. Returns `None` until a window has
-    /// begun.
+    /// Whether the time limit has passed since the last window and step began. Returns `None` until
+    /// a window has begun.
     pub fn is_due(&self, now: Instant, firings: &FiringTimes, plan: &Plan) -> Option<bool> {
-        let intervals = self.intervals(plan.expectations.recovery.as_ref()?, firings, plan);
+        let recovery = plan.expectations.recovery.as_ref()?;
+        let intervals = self.intervals(recovery, firings, plan);
         let last = intervals.last().filter(|last| last.from <= now)?;
-        Some(last.to? + STABLE_TIME <= now)
+        Some(last.from.max(self.last_step_at) + recovery.time_limit() + STABLE_TIME <= now)
     }
 
     fn intervals(

@@ -44,8 +44,8 @@ fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<detection::Subject> {
             // A lost offset commit has lasting effects on the output, so exactly-once findings
             // depend on the whole log.
             let whole = state.as_ref().and_then(Needed::partition).map(Needed::whole_log);
-            // A member's session rests on the log since its last accepted heartbeat, even if other members
-            // have formed the group anew since then.
+            // A member's session rests on the log since its last accepted heartbeat, even if other
+            // members have formed the group anew since then.
             let partition = state.as_ref().and_then(Needed::partition);
             let session = partition.zip(finding.promised_at);
             subjects.extend(session.map(|(partition, since)| Needed::Log { partition, since }));

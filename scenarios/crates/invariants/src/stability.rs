@@ -22,7 +22,6 @@ pub struct StabilityTracker {
     controller: Option<NodeId>,
     /// When the quorum leader or the controller last changed.
     led_since: Instant,
-    quorum_led_since: Instant,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -77,7 +76,6 @@ impl StabilityTracker {
         let leader = state.quorum_leader(world);
         let controller = kafka.controller_node();
         if leader.is_some() && std::mem::replace(&mut self.quorum_leader, leader) != leader {
-            self.quorum_led_since = now;
             self.led_since = now;
         }
         if controller.is_some() && std::mem::replace(&mut self.controller, controller) != controller

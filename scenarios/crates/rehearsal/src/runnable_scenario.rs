@@ -201,8 +201,8 @@ impl Scenario {
     }
 
     /// Replaces the timeline with random faults generated from each seed. All invariants are
-    /// checked, and so is every expectation that names no step. The other expectations are listed on
-    /// stderr. If there is such an expectation, one host or zone fails at a time.
+    /// checked, and so is every expectation that names no step. The other expectations are listed
+    /// on stderr. If there is such an expectation, one host or zone fails at a time.
     #[must_use]
     pub fn chaos(mut self) -> Self {
         self.is_chaos = true;

@@ -1,4 +1,5 @@
-//! Feeds the state of a run to the `expectations` crate, and logs the expectations that are not met.
+//! Feeds the state of a run to the `expectations` crate, and logs the expectations that are not
+//! met.
 
 use expectations::conditions::ConditionTracker;
 use expectations::recovery::{Health, RecoveryLog};
@@ -92,8 +93,11 @@ impl ExpectationTracker {
         shortfalls.retain(|one| !matches!(one.part, GoalPart::Client { is_outage: true, .. }));
         let has_outage = shortfalls.len() < count;
         let last_step_at = self.recovery.last_step_at();
+        let absences = outages::absences(view.plan, view.deployment);
         let health = if !shortfalls.is_empty() {
             Health::Unhealthy(goal_state::describe(&shortfalls).to_string())
+        } else if let Some((client, _)) = absences.iter().find(|(_, period)| period.to.is_none()) {
+            Health::Unhealthy(format!("{client} is not running, and no client has taken over"))
         } else if let Some(node) = goal_state::undetected_fault(view, &nodes, last_step_at) {
             Health::Unconfirmed(format!("no timeout could have detected the fault on {node} yet"))
         } else if let Some((id, _)) = view.deployment.unfinished_rolls.iter().next() {
@@ -144,6 +148,16 @@ impl ExpectationTracker {
             impact,
             (end, is_complete),
             |outage| outages::error_without_success(outage, plan, deployment),
+            &mut results,
+        );
+        let (absences, last_fault_at) =
+            (outages::absences(plan, deployment), self.recovery.last_fault_at());
+        expectations::outages::evaluate_limit(
+            plan,
+            impact,
+            &absences,
+            last_fault_at,
+            end,
             &mut results,
         );
         expectations::records::evaluate(plan, impact, clients, end, &mut results);

@@ -36,7 +36,8 @@ pub(crate) enum GoalPart {
     Reassignment(TopicPartition),
     /// The transaction of this transactional id.
     Transaction(String),
-    /// `is_outage` is not set for a producer with acks=0, which does not notice that it loses records.
+    /// `is_outage` is not set for a producer with acks=0, which does not notice that it loses
+    /// records.
     Client {
         name: String,
         service: String,
@@ -65,8 +66,8 @@ const ACKS_ZERO_LOSS_TIME: Duration = Duration::from_secs(10);
 /// The time that a healthy migration driver needs to write a change to ZooKeeper.
 const DUAL_WRITE_TIME: Duration = Duration::from_secs(1);
 
-/// Lists what a cluster lacks of the goal state. `nodes` are the nodes that must recover; the others
-/// may be lost permanently. The quorum comes first, because it may be the cause of the rest.
+/// Lists what a cluster lacks of the goal state. `nodes` are the nodes that must recover; the
+/// others may be lost permanently. The quorum comes first, because it may be the cause of the rest.
 pub(crate) fn shortfalls(view: &ClusterView<'_>, nodes: &SortedSet<String>) -> Vec<Shortfall> {
     let mut found = Shortfalls(Vec::new());
     found.compare_quorum(view, nodes);

@@ -10,6 +10,7 @@ use kafka_wire::id::TopicPartition;
 
 use machine::{Instant, SortedMap, SortedSet};
 
+use history::faults::FaultKind;
 use report::impact::{
     Impact, NO_COPY_LEFT, PartitionOutage, PartitionState, RecordLoss, UNEXPLAINED_LOSS,
 };
@@ -18,6 +19,7 @@ use report::time::duration;
 use report::timeline::Timeline;
 use scenario::expect::LossCause;
 use scenario::plan::Plan;
+use world::NodeId;
 
 use crate::change_times::TimelineCursor;
 
@@ -43,7 +45,13 @@ impl PartitionLog {
         let kafka = &history.kafka;
         let times = self.cursor.advance(timeline, history.now);
         let mut open = SortedMap::new();
-        for (index, partition) in invariants.unsettled_partitions(kafka) {
+        let isolated = isolated_brokers(history, world);
+        let suspects: Vec<_> = if isolated.is_empty() {
+            invariants.unsettled_partitions(kafka).collect()
+        } else {
+            kafka.active_partitions().collect()
+        };
+        for (index, partition) in suspects {
             if partition.state.is_none()
                 || kafka.topics_to_be_deleted.contains(&partition.name.topic)
             {
@@ -52,7 +60,7 @@ impl PartitionLog {
             let isr = partition.isr.iter();
             let running = isr.filter(|member| world.is_up(kafka.broker(**member).node)).count();
             self.note_in_sync_replicas(partition, running, kafka);
-            let state = if !has_running_leader(partition, kafka, world) {
+            let state = if !has_running_leader(partition, &isolated, kafka, world) {
                 PartitionState::Offline
             } else if partition.isr.len() < kafka.effective_min_isr(partition) {
                 PartitionState::UnderMinIsr
@@ -77,17 +85,20 @@ impl PartitionLog {
     /// take over a partition does not count.
     pub fn offline_count(&self, history: &History, world: &dyn WorldQuery) -> u64 {
         let kafka = &history.kafka;
+        let isolated = isolated_brokers(history, world);
         let mut count = 0;
         for (index, partition) in kafka.partitions.iter().enumerate() {
             let Some(state) = &partition.state else { continue };
-            if has_running_leader(partition, kafka, world)
+            if has_running_leader(partition, &isolated, kafka, world)
                 || !kafka.topic_exists(&partition.name.topic)
                 || kafka.topics_to_be_deleted.contains(&partition.name.topic)
             {
                 continue;
             }
             let successor = kafka.broker_by_id(state.leader).map(|key| kafka.broker(key));
-            let is_handover = successor.is_some_and(|one| one.is_serving && world.is_up(one.node));
+            let is_handover = successor.is_some_and(|one| {
+                one.is_serving && world.is_up(one.node) && !isolated.contains(&one.node)
+            });
             let is_overdue = self.open.get(&index).is_some_and(|(state, since)| {
                 *state == PartitionState::Offline
                     && *since + OUTAGE_MIN.divided_by(2) <= history.now
@@ -125,16 +136,32 @@ impl PartitionLog {
     }
 }
 
-/// A leader serves clients even if it has not learnt of the latest metadata.
+/// The running brokers that no client or admin tool can reach.
+fn isolated_brokers(history: &History, world: &dyn WorldQuery) -> Vec<NodeId> {
+    let kafka = &history.kafka;
+    let mut isolated = Vec::new();
+    for node in kafka.brokers.iter().map(|broker| broker.node) {
+        if history.faults.active_on(node).any(|fault| matches!(fault, FaultKind::Cut(_)))
+            && !kafka.clients.is_empty()
+            && kafka.clients.iter().all(|client| !world.can_reach(client.node, node))
+        {
+            isolated.push(node);
+        }
+    }
+    isolated
+}
+
+/// A leader serves clients even if it has not learnt of the latest metadata, unless it is isolated.
 fn has_running_leader(
     partition: &ObservedPartition,
+    isolated: &[NodeId],
     kafka: &KafkaState,
     world: &dyn WorldQuery,
 ) -> bool {
-    let confirmed = partition.confirmed_leader.map(|leader| kafka.broker(leader).node);
-    confirmed.is_some_and(|leader| world.is_up(leader))
+    let can_serve = |node| world.is_up(node) && !isolated.contains(&node);
+    partition.confirmed_leader.is_some_and(|leader| can_serve(kafka.broker(leader).node))
         || kafka.brokers.iter().zip(&partition.replicas).any(|(broker, replica)| {
-            replica.exists && replica.role == ReplicaRole::Leading && world.is_up(broker.node)
+            replica.exists && replica.role == ReplicaRole::Leading && can_serve(broker.node)
         })
 }
 

@@ -1,7 +1,6 @@
 //! Executes a plan: [`deploy`] builds the simulated world, and [`run`] advances it, injects faults
 //! and evaluates invariants and expectations.
 
-mod actual_state;
 mod application_run;
 mod change_times;
 pub mod cluster_description;

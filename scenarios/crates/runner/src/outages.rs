@@ -1,12 +1,13 @@
 //! Collects the client outages in the history.
 
+use history::faults::FaultKind;
 use history::waits::{ClientOutage, OUTAGE_MIN};
 use history::{History, Service};
 use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap};
 use report::run::{Outage, Work};
 use report::run_data::symptom_phrase;
-use report::time::duration;
+use report::time::{Period, duration};
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::client::ClientWorkload;
 use scenario::plan::Plan;
@@ -103,6 +104,41 @@ pub fn observed(plan: &Plan, deployment: &Deployment) -> (Vec<Outage>, Vec<Timel
     }
     outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
     (outages, timeline)
+}
+
+/// The periods in which all clients with the same workload, topic and group were down or paused,
+/// each with one of their names. Such a client waits for nothing, so it has no outage.
+pub(crate) fn absences(plan: &Plan, deployment: &Deployment) -> Vec<(String, Period)> {
+    let history = &deployment.history;
+    let faults = history.faults.between(Instant::ZERO, history.now);
+    let faults: Vec<_> = faults
+        .filter(|fault| {
+            matches!(fault.kind, FaultKind::Down | FaultKind::Paused | FaultKind::PowerLoss)
+                && deployment.clients.contains(&fault.node)
+        })
+        .collect();
+    let clients = || plan.clients.iter().zip(&deployment.clients);
+    let mut absences = Vec::new();
+    for fault in &faults {
+        let (client, _) = clients().find(|(_, node)| **node == fault.node).expect("it is a client");
+        let mut back_at = Instant::NEVER;
+        for (peer, node) in clients().filter(|(peer, _)| role(&peer.work) == role(&client.work)) {
+            let own = faults.iter().filter(|one| one.node == *node && one.from <= fault.from);
+            let runs_from = own.map(|one| one.to).chain(peer.start).max().unwrap_or_default();
+            back_at = back_at.min(runs_from);
+        }
+        if fault.from < back_at {
+            let to = (back_at <= history.now).then(|| duration(back_at.as_micros()));
+            absences
+                .push((client.id.clone(), Period { from: duration(fault.from.as_micros()), to }));
+        }
+    }
+    absences
+}
+
+/// Clients with the same role can stand in for each other.
+fn role(work: &ClientWorkload) -> (&str, Option<&str>, Option<&str>) {
+    (work.keyword(), work.topic(), work.group())
 }
 
 /// If the operation of an outage never succeeded, returns its last error as a suffix, which may be

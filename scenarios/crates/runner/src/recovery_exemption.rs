@@ -1,5 +1,5 @@
-//! The few reasons why, by design, Kafka does not owe a part of the [goal state](crate::goal_state).
-//! Only the `recovery` invariant applies them.
+//! The few reasons why, by design, Kafka does not owe a part of the [goal
+//! state](crate::goal_state). Only the `recovery` invariant applies them.
 
 use broker::topic_names::TRANSACTION_STATE;
 use history::MetadataOwner;

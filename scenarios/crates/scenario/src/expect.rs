@@ -404,6 +404,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
         read_recovery_phase,
     );
     let limit = fields.duration("max-outage", "The longest acceptable outage, such as `15s`");
+    limit.iter().for_each(|limit| check_outage_limit(limit, cx));
     expectations.outage_max = limit.map(|limit| limit.value);
     expectations.denies_duplicates =
         fields.flag("no-duplicates", "Fail the run if a record is stored or delivered twice");
@@ -411,6 +412,13 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
     expectations.denies_data_loss =
         fields.flag("no-data-loss", "Fail the run if acknowledged records or metadata are lost");
     Some(expectations)
+}
+
+pub(crate) fn check_outage_limit(limit: &Located<Duration>, cx: &FileContext) {
+    if limit.value < Duration::from_secs(1) {
+        let message = "`max-outage` must be at least 1s, because shorter waits are not outages";
+        cx.error(time::CODE, &limit.span, message).help("to allow no outage, write `outage = []`");
+    }
 }
 
 /// The wildcard in `known-issues` that matches every known issue.

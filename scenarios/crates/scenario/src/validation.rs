@@ -84,6 +84,9 @@ fn check_tables(scenario: &Scenario, cx: &FileContext) {
         let subject = Some(("step", step.id.as_str()));
         TableReader::check_value(cx, &step.span, subject, |fields| step::check(step, fields));
     }
+    if let Some(limit) = scenario.expect.outage_max {
+        crate::expect::check_outage_limit(&limit.into(), cx);
+    }
     scenario.expect.outages.iter().for_each(|outage| outage.lasts.check(&outage.opens.span, cx));
 }
 

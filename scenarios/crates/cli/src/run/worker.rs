@@ -179,7 +179,7 @@ fn execute(jobs: &Jobs, number: u64, on_result: &dyn Fn(&Run)) -> FinishedRun {
                 let held = ExpectationStatus::Held;
                 run.expectations.push(Expectation::new(kind, text, held, "reached".to_owned()));
             } else {
-                run.remarks
+                run.warnings
                     .push(format!("`{text}` was not reached in this run; try several seeds"));
             }
         }

@@ -311,8 +311,8 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     Ok(end.unwrap_or(exit))
 }
 
-/// Shrinks, saves and explains the first counterexample, and writes the HTML report. Returns an exit
-/// code if that was interrupted.
+/// Shrinks, saves and explains the first counterexample, and writes the HTML report. Returns an
+/// exit code if that was interrupted.
 fn show_failure(
     args: &SweepArgs,
     sweep: &Sweep,
@@ -325,6 +325,7 @@ fn show_failure(
     let mut shown = None;
     if let Some((seed, title)) = summary.first_counterexample()
         && let Some(loaded) = sweep.scenario(title)
+        && loaded.scope().is_some_and(|scope| scope.has_own_clients)
     {
         match Counterexample::find(sweep, (loaded, *seed), save, outputs, page.is_some()) {
             Ok(found) => {

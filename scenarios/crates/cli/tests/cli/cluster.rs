@@ -198,7 +198,7 @@ fn import_options_work_in_all_commands() {
         assert!(!output.out.contains("1kafka"), "{args:?}: {}", output.out);
     }
     let output = rehearsal(&[&["run", &file], &options[..], &["--cluster", &compose]].concat());
-    assert_has(&output.out, &["produce(1p)"]);
+    assert_has(&output.out, &["producer 1p"]);
     assert!(!output.out.contains("expect at"), "the expectations hold: {}", output.out);
     let options = options.join(" ");
     let command = format!("rehearsal run {file} --seed 1 {options} --cluster {compose}\n");

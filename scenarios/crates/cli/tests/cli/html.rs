@@ -49,7 +49,7 @@ fn a_report_shows_the_outage_its_causes_and_mitigations() {
     5 ZooKeeper servers instead of 3: outage of c1 lasts 16 s instead of 66 s, no quorum loss
     trade-off: new voters need their own hosts and zones, and slow down writes
     Held
-    6 expectations; quorum, ISR, replication-factor and 46 other invariants
+    6 expectations; quorum, ISR, replication-factor and 45 other invariants
     ");
     assert_has(&page, &["<b>quorum</b>: a majority"]);
     // The script and its English message catalogue account for two thirds of the size.

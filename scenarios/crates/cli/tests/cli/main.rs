@@ -14,6 +14,7 @@ mod learn;
 mod many_runs;
 mod outputs;
 mod plan;
+mod properties;
 #[path = "../../../scenario/tests/it/schema_validator.rs"]
 mod schema_validator;
 mod untrusted_files;
@@ -186,7 +187,7 @@ clients = [{ id = "p", produce = { topic = "t" } }]
 timeline.steps = [{ id = "roll", at = "5s", do = "roll", nodes = "brokers", by = "statefulset" }]
 
 [expect]
-finally = ["lost(t) = 0"]
+outage = []
 "#,
     );
     assert_eq!(rehearsal(&["run", &file]).code, Some(1));

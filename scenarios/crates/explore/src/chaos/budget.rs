@@ -1,5 +1,5 @@
-//! The faults under which a property must hold. No cluster keeps its promises if everything fails at
-//! once, so faults strike a limited number of failure domains, and are repaired before the next.
+//! The faults under which a property must hold. No cluster keeps its promises if everything fails
+//! at once, so faults strike a limited number of failure domains, and are repaired before the next.
 
 use std::fmt;
 
@@ -53,8 +53,9 @@ pub(super) struct Episode {
 }
 
 impl Episode {
+    /// A time just after the fault has been undone.
     pub fn end(&self) -> Duration {
-        self.at + self.lasts
+        self.at + self.lasts + Duration::from_millis(100)
     }
 }
 
@@ -89,10 +90,19 @@ impl FaultBudget {
             }
             FailureDomain::Zone => zones,
         };
-        let unbounded = [ChaosFault::Roll, ChaosFault::DeleteTopic, ChaosFault::UnregisterBroker];
+        // These affect the whole cluster, or only matter together with another fault.
+        let unbounded = [
+            ChaosFault::LyingFsync,
+            ChaosFault::Roll,
+            ChaosFault::DeleteTopic,
+            ChaosFault::UnregisterBroker,
+        ];
         if let Some(fault) = section.faults.iter().find(|fault| unbounded.contains(fault)) {
-            let message =
-                format!("`{}` cannot be limited to one {}", fault.keyword(), domain.keyword());
+            let message = format!(
+                "`{}` cannot be tested on one {} at a time",
+                fault.keyword(),
+                domain.keyword()
+            );
             let help = "remove it from `faults`, or add `failure-domain = \"cluster\"`";
             return Err(ScenarioError::new("[chaos]", message, help));
         }
@@ -116,8 +126,8 @@ impl FaultBudget {
         }))
     }
 
-    /// Chooses the faults of one run. The first seeds of every hundred are systematic, so that even a
-    /// test with a few seeds leaves out no kind of fault and no failure domain.
+    /// Chooses the faults of one run. The first seeds of every hundred are systematic, so that even
+    /// a test with a few seeds leaves out no kind of fault and no failure domain.
     pub fn episodes(&self, seed: u64) -> Vec<Episode> {
         let rng = &mut stream(seed, "episodes");
         let (kinds, domains) = (self.faults.len() as u64, self.domains.len() as u64);

@@ -102,6 +102,7 @@ impl ChaosSource {
         } else if base.chaos.is_some() {
             scope.faults = "any combination that [chaos] allows, and permanent losses".to_owned();
         }
+        scope.has_own_clients = true;
         scope.expectations = property.claims;
         scope.not_applicable = property.not_applicable;
         scope.sometimes.clone_from(&base.expect.sometimes);
@@ -166,9 +167,16 @@ fn generate(
     operation: Option<Operation>,
     seed: u64,
 ) -> Result<Builder, ScenarioError> {
+    let written_names = ScenarioNames::new(base, cluster);
+    if let Some(nodes) = &section.nodes
+        && written_names.static_nodes(nodes).is_none()
+    {
+        let message = format!("`{nodes}` depends on the run, but faults are chosen before it");
+        let help = "use names, patterns, hosts, zones, `brokers` or `controllers` in `nodes`";
+        return Err(ScenarioError::new("[chaos]", message, help));
+    }
     let property = Property::of(base, cluster);
-    let budget =
-        FaultBudget::new(base, &section, &property, &ScenarioNames::new(base, cluster), cluster)?;
+    let budget = FaultBudget::new(base, &section, &property, &written_names, cluster)?;
     if let Some(budget) = &budget {
         section.faults.clone_from(&budget.faults);
     }

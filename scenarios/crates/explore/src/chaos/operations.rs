@@ -64,7 +64,7 @@ pub(super) fn steps(
     if last != FINALIZE {
         stages.extend(runbook.rollback_steps(&last, formatted_broker).into_iter().flatten());
     }
-    // If a safeguard blocks forever because replicas are out of sync, the `recovers` expectation
+    // If a safeguard blocks forever because replicas are out of sync, the `recovery` invariant
     // reports those replicas.
     let is_stuck =
         Condition::done("deadline").and(NumericExpr::UnderReplicatedPartitions.exceeds(0));

@@ -90,6 +90,12 @@ impl Property {
     ) -> Builder {
         let mut expect = self.expect.clone();
         expect.lists_outages = true;
+        // A window that lasts to the end of the scenario also lasts to the end of a longer run.
+        for (_, window) in expect.always.iter_mut().chain(&mut expect.never) {
+            if window.to == TimePoint::after_start(self.duration) {
+                window.value.to = END;
+            }
+        }
         let mut time_limit = self.outage_limit().unwrap_or_default();
         if let Some(recovery) = &mut expect.recovery {
             recovery.ends_run = false;

@@ -15,6 +15,7 @@ mod edits;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
+use broker::topic_names::is_internal;
 use cluster::Cluster;
 use machine::Duration;
 
@@ -24,6 +25,7 @@ use runner::invariant_list::{EXPECT, RECOVERY};
 use runner::{Engine, RunObserver};
 use scenario::action::ActionKind;
 use scenario::expect::{Expectations, ExpectedOutage};
+use scenario::selector::{Role, Selector};
 use scenario::step::{StepEntry, StepTime, default_id};
 use scenario::time::{Anchor, Window};
 use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
@@ -223,12 +225,16 @@ impl Shrinker<'_> {
             }
         }
         self.simplify_steps(false);
-        self.remove_recovery();
+        // With an operation, only the recovery phase ends the run before a generous time limit.
+        if self.best.steps.iter().all(|step| !matches!(step.when, StepTime::Condition { .. })) {
+            self.remove_recovery();
+        }
         for index in (0..self.best.steps.len()).rev() {
             if !self.effective_steps.contains(&self.best.steps[index].id) {
                 self.try_edit(|scenario| _ = scenario.steps.remove(index));
             }
         }
+        self.name_victims_by_role();
         // A condition could fail merely because it is evaluated at another time.
         if self.invariant != EXPECT.name {
             self.try_edit(remove_idle_time);
@@ -241,8 +247,31 @@ impl Shrinker<'_> {
         });
     }
 
-    /// Removes the recovery phase unless its invariant is the one that is violated. Other violations
-    /// occur long before recovery.
+    /// Other seeds place the replicas elsewhere. With `leader(orders-0)` instead of `kafka-2`, the
+    /// counterexample holds for them too, so that they can confirm a mitigation.
+    fn name_victims_by_role(&mut self) {
+        let Some(run) = self.run(&mut self.best.clone()) else { return };
+        let group = run.impact.commit_outages.first().map(|outage| outage.group.clone());
+        let mut partitions =
+            run.impact.partitions.iter().filter(|outage| !is_internal(outage.topic()));
+        let leader = partitions.next().and_then(|outage| {
+            let (topic, number) = outage.partition.rsplit_once('-')?;
+            Some(Selector::leader(topic, number.parse().ok()?))
+        });
+        let coordinator = group.map(|group| Selector::role(Role::Coordinator(group)));
+        for role in leader.into_iter().chain(coordinator) {
+            let mut candidate = self.best.clone();
+            let Some(step) = candidate.steps.first_mut() else { return };
+            step.action.targets = role;
+            if self.run(&mut candidate).is_some_and(|same| same.fingerprint == run.fingerprint) {
+                self.try_candidate(candidate);
+                return;
+            }
+        }
+    }
+
+    /// Removes the recovery phase unless its invariant is the one that is violated. Other
+    /// violations occur long before recovery.
     fn remove_recovery(&mut self) {
         if self.invariant != RECOVERY.name {
             self.try_edit(|scenario| scenario.expect.recovery_phase = None);

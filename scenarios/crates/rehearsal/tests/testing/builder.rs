@@ -59,7 +59,7 @@ fn the_builder_matches_the_built_in_leader_failure_scenario() {
                 .during(START + secs(10)..=time_of("down")),
         )
         .expect(
-            always("leader-epoch(orders-0) = 0 and victims(down) is registered")
+            always("believed(leader-epoch(orders-0) = 0 and victims(down) is registered)")
                 .during(time_of("down")..=time_of("down") + secs(12)),
         )
         .expect(

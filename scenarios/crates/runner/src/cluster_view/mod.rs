@@ -1,6 +1,8 @@
 //! Exposes the state of a running cluster to conditions, selectors and tests: what ZooKeeper or the
 //! KRaft controllers have committed, and each node's local, possibly stale, state.
 
+mod actual_state;
+
 use std::cmp::Reverse;
 
 use history::kafka::{KafkaState, ObservedKafkaClient, ObservedReplica, ReplicaRole};
@@ -21,10 +23,10 @@ use scenario::selector::NodeState;
 use world::{NodeId, World};
 use zookeeper::client::SessionState;
 
-use crate::actual_state::ActualState;
 use crate::deploy::{Deployment, Node};
 use crate::impact::PartitionLog;
 use crate::scraper;
+use actual_state::ActualState;
 
 /// All executions of each step, by step id.
 pub type StepFirings = SortedMap<String, Vec<StepFiring>>;

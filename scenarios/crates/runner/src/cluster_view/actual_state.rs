@@ -6,7 +6,7 @@ use history::faults::FaultKind;
 use history::{MetadataOwner, ObservedServerState, WorldQuery};
 use world::NodeId;
 
-use crate::cluster_view::{SimWorldQuery, active_controller};
+use super::{SimWorldQuery, active_controller};
 use crate::deploy::Deployment;
 use crate::impact::PartitionLog;
 

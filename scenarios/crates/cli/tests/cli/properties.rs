@@ -1,0 +1,115 @@
+//! `sweep FILE` searches for a fault that breaks the file's expectations.
+
+use super::{Finished, assert_has, command, json_lines, rehearsal, run, scenario};
+
+const TEXTBOOK: &str = "
+name = 'orders'
+duration = '60s'
+clients = [
+  { id = 'shop', produce = { topic = 'orders', rate = '2/s', acks = 'all' } },
+  { id = 'worker', consume = { topic = 'orders', group-id = 'billing' } },
+]
+timeline.steps = [{ id = 'down', at = '20s', do = 'kill', nodes = 'kafka-1' }]
+[cluster]
+controllers = 3
+combined = true
+topics = [{ name = 'orders', replication-factor = 3, min-insync-replicas = 2 }]
+kafka-config = { 'offsets.topic.num.partitions' = 1, 'offsets.topic.replication.factor' = 3 }
+[expect]
+no-data-loss = true
+max-outage = '60s'
+finally = ['victims(down) is down']
+";
+
+/// Sweeps a scenario in its own temporary directory.
+fn sweep(text: &str, options: &[&str]) -> (tempfile::TempDir, Finished) {
+    let (directory, file) = scenario(text);
+    let finished = run(command(&["sweep", &file]).args(options).current_dir(&directory));
+    (directory, finished)
+}
+
+#[test]
+fn a_passing_sweep_says_what_it_tested() {
+    let (_, swept) = sweep(TEXTBOOK, &["--seeds", "1..5"]);
+    assert_eq!(swept.code, Some(0), "{}", swept.out);
+    let parts = [
+        "Property: no-data-loss; max-outage 60s\n",
+        "Faults: one host at a time (of 3)",
+        "Not applicable: finally victims(down) is down",
+        "had an outage (first: seed 1)",
+    ];
+    assert_has(&swept.out, &parts);
+}
+
+#[test]
+#[ignore = "full suite"]
+fn each_classic_weakness_gives_a_counterexample_with_one_fault() {
+    for (weak, mitigation) in [
+        (
+            TEXTBOOK.replace("factor = 3, min-insync-replicas = 2", "factor = 1"),
+            "replication-factor=3",
+        ),
+        (TEXTBOOK.replace("'all'", "1"), "acks=all"),
+        (TEXTBOOK.replace("replicas = 2", "replicas = 3"), "min.insync.replicas=2"),
+        (TEXTBOOK.replace("replicas = 2", "replicas = 1").replace("= 3", "= 2"), "3 controllers"),
+        (TEXTBOOK.replace("factor' = 3", "factor' = 1"), "offsets.topic.replication.factor=3"),
+    ] {
+        let (directory, swept) = sweep(&weak, &["--json", "--html", "sweep.html"]);
+        assert_eq!(swept.code, Some(1), "{weak}{}", swept.err);
+        let [_, found] = &json_lines(&swept.out)[..] else { panic!("{}", swept.out) };
+        assert_has(&found["run"]["diagnoses"].to_string(), &[mitigation]);
+        let page = std::fs::read_to_string(directory.path().join("sweep.html")).expect("a page");
+        assert_has(&page, &["<h2>Failures</h2>", "<h2>Counterexample"]);
+
+        let file = directory.path().join(found["file"].as_str().expect("it was saved"));
+        let saved = std::fs::read_to_string(&file).expect("the file exists");
+        assert_eq!(saved.matches(" for = ").count(), 1, "{saved}");
+        let replay = rehearsal(&["run", "--quiet", &file.display().to_string()]);
+        assert_eq!(replay.code, Some(1), "{saved}");
+        assert_has(&replay.out, &[found["run"]["fingerprint"].as_str().expect("a fingerprint")]);
+    }
+}
+
+#[test]
+fn an_unexplained_violation_has_its_own_exit_code_and_a_baseline() {
+    // A restarted broker needs longer than the recovery phase lasts.
+    let slow = TEXTBOOK
+        .replace("combined = true", "brokers = 3\nbroker-stop-time = '10m'")
+        .replace("max-outage = '60s'", "");
+    let (directory, swept) = sweep(&slow, &["--seed", "5"]);
+    assert_eq!(swept.code, Some(5), "{}", swept.out);
+
+    let ids = swept.out.lines().filter_map(|line| line.strip_prefix("  id "));
+    let accepted = format!("# Why\n{}\noutage max-outage 1s\n", Vec::from_iter(ids).join("\n"));
+    let baseline = directory.path().join("baseline.txt");
+    std::fs::write(&baseline, accepted).expect("the directory is writable");
+    let options = ["--seed", "5", "--baseline", &baseline.display().to_string()];
+    let (_, swept) = sweep(&slow, &options);
+    assert_eq!(swept.code, Some(0), "{}", swept.out);
+    assert_has(&swept.out, &["Accepted by the baseline: recovery"]);
+
+    let (_, swept) = sweep(&format!("{slow}max-outage = '1s'"), &options);
+    assert_eq!(swept.code, Some(1), "{}", swept.out);
+}
+
+#[test]
+#[ignore = "full suite"]
+fn a_counterexample_never_replaces_a_file_of_the_user() {
+    let weak = TEXTBOOK.replace("'60s'\nfinally", "'1s'\nfinally");
+    let (directory, file) = scenario(&weak);
+    let mine = directory.path().join("orders-seed-1.toml");
+    std::fs::write(&mine, "mine").expect("the directory is writable");
+    for (options, code) in [(&["--save", "orders-seed-1.toml"][..], 3), (&[], 1)] {
+        let swept =
+            run(command(&["sweep", &file, "--seed", "1"]).args(options).current_dir(&directory));
+        assert_eq!(swept.code, Some(code), "{}", swept.err);
+        assert_eq!(std::fs::read_to_string(&mine).expect("the file exists"), "mine");
+    }
+}
+
+#[test]
+fn faults_cannot_be_limited_to_a_role() {
+    let (_, swept) = sweep(&format!("{TEXTBOOK}[chaos]\nnodes = 'controller.followers'"), &[]);
+    assert_eq!(swept.code, Some(3));
+    assert_has(&swept.err, &["depends on the run"]);
+}
