@@ -172,3 +172,37 @@ fn ending_on_recovery_does_not_hide_a_later_fault() {
     let claim = "max-outage = '15s'\nrecovers = { within = '30s after down', ends-run = true }";
     assert_verdicts(HEALTHY, PRODUCER, &steps, &[(claim, Fail)]);
 }
+
+#[test]
+fn a_restarted_leader_is_offline_until_it_accepts_connections() {
+    let steps = "{ at = '10s', do = 'kill', nodes = 'kafka-1', for = '100ms' }";
+    let claims = [
+        (&*always("offline-partitions = 0", "16s..end"), Fail),
+        (&always("offline-partitions = 0", "25s..end"), Pass),
+    ];
+    assert_verdicts(HEALTHY, "", steps, &claims);
+}
+
+#[test]
+fn a_producer_that_has_finished_proves_no_availability() {
+    let producer = PRODUCER.replace("rate", "batches = 3, rate");
+    let claims = [("outage = []", Inconclusive), ("max-outage = '15s'", Inconclusive)];
+    assert_verdicts(HEALTHY, &producer, BOUNCE, &claims);
+}
+
+#[test]
+fn a_missing_leader_is_not_evidence_of_a_running_one() {
+    let claims = [(&*always("not leader(t-0) is down", "30s..end"), Inconclusive)];
+    assert_verdicts(ONE_REPLICA, "", KILL, &claims);
+    assert_verdicts(HEALTHY, "", KILL, &[(claims[0].0, Pass)]);
+}
+
+#[test]
+fn a_pause_in_a_rolling_restart_is_not_its_end() {
+    let roll = "{ id = 'r', at = '10s', do = 'roll', nodes = 'kafka-1, kafka-2', sleep = '20s' }";
+    let claims = [
+        (&*eventually("isr(t-0).size = 3", "15s after r"), Inconclusive),
+        (&eventually("isr(t-0).size = 3", "65s after r"), Pass),
+    ];
+    assert_verdicts(HEALTHY, "", roll, &claims);
+}

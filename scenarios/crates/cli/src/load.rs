@@ -320,7 +320,7 @@ impl TargetArgs {
                 ChaosSource::Files(files, Box::new(cluster.clone()), kafka_variant)
             }
             (None, None) => {
-                ChaosSource::KafkaVariant(*kafka_variant.get_or_insert(KafkaVariant::KRAFT))
+                ChaosSource::Portfolio(*kafka_variant.get_or_insert(KafkaVariant::KRAFT))
             }
         };
         let (scenario, cluster) = source.generate(1)?;

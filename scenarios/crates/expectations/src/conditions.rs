@@ -5,6 +5,7 @@ use machine::{Duration, Instant};
 use report::run::ExpectationKind;
 use report::run::ExpectationStatus::{Held, NotEvaluated, Violated};
 use report::time::duration;
+use scenario::action::ActionKind;
 use scenario::condition::StatedCondition;
 use scenario::plan::{Plan, Step};
 use scenario::time::{Anchor, TimePoint, Window};
@@ -46,6 +47,8 @@ struct TrackedCondition {
     quantifier: Quantifier,
     stated: StatedCondition,
     window: Window,
+    /// The rolling restart at which the window begins.
+    roll: Option<String>,
     /// One for each occurrence of the window so far.
     obligations: Vec<Obligation>,
     /// The obligations before this index are decided.
@@ -153,9 +156,14 @@ impl TrackedCondition {
                 obligations.push(Obligation::new(open_ended(interval, window), requirement));
             }
         }
+        let roll = plan.steps.iter().find(|step| {
+            matches!(step.action.kind, ActionKind::Roll(_))
+                && window.from.anchor == Anchor::Step(step.id.clone())
+        });
         Self {
             quantifier,
             stated: stated.clone(),
+            roll: roll.map(|step| step.id.clone()),
             window: window.clone(),
             obligations,
             first_open: 0,
@@ -232,7 +240,7 @@ impl TrackedCondition {
         let condition = &self.stated.condition;
         let truth = Truth::of(condition, state);
         let is_met = truth.value().map(|value| value != (self.quantifier == Quantifier::Never));
-        self.awaits_first_value &= matches!(truth, Truth::Missing(_));
+        self.awaits_first_value &= matches!(truth, Truth::Missing(_) | Truth::Empty(_));
         let is_provisional = self.awaits_first_value || matches!(truth, Truth::Unsettled(_));
         for index in self.first_open..self.obligations.len() {
             let obligation = &mut self.obligations[index];
@@ -242,6 +250,14 @@ impl TrackedCondition {
                 && obligation.requirement == Requirement::Reached
             {
                 obligation.requirement = Requirement::Restored;
+            }
+            if let Some(roll) = &self.roll
+                && obligation.requirement == Requirement::Restored
+                && is_met == Some(true)
+                && !state.actual.is_done(roll)
+            {
+                obligation.observe(now, None, false, || format!("step `{roll}` has not finished"));
+                continue;
             }
             obligation.observe(now, is_met, is_provisional, || truth.details(condition, state));
             if matches!(self.quantifier, Quantifier::Always | Quantifier::Never)
@@ -354,7 +370,7 @@ fn after_step(
     let mut obligation = Obligation::new(interval, requirement);
     if requirement == Requirement::Restored && stated.condition.is_progress_bound() {
         let why = "it was true before the step, and the total never decreases; use a \
-                           higher number, or `max-outage`";
+                   higher number, or `max-outage`";
         obligation.decision = Some(Decision::NotEvaluated(why.to_owned()));
     }
     obligation

@@ -116,17 +116,46 @@ fn length(period: Period, end: Instant) -> Duration {
     period.to.map_or(end, instant).duration_since(instant(period.from))
 }
 
-/// Evaluates `max-outage`. An offline partition of a declared topic counts even without a client.
-/// `absences` are the periods in which steps left a workload without a running client.
+/// Tells whether the clients could have noticed an outage.
+#[derive(Debug)]
+pub struct ClientActivity {
+    /// The periods in which steps left a workload without a running client.
+    pub absences: Vec<(String, Period)>,
+    /// When a client last used the cluster. `None` if none ever did.
+    pub last_used_at: Option<Instant>,
+    pub last_fault_at: Option<Instant>,
+}
+
+impl ClientActivity {
+    /// The reason why the effect of the last fault went unobserved, if there is one.
+    fn why_untested(&self, end: Instant) -> Option<String> {
+        let fault_at = self.last_fault_at?;
+        if end < fault_at + STABLE_TIME {
+            return Some("the run ended before the last step could show".to_owned());
+        }
+        (self.last_used_at? < fault_at)
+            .then(|| format!("no client used the cluster after the step at {fault_at}"))
+    }
+}
+
+/// Evaluates `max-outage`, and the evidence for `outage = []`. An offline partition of a declared
+/// topic counts towards `max-outage` even without a client.
 pub fn evaluate_limit(
     plan: &Plan,
     impact: &mut Impact,
-    absences: &[(String, Period)],
-    last_fault_at: Option<Instant>,
+    activity: &ClientActivity,
     end: Instant,
     results: &mut ExpectationResults,
 ) {
-    let Some(limit) = plan.expectations.outage_max else { return };
+    let expect = &plan.expectations;
+    let absences = &activity.absences;
+    if expect.lists_outages && expect.outages.is_empty() && impact.outages.is_empty() {
+        let lasting = absences.iter().find(|(_, period)| period.to.is_none());
+        if let Some(why) = lasting.map(describe_absence).or_else(|| activity.why_untested(end)) {
+            results.add(ExpectationKind::Outage, "outage = []".to_owned(), NotEvaluated, &why);
+        }
+    }
+    let Some(limit) = expect.outage_max else { return };
     for outage in &mut impact.outages {
         outage.is_rejected |= length(outage.period(), end) > limit;
     }
@@ -149,19 +178,19 @@ pub fn evaluate_limit(
     } else if let Some((name, _)) = outages.iter().find(|(_, period)| period.to.is_none()) {
         let why = format!("{name} was still unavailable when the run ended; increase `duration`");
         results.add(kind, text, NotEvaluated, &why);
-    } else if let Some((name, period)) = absences.iter().find(|one| length(one.1, end) > limit) {
-        let why = format!(
-            "{name} was down or paused from {}, and no client took over",
-            instant(period.from)
-        );
+    } else if let Some(absence) = absences.iter().find(|one| length(one.1, end) > limit) {
+        results.add(kind, text, NotEvaluated, &describe_absence(absence));
+    } else if let Some(why) = activity.why_untested(end) {
         results.add(kind, text, NotEvaluated, &why);
-    } else if last_fault_at.is_some_and(|at| end < at + STABLE_TIME) {
-        results.add(kind, text, NotEvaluated, "the run ended before the last step could show");
     } else if plan.clients.is_empty() {
         results.add(kind, text, NotEvaluated, "the scenario has no client that could notice one");
     } else {
         results.add(kind, text, Held, &format!("the longest outage lasted {time}"));
     }
+}
+
+fn describe_absence((client, period): &(String, Period)) -> String {
+    format!("{client} was down or paused from {}, and no client took over", instant(period.from))
 }
 
 /// The entries of `outage`, and the outages that do not match them.
@@ -374,7 +403,7 @@ impl<'p> OutageEntry<'p> {
             }
             let message = message!(
                 "outage-missing",
-                "{name} had no outage, but the scenario expects one that {outage}"
+                "{name} had no matching outage; the scenario expects one that {outage}"
             );
             failures.push(unmet(end, format!("missing {}", self.outage.work), message));
             result = (Violated, "the outage did not occur");

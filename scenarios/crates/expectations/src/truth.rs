@@ -1,7 +1,8 @@
 //! Evaluates a condition at one moment, in three-valued logic.
 
 use scenario::cluster_query::ClusterQuery;
-use scenario::condition::{Condition, NumericExpr};
+use scenario::condition::{ClientMetric, Condition, NumericExpr, Predicate};
+use scenario::selector::{NodeState, Selector};
 
 /// The state of a cluster at one moment, from two perspectives.
 #[derive(Clone, Copy)]
@@ -18,6 +19,8 @@ pub(crate) enum Truth<'c> {
     Known(bool),
     /// This number has no value.
     Missing(&'c NumericExpr),
+    /// The condition asks whether these nodes have failed, and there are none.
+    Empty(&'c Selector),
     /// This total may be higher than is known so far. A later value settles it.
     Unsettled(&'c NumericExpr),
     /// The result of this part depends on an outdated belief.
@@ -38,6 +41,12 @@ impl<'c> Truth<'c> {
             }
             Condition::Compare { left, right, .. } => {
                 Self::of_comparison(condition, [left, right], state)
+            }
+            Condition::Is { selector, negated, predicate: Predicate::Role(role) }
+                if *negated != (*role == NodeState::Down)
+                    && selector.resolve(state.believed).is_empty() =>
+            {
+                Self::Empty(selector)
             }
             Condition::Is { .. } => Self::of_both_perspectives(condition, state),
             Condition::Quorum(_)
@@ -98,7 +107,7 @@ impl<'c> Truth<'c> {
     pub fn value(self) -> Option<bool> {
         match self {
             Self::Known(value) => Some(value),
-            Self::Missing(_) | Self::Unsettled(_) | Self::Outdated(_) => None,
+            Self::Missing(_) | Self::Empty(_) | Self::Unsettled(_) | Self::Outdated(_) => None,
         }
     }
 
@@ -107,6 +116,7 @@ impl<'c> Truth<'c> {
         match self {
             Self::Known(_) => condition.deciding_values(state.believed, state.actual).join(", "),
             Self::Missing(number) => format!("{number} has no value"),
+            Self::Empty(selector) => format!("{selector} is nobody"),
             Self::Unsettled(number) => format!("{number} is unknown"),
             Self::Outdated(part) => format!(
                 "`{part}` rests on a state that does not reflect a failure yet; if you mean that \
@@ -124,5 +134,6 @@ fn is_belief(number: &NumericExpr) -> bool {
             | NumericExpr::Count(..)
             | NumericExpr::UnderReplicatedPartitions
             | NumericExpr::GroupMetric(..)
+            | NumericExpr::ClientTotal(ClientMetric::Expirations, _)
     )
 }

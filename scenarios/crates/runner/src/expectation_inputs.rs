@@ -2,6 +2,7 @@
 //! met.
 
 use expectations::conditions::ConditionTracker;
+use expectations::outages::ClientActivity;
 use expectations::recovery::{Health, RecoveryLog};
 use expectations::windows::FiringTimes;
 use expectations::{ClusterState, ExpectationResults, UnmetExpectation};
@@ -150,16 +151,12 @@ impl ExpectationTracker {
             |outage| outages::error_without_success(outage, plan, deployment),
             &mut results,
         );
-        let (absences, last_fault_at) =
-            (outages::absences(plan, deployment), self.recovery.last_fault_at());
-        expectations::outages::evaluate_limit(
-            plan,
-            impact,
-            &absences,
-            last_fault_at,
-            end,
-            &mut results,
-        );
+        let activity = ClientActivity {
+            absences: outages::absences(plan, deployment),
+            last_used_at: outages::last_used_at(plan, deployment),
+            last_fault_at: self.recovery.last_fault_at(),
+        };
+        expectations::outages::evaluate_limit(plan, impact, &activity, end, &mut results);
         expectations::records::evaluate(plan, impact, clients, end, &mut results);
         log_results(results, log)
     }

@@ -2,7 +2,7 @@
 //! and losses.
 
 use broker::topic_names;
-use history::kafka::{ObservedPartition, ReplicaRole};
+use history::kafka::{ObservedBroker, ObservedPartition, ReplicaRole};
 use history::waits::OUTAGE_MIN;
 use history::{History, KafkaState, WorldQuery};
 use invariants::InvariantSet;
@@ -137,7 +137,7 @@ impl PartitionLog {
 }
 
 /// The running brokers that no client or admin tool can reach.
-fn isolated_brokers(history: &History, world: &dyn WorldQuery) -> Vec<NodeId> {
+pub(crate) fn isolated_brokers(history: &History, world: &dyn WorldQuery) -> Vec<NodeId> {
     let kafka = &history.kafka;
     let mut isolated = Vec::new();
     for node in kafka.brokers.iter().map(|broker| broker.node) {
@@ -151,17 +151,20 @@ fn isolated_brokers(history: &History, world: &dyn WorldQuery) -> Vec<NodeId> {
     isolated
 }
 
-/// A leader serves clients even if it has not learnt of the latest metadata, unless it is isolated.
+/// A leader serves clients even if it has not learnt of the latest metadata, unless it is isolated
+/// or does not accept connections yet.
 fn has_running_leader(
     partition: &ObservedPartition,
     isolated: &[NodeId],
     kafka: &KafkaState,
     world: &dyn WorldQuery,
 ) -> bool {
-    let can_serve = |node| world.is_up(node) && !isolated.contains(&node);
-    partition.confirmed_leader.is_some_and(|leader| can_serve(kafka.broker(leader).node))
+    let can_serve = |broker: &ObservedBroker| {
+        broker.is_serving && world.is_up(broker.node) && !isolated.contains(&broker.node)
+    };
+    partition.confirmed_leader.is_some_and(|leader| can_serve(kafka.broker(leader)))
         || kafka.brokers.iter().zip(&partition.replicas).any(|(broker, replica)| {
-            replica.exists && replica.role == ReplicaRole::Leading && can_serve(broker.node)
+            replica.exists && replica.role == ReplicaRole::Leading && can_serve(broker)
         })
 }
 

@@ -136,6 +136,20 @@ pub(crate) fn absences(plan: &Plan, deployment: &Deployment) -> Vec<(String, Per
     absences
 }
 
+/// The time of the last success of the scenario's own clients. A ZooKeeper client uses its session
+/// all the time.
+pub(crate) fn last_used_at(plan: &Plan, deployment: &Deployment) -> Option<Instant> {
+    let history = &deployment.history;
+    let mut last = None;
+    for (client, node) in plan.clients.iter().zip(&deployment.clients) {
+        if !plan.expectations.is_probe(&client.id) {
+            let observed = history.kafka.client_on(*node);
+            last = last.max(observed.map_or(Some(history.now), |one| one.waits.last_success_at()));
+        }
+    }
+    last
+}
+
 /// Clients with the same role can stand in for each other.
 fn role(work: &ClientWorkload) -> (&str, Option<&str>, Option<&str>) {
     (work.keyword(), work.topic(), work.group())

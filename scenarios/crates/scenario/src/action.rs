@@ -356,9 +356,13 @@ impl ActionKind {
         matches!(self, Self::Start | Self::Restart)
     }
 
-    /// Whether the action is a fault or an operation, as opposed to a repair or a marker.
+    /// Whether the action is a fault or an operation, as opposed to a repair, query or marker.
     pub fn is_disturbance(&self) -> bool {
-        !self.is_repair() && *self != Self::Nothing
+        match self {
+            Self::Nothing => false,
+            Self::Admin(admin) => !admin.command.is_read_only(),
+            _ => !self.is_repair(),
+        }
     }
 
     /// Whether the action ends a fault.

@@ -186,6 +186,13 @@ impl AdminToolCommand {
     pub fn changes_voters(&self) -> bool {
         matches!(self, Self::AddVoter | Self::RemoveVoter)
     }
+
+    pub(crate) fn is_read_only(&self) -> bool {
+        matches!(
+            self,
+            Self::DescribeTopic { .. } | Self::ListTopics | Self::ReadBack | Self::DescribeQuorum
+        )
+    }
 }
 
 impl From<&AdminToolCommand> for Command {

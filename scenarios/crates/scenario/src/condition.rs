@@ -275,10 +275,10 @@ impl Condition {
         })
     }
 
-    /// Whether the condition, or one of its parts, is a lower bound on the work done so far. Such a
+    /// Whether the condition, or one of its parts, is a lower bound on a growing total. Such a
     /// bound stays true during any outage.
     pub fn is_progress_bound(&self) -> bool {
-        use ComparisonOperator::{AtLeast, AtMost, Less, More};
+        use ComparisonOperator::{AtLeast, AtMost, Less, More, Unequal};
         match self {
             Self::All(parts) | Self::Any(parts) => parts.iter().any(Self::is_progress_bound),
             Self::Compare {
@@ -290,7 +290,10 @@ impl Condition {
                 left: NumericExpr::Literal(_),
                 operator: AtMost | Less,
                 right: total,
-            } => total.is_progress(),
+            }
+            | Self::Compare { left: total, operator: Unequal, right: NumericExpr::Literal(0) } => {
+                total.is_progress()
+            }
             _ => false,
         }
     }
@@ -425,12 +428,15 @@ impl NumericExpr {
     }
 
     fn is_progress(&self) -> bool {
-        use ClientMetric::{Acked, Consumed, Producer};
         match self {
-            Self::ClientTotal(Acked | Consumed | Producer(ProducerMetric::Commits), _) => true,
-            Self::PartitionMetric { metric, seen_by: None, .. } => {
-                *metric != PartitionMetric::LeaderEpoch
+            Self::ClientTotal(metric, _) => *metric != ClientMetric::Assigned,
+            Self::GroupMetric(metric, _) => {
+                !matches!(metric, GroupMetric::Lag | GroupMetric::Members)
             }
+            Self::PartitionMetric { seen_by, .. }
+            | Self::Epoch { seen_by, .. }
+            | Self::MetadataOffset { seen_by, .. } => seen_by.is_none(),
+            Self::ControllerEpoch => true,
             _ => false,
         }
     }

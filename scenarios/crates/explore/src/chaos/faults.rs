@@ -700,6 +700,12 @@ impl<'a> FaultGenerator<'a> {
                 let latency = millis(rng.between(10, 3_000));
                 lasting(slow_disk(target(), all[rng.below(3) as usize], latency))
             }
+            ChaosFault::FailRequests
+                if self.swarm.fails_server_requests && is_broker && rng.random_ratio(1, 2) =>
+            {
+                requests::server_step(node, self.cluster.is_kraft(), self.swarm, &mut rng)
+                    .starting(at)
+            }
             ChaosFault::FailRequests => {
                 let client = rng.choose(self.clients).filter(|_| self.swarm.may_hit_clients);
                 return Vec::from_iter(

@@ -20,6 +20,7 @@ mod aimed;
 mod budget;
 mod client_options;
 mod faults;
+mod focused;
 mod known_rates;
 mod operations;
 mod property;
@@ -81,6 +82,9 @@ pub enum ChaosSource {
     /// Like `Default`, but for this Kafka version and mode. In KRaft mode, the seed also determines
     /// the quorum's type and size.
     KafkaVariant(KafkaVariant),
+    /// The runs of `KafkaVariant` for some seeds, and small clusters with few kinds of faults for
+    /// the others. This is what `sweep` runs without a file.
+    Portfolio(KafkaVariant),
 }
 
 impl ChaosSource {
@@ -114,6 +118,11 @@ impl ChaosSource {
     /// # Errors
     /// Returns an error if the `[chaos]` table or an imported topic does not fit the cluster.
     pub fn generate(&self, seed: u64) -> Result<(Scenario, Cluster), ScenarioError> {
+        if let Self::Portfolio(kafka_variant) = self
+            && focused::number(seed).is_none()
+        {
+            return Self::KafkaVariant(*kafka_variant).generate(seed);
+        }
         let upgrade = match self {
             Self::KafkaVariant(kafka_variant) => {
                 operations::for_generated_cluster(*kafka_variant, seed)
@@ -134,6 +143,12 @@ impl ChaosSource {
             Self::Files(files, imported, kafka_variant) => {
                 generated(files, Some(imported), *kafka_variant)?
             }
+            Self::Portfolio(kafka_variant) => {
+                let number = focused::number(seed).expect("the other seeds were handled above");
+                let base = focused::scenario(number, *kafka_variant, seed)?;
+                let cluster = base.build_cluster(None).expect("the nodes are generated");
+                (Cow::Owned(base), cluster)
+            }
             Self::Default => generated(&[], None, None)?,
             Self::KafkaVariant(kafka_variant) => {
                 generated(&[], None, variant_before.or(Some(*kafka_variant)))?
@@ -148,7 +163,9 @@ impl ChaosSource {
             section.lasts = Some(Duration::from_secs(60));
         }
         let operation = operation.or(cluster.is_migrating().then_some(Operation::Migrate));
-        let scenario = Scenario::try_from(generate(&base, section, &cluster, operation, seed)?)?;
+        let is_focused = matches!(self, Self::Portfolio(_));
+        let scenario =
+            Scenario::try_from(generate(&base, section, &cluster, operation, is_focused, seed)?)?;
         let problems = scenario.check(&cluster);
         if problems.is_empty() { Ok((scenario, cluster)) } else { Err(problems.into()) }
     }
@@ -165,6 +182,7 @@ fn generate(
     mut section: ChaosSection,
     cluster: &Cluster,
     operation: Option<Operation>,
+    is_focused: bool,
     seed: u64,
 ) -> Result<Builder, ScenarioError> {
     let written_names = ScenarioNames::new(base, cluster);
@@ -191,9 +209,8 @@ fn generate(
         None => FIRST_FAULT_AT + section.lasts.unwrap_or(FAULT_TIME),
     };
     let mut swarm = Swarm::new(base, &section, &names, seed);
-    if budget.is_some() {
-        swarm.faults = section.faults;
-        swarm.is_long_run = false;
+    if is_focused || budget.is_some() {
+        swarm.focus_on(section.faults, &names);
     }
     let voters = match base.cluster_section.source {
         ServerSource::Controllers { voters, .. } => names.servers.len().min(voters as usize),
@@ -419,6 +436,8 @@ struct Swarm {
     has_roll: bool,
     /// Whether faults may target clients. Setting `nodes` in the `[chaos]` table disables this.
     may_hit_clients: bool,
+    /// Whether request faults also hit the requests that brokers send.
+    fails_server_requests: bool,
 }
 
 impl Swarm {
@@ -496,6 +515,7 @@ impl Swarm {
             is_long_run,
             has_roll: has_roll && section.nodes.is_none() && section.at_once.is_none(),
             may_hit_clients: section.nodes.is_none(),
+            fails_server_requests: false,
             groups,
             has_transactions: coordinated.iter().any(is_transactional),
             may_fail_clients: COORDINATOR_FAULTS.iter().all(|fault| section.faults.contains(fault)),
@@ -516,6 +536,16 @@ impl Swarm {
             is_burst: rng("burst").random_ratio(1, 3),
             is_correlated: section.at_once.is_none() && rng("correlated").random_ratio(1, 4),
         }
+    }
+
+    /// Uses all of a few kinds of faults, densely and on every node, instead of a random subset.
+    fn focus_on(&mut self, faults: Vec<ChaosFault>, names: &ScenarioNames) {
+        self.faults = faults;
+        self.nodes = names.cluster_nodes().cloned().collect();
+        self.at_once = self.nodes.len() as u64;
+        self.count += 4;
+        self.is_long_run = false;
+        self.fails_server_requests = true;
     }
 
     /// Chooses the permanently lost nodes, in one third of the seeds. At least one broker and a

@@ -1,4 +1,4 @@
-//! Faults that affect individual client requests, or that kill the client at one of its requests.
+//! Faults that affect individual requests, or that kill a client at one of its requests.
 
 use kafka_client::GroupProtocol;
 use kafka_proxy::errors;
@@ -10,6 +10,8 @@ use scenario::build::{
 };
 use scenario::client::{ClientEntry, ClientWorkload};
 use scenario::selector::Selector;
+
+use super::Swarm;
 
 /// The maximum time for which a fault also affects subsequent requests.
 const REPEAT_TIME_MAX: Duration = Duration::from_secs(5);
@@ -41,6 +43,25 @@ pub(super) fn step(
     };
     let fault = fault.starting(at);
     Some(if rng.random_ratio(1, 3) { fault.lasting(lasts.min(REPEAT_TIME_MAX)) } else { fault })
+}
+
+/// Generates a fault for one of the next requests that a broker sends to another server.
+pub(super) fn server_step(broker: &str, is_kraft: bool, swarm: &Swarm, rng: &mut Rng) -> Step {
+    let mut apis = vec![Api::Fetch, Api::AlterPartition];
+    if is_kraft {
+        apis.extend([Api::BrokerHeartbeat, Api::BrokerRegistration]);
+    } else {
+        apis.extend([Api::LeaderAndIsr, Api::UpdateMetadata, Api::ControlledShutdown]);
+    }
+    if swarm.has_transactions {
+        apis.extend([Api::WriteTxnMarkers, Api::AddPartitionsToTxn]);
+    }
+    let pattern = request(*rng.choose(&apis).expect("the list is not empty")).from(broker);
+    match rng.below(3) {
+        0 => drop_request(pattern),
+        1 => drop_response(pattern),
+        _ => delay_response(pattern, millis(rng.between(100, 10_000))),
+    }
 }
 
 /// The APIs that a client calls repeatedly or after a failure.

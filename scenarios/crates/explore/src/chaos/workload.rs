@@ -15,7 +15,8 @@ use super::{is_long_run, stream};
 
 /// Extends a cluster with the settings and topics that a workload needs, and returns the workload's
 /// clients. The clients may use the given topic.
-type AddWorkload = fn(build::Cluster, &str, &Protocols, &mut Rng) -> (build::Cluster, Vec<Client>);
+pub(super) type AddWorkload =
+    fn(build::Cluster, &str, &Protocols, &mut Rng) -> (build::Cluster, Vec<Client>);
 
 /// A group of related settings, each with its minimum and maximum value.
 type SettingRanges = &'static [(&'static str, u64, u64)];
@@ -163,8 +164,7 @@ pub(super) fn default_scenario(
     Ok(scenario)
 }
 
-/// Adds one, three or five voters: dedicated or combined, static or dynamic. Some seeds use short
-/// timeouts, and some retain so little of the metadata log that nodes need snapshots to catch up.
+/// Adds one, three or five voters: dedicated or combined, static or dynamic.
 fn with_controllers(mut section: build::Cluster, brokers: u64, rng: &mut Rng) -> build::Cluster {
     let mut controllers: u64 = [1, 3, 3, 3, 3, 5][rng.below(6) as usize];
     section = section.controllers(controllers);
@@ -178,6 +178,12 @@ fn with_controllers(mut section: build::Cluster, brokers: u64, rng: &mut Rng) ->
     } else {
         section.brokers(brokers)
     };
+    with_quorum_settings(section, rng)
+}
+
+/// Some seeds use short timeouts, and some retain so little of the metadata log that nodes need
+/// snapshots to catch up.
+pub(super) fn with_quorum_settings(section: build::Cluster, rng: &mut Rng) -> build::Cluster {
     let groups: [SettingRanges; 4] = [
         &[
             ("broker.heartbeat.interval.ms", 500, 1_000),
@@ -200,7 +206,11 @@ fn with_controllers(mut section: build::Cluster, brokers: u64, rng: &mut Rng) ->
 /// Adds settings that cause more activity within half a minute: short timeouts, and frequent
 /// checkpoints, preferred leader checks and retention checks. A quarter of the seeds keep the
 /// defaults.
-fn with_settings(mut section: build::Cluster, is_kraft: bool, rng: &mut Rng) -> build::Cluster {
+pub(super) fn with_settings(
+    mut section: build::Cluster,
+    is_kraft: bool,
+    rng: &mut Rng,
+) -> build::Cluster {
     if !is_kraft && rng.random_ratio(1, 3) {
         section = section.zookeeper_config("snapCount", rng.between(20, 200));
     }
@@ -371,7 +381,7 @@ fn with_busy_cleaner(section: build::Cluster, rng: &mut Rng) -> build::Cluster {
 }
 
 /// The protocols that the consumer groups and transactional producers use for one seed.
-struct Protocols {
+pub(super) struct Protocols {
     group: GroupProtocol,
     /// Broker settings for the `consumer` group protocol.
     session_timeout_ms: u32,
@@ -381,7 +391,7 @@ struct Protocols {
 }
 
 impl Protocols {
-    fn generate(kafka_variant: Option<KafkaVariant>, rng: &mut Rng) -> Self {
+    pub(super) fn generate(kafka_variant: Option<KafkaVariant>, rng: &mut Rng) -> Self {
         let has_new_protocols = kafka_variant
             .is_some_and(|variant| variant.version.coordinators.is_new_group_coordinator);
         let group = if has_new_protocols && rng.random_ratio(3, 5) {
@@ -402,7 +412,7 @@ impl Protocols {
         }
     }
 
-    fn configure(&self, section: build::Cluster) -> build::Cluster {
+    pub(super) fn configure(&self, section: build::Cluster) -> build::Cluster {
         if !matches!(self.group, GroupProtocol::Consumer { .. }) {
             return section;
         }
@@ -446,7 +456,7 @@ fn replicated_topic(name: &str, rng: &mut Rng) -> build::Topic {
         .min_insync_replicas(rng.between(1, 2) as u32)
 }
 
-fn consumer_group(
+pub(super) fn consumer_group(
     section: build::Cluster,
     topic: &str,
     protocols: &Protocols,
@@ -459,7 +469,7 @@ fn consumer_group(
 
 /// A transactional producer and two read_committed consumers: one runs from the start, and the
 /// other after the faults.
-fn transactional_clients(
+pub(super) fn transactional_clients(
     section: build::Cluster,
     topic: &str,
     protocols: &Protocols,
@@ -499,7 +509,7 @@ fn pipeline(
 
 /// A compacted topic with a few keys that are written continuously, and more keys that are written
 /// and deleted for a limited time.
-fn compacted_topic(
+pub(super) fn compacted_topic(
     section: build::Cluster,
     _: &str,
     protocols: &Protocols,
@@ -565,7 +575,7 @@ fn short_lived_topic(
 }
 
 /// Up to five typical ZooKeeper clients and, in some runs, one that watches an ephemeral znode.
-fn zookeeper_clients(seed: u64) -> Vec<Client> {
+pub(super) fn zookeeper_clients(seed: u64) -> Vec<Client> {
     let rng = &mut stream(seed, "zookeeper-clients");
     let interval = millis([40, 200, 200, 500, 500, 500][rng.below(6) as usize]);
     let is_queued = rng.random_ratio(1, 2);

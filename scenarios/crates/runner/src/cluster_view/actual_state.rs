@@ -8,7 +8,7 @@ use world::NodeId;
 
 use super::{SimWorldQuery, active_controller};
 use crate::deploy::Deployment;
-use crate::impact::PartitionLog;
+use crate::impact::{PartitionLog, isolated_brokers};
 
 /// The facts about one moment that nodes cannot know.
 pub(crate) struct ActualState<'a> {
@@ -28,9 +28,7 @@ impl<'a> ActualState<'a> {
     pub fn is_absent(&self, broker: NodeId) -> bool {
         let history = &self.deployment.history;
         let observed = history.kafka.broker_on(broker);
-        if observed
-            .is_some_and(|one| !one.is_alive || !one.is_serving && one.broker_epoch.is_none())
-        {
+        if observed.is_some_and(|one| !one.is_alive || !one.has_joined()) {
             return true;
         }
         let world = SimWorldQuery(&self.deployment.world);
@@ -42,6 +40,12 @@ impl<'a> ActualState<'a> {
                 || others.peek().is_some()
                     && others.all(|other| !self.are_connected(broker, *other)))
             && *self.is_frozen.get_or_init(|| !self.can_change_metadata())
+    }
+
+    /// Whether no client can reach this broker.
+    pub fn is_isolated(&self, broker: NodeId) -> bool {
+        let Deployment { history, world, .. } = self.deployment;
+        isolated_brokers(history, &SimWorldQuery(world)).contains(&broker)
     }
 
     fn are_connected(&self, node: NodeId, other: NodeId) -> bool {

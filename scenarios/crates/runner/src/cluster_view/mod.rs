@@ -107,17 +107,28 @@ impl ClusterView<'_> {
         self.kafka().node_of(broker).is_some_and(|node| !actual.is_absent(node))
     }
 
-    /// Whether the view omits a role that a quorum member believes that it has.
+    /// Whether the view omits a role that a node believes that it has.
     fn omits_role(&self, node: NodeId, role: NodeState) -> bool {
         let Some(actual) = &self.actual else { return false };
         match role {
             NodeState::Leading => actual.quorum_leader(node) != Some(node),
-            NodeState::Following => !actual.is_with_quorum(node),
-            NodeState::Serving => {
-                !self.deployment.brokers.contains(&node) && !actual.is_with_quorum(node)
+            NodeState::Serving if self.deployment.brokers.contains(&node) => {
+                actual.is_isolated(node)
             }
+            NodeState::Following | NodeState::Serving => !actual.is_with_quorum(node),
             _ => false,
         }
+    }
+
+    /// Whether the view shows an expired session that its running client does not know of yet.
+    fn shows_unnoticed_expiry(&self, client: &str) -> bool {
+        let Some((actual, node)) = self.actual.as_ref().zip(self.node(client)) else {
+            return false;
+        };
+        let state = self.zk_client(client).map(|client| client.state);
+        matches!(state, Some(SessionState::Connected | SessionState::Disconnected))
+            && self.deployment.world.machine(node).is_some()
+            && actual.has_lost_session(node)
     }
 
     fn isr_ids(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
@@ -414,11 +425,15 @@ impl ClusterQuery for ClusterView<'_> {
     }
 
     fn session_state(&self, client: &str) -> SessionState {
+        if self.shows_unnoticed_expiry(client) {
+            return SessionState::Expired;
+        }
         self.zk_client(client).map_or(SessionState::New, |client| client.state)
     }
 
     fn expirations(&self, client: &str) -> u64 {
         self.zk_client(client).map_or(0, |client| client.expirations)
+            + u64::from(self.shows_unnoticed_expiry(client))
     }
 
     fn server_of(&self, client: &str) -> Option<String> {
