@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use report::style::Style;
-use runner::invariant_list::{self, SkipReason};
+use runner::invariant_list::{self, ExemptionReason};
 use tests::{assert_generated, invariant_named, scenarios, stem};
 
 #[test]
@@ -26,29 +26,15 @@ fn the_reference_lists_every_invariant() {
          refer to the\ncorresponding properties in Kafka's `RaftEventSimulationTest` or in \
          Jack Vanlightly's TLA+ models of\nKIP-853 and KIP-996.\n",
     );
-    page += "\nA violation is exempt if it is explained by an injected fault on the affected \
-         node or partition.\nReports list the exemptions that were applied.\n\n| exemption | \
-         reason |\n|---|---|\n";
-    let exemptions: BTreeSet<_> =
-        invariant_list::all().flat_map(|invariant| invariant.exemptions).collect();
-    for exemption in exemptions {
-        page += &format!("| `{}` | {} |\n", exemption.name(), exemption.reason());
-    }
-    page += "\nSome invariants require progress within a time limit. The timer is paused while a \
+    page += "\nAn exemption leaves one subject, such as a node or a partition, unjudged for an \
+         interval. Reports\nlist the exemptions that were applied. None applies to an \
+         expectation.\n\n\
+         Some invariants require progress within a time limit. The timer is paused while a \
          node that the\ninvariant depends on has a brief fault. It is reset if that node's process \
-         restarts, or if the fault\nlasts longer than a quarter of the session timeout. Reports \
-         list the exempt periods during which an\ninvariant was not evaluated.\n\n\
-         | exempt period | reason |\n|---|---|\n";
-    let causes: BTreeSet<_> =
-        invariant_list::all().flat_map(|invariant| invariant.exempt_during).collect();
-    for cause in causes {
-        page += &format!("| `{}` | {} |\n", cause.name(), cause.reason());
-    }
-    page += "\nIn some cluster states, an invariant cannot distinguish a violation from legitimate \
-         Kafka behaviour.\nReports list the partitions, clients and groups that were skipped, and \
-         count the invariant as\npartly evaluated.\n\n| skipped for | reason |\n|---|---|\n";
-    for (name, reason) in SkipReason::ALL.map(SkipReason::describe) {
-        page += &format!("| `{name}` | {reason} |\n");
+         restarts, or if the fault\nlasts longer than a quarter of the session timeout.\n\n\
+         | exemption | reason |\n|---|---|\n";
+    for reason in ExemptionReason::ALL {
+        page += &format!("| `{}` | {} |\n", reason.name(), reason.text());
     }
     for invariant in invariant_list::all() {
         page += &format!("\n## {}\n\n", invariant.name);

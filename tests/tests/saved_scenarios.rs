@@ -25,6 +25,17 @@ fn random_scenarios_round_trip() {
     }
 }
 
+/// These seeds include every combination of a subsystem, a failure and an operation.
+#[test]
+#[ignore = "full suite"]
+fn focused_scenarios_round_trip() {
+    for source in KafkaVariant::all().map(ChaosSource::Portfolio) {
+        for seed in seeds_or(1..=112) {
+            assert_round_trips(&source.generate(seed).expect("no cluster files are needed").0);
+        }
+    }
+}
+
 #[test]
 fn random_migrations_round_trip() {
     let text = r#"name = "migration"

@@ -827,6 +827,17 @@ impl machine::Event for BrokerEvent {
             Self::ControlRequestRejected { .. } => "control-request-refused",
             Self::CorruptRecords { .. } => "corrupt-records",
             Self::LogDirFailed(_) => "log-dir-failed",
+            Self::RegistrationFailed { .. } => "registration-refused",
+            Self::ReassignmentCompleted { .. } => "reassignment-completed",
+            Self::IsrWriteConflicted { .. } => "isr-write-conflicted",
+            Self::ProducersForgotten { .. } => "producer-state-removed",
+            Self::ProducerFenced { has_timed_out: true, .. } => "transaction-timed-out",
+            Self::TransactionalIdExpired { .. } => "transactional-id-expired",
+            Self::Group(_, GroupEvent::MemberExpired(_)) => "member-expired",
+            Self::Group(_, GroupEvent::HeartbeatAcceptedWhileLoading) => "heartbeat-while-loading",
+            Self::Group(_, GroupEvent::OffsetsRemoved { have_expired: true, .. }) => {
+                "offsets-expired"
+            }
             _ => return None,
         })
     }

@@ -546,6 +546,9 @@ impl Event for KafkaClientEvent {
             Self::DeliveryFailed { .. } => "produce-given-up",
             Self::PositionSet { reset: true, .. } => "position-reset",
             Self::CorruptBatch { .. } => "corrupt-batch-seen",
+            Self::PollTimerExpired { .. } => "poll-timer-expired",
+            Self::EndTxnAbandoned { .. } => "end-txn-abandoned",
+            Self::LeaderHintFollowed { .. } => "leader-hint-followed",
             _ => return None,
         })
     }

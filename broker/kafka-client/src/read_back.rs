@@ -84,6 +84,8 @@ pub struct ReadBack {
     /// When to abandon the calls of this phase if no broker responds.
     deadline: Instant,
     contents: ClusterContents,
+    /// The highest leader epoch that any broker has reported, and its leader.
+    leaders: SortedMap<TopicPartition, (i32, BrokerId)>,
     /// The logs that have not been read to the end yet.
     unfinished: SortedMap<TopicPartition, FetchedLog>,
 }
@@ -111,6 +113,7 @@ impl ReadBack {
             in_flight: SortedSet::new(),
             deadline: cx.now() + REQUEST_TIMEOUT,
             contents: ClusterContents::default(),
+            leaders: SortedMap::new(),
             unfinished: SortedMap::new(),
         }
     }
@@ -163,9 +166,12 @@ impl ReadBack {
             for PartitionInfo { number, leader, .. } in partitions {
                 if topic_names::is_internal(topic) {
                     self.contents.has_all_groups &= self.contents.topics.contains_key(leader);
-                } else if self.contents.topics.contains_key(leader) {
-                    let call = Call::FindLogEnd(TopicPartition::new(topic.clone(), *number));
-                    self.calls.entry(*leader).or_default().push_back(call);
+                    continue;
+                }
+                let name = TopicPartition::new(topic.clone(), *number);
+                let (_, leader) = self.leaders[&name];
+                if self.contents.topics.contains_key(&leader) {
+                    self.calls.entry(leader).or_default().push_back(Call::FindLogEnd(name));
                 }
             }
         }
@@ -314,6 +320,12 @@ impl ReadBack {
         let topics = self.contents.topics.entry(node).or_default();
         for topic in response.topics.iter().filter(|topic| topic.error_code == error::NONE) {
             let Some(name) = &topic.name else { continue };
+            for partition in &topic.partitions {
+                let reported = (partition.leader_epoch, partition.leader_id);
+                let name = TopicPartition::new(name.as_str(), partition.partition_index);
+                let newest = self.leaders.entry(name).or_insert(reported);
+                *newest = reported.max(*newest);
+            }
             let partitions = topic.partitions.iter().map(|partition| PartitionInfo {
                 number: partition.partition_index,
                 leader: partition.leader_id,

@@ -176,6 +176,9 @@ impl Event for QuorumPeerEvent {
             StartupFailed(_) => "refused-to-start",
             ClientRefused(_) => "client-refused",
             RoleLost(_) => "role-lost",
+            FollowerLost { .. } => "follower-lost",
+            MovedSessionRejected { .. } => "moved-session-rejected",
+            ExpiredSessionRejected { .. } => "expired-session-rejected",
             _ => return None,
         })
     }

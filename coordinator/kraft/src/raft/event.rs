@@ -161,6 +161,7 @@ impl Event for RaftEvent {
             Self::CheckQuorumFailed => "check-quorum-failed",
             Self::Truncated { .. } => "metadata-truncated",
             Self::SnapshotFetched(_) => "metadata-snapshot-fetched",
+            Self::VoterChangeAcknowledged => "voter-change-acknowledged",
             _ => return None,
         })
     }

@@ -138,8 +138,8 @@ fn render_invariant(invariant: &InvariantDescription, style: &Style) -> String {
         text.push_str(&format!("\n{}", style.wrap_after("", &paragraph)));
     }
     let exemptions: Vec<_> =
-        invariant.exemptions.iter().map(|exemption| exemption.reason()).collect();
-    let causes: Vec<_> = invariant.exempt_during.iter().map(|cause| cause.reason()).collect();
+        invariant.exemptions.iter().map(|exemption| exemption.text()).collect();
+    let causes: Vec<_> = invariant.exempt_during.iter().map(|cause| cause.text()).collect();
     for (heading, reasons) in [
         (
             "A node, a partition or the cluster is exempt from this invariant in these cases:",

@@ -13,10 +13,13 @@ mod truth;
 pub mod windows;
 
 use locales::Message;
-use machine::Instant;
+use machine::{Duration, Instant};
 use report::run::{Expectation, ExpectationKind, ExpectationStatus};
 
 pub use truth::ClusterState;
+
+/// A shorter healthy period is a part of the outage around it, as in a crash loop.
+pub const STABLE_TIME: Duration = Duration::from_secs(2);
 
 /// The results of some of a scenario's expectations.
 #[derive(Debug, Default)]

@@ -15,9 +15,8 @@ use scenario::expect::OutageEnd;
 use scenario::plan::{ExpectedOutage, Plan};
 use scenario::time::{Anchor, TimePoint, Window};
 
-use crate::recovery::STABLE_TIME;
 use crate::windows::{FiringTimes, instant};
-use crate::{ExpectationResults, UnmetExpectation};
+use crate::{ExpectationResults, STABLE_TIME, UnmetExpectation};
 
 /// An operation that was requested this long before a window may be pending when the window begins.
 const IN_FLIGHT_TIME: Duration = Duration::from_secs(1);

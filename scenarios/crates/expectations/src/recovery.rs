@@ -11,13 +11,10 @@ use report::time::{Period, duration};
 use scenario::expect::ExpectedRecovery;
 use scenario::plan::Plan;
 
-use crate::ExpectationResults;
 use crate::obligation::{self, Decision, Obligation, Requirement};
 use crate::outages::client_outages;
 use crate::windows::{FiringTimes, Interval, instant};
-
-/// A shorter healthy period is a part of the outage around it, as in a crash loop.
-pub const STABLE_TIME: Duration = Duration::from_secs(2);
+use crate::{ExpectationResults, STABLE_TIME};
 
 /// The state of a cluster, as far as `recovers` is concerned.
 #[derive(Clone, Debug, PartialEq, Eq)]

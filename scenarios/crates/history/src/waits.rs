@@ -95,6 +95,7 @@ pub struct WaitLog {
     worked_at: Option<Instant>,
     /// The time of the last success in this or an earlier process.
     last_success_at: Option<Instant>,
+    pub has_ever_exited: bool,
     ended: Vec<Wait>,
     /// A producer's `linger.ms`.
     pub(super) linger: Duration,
@@ -119,6 +120,7 @@ impl WaitLog {
     }
 
     pub(super) fn process_exited(&mut self) {
+        self.has_ever_exited = true;
         self.worked_at = None;
     }
 

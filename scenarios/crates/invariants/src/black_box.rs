@@ -14,9 +14,9 @@ use machine::{Duration, Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
 use crate::detection::{self, Detection};
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::kafka::groups::durable_partition;
-use crate::skip::SkipReason;
 
 /// Returns the finding's consumer group, if the group's state is stored durably.
 fn durable_group<'a>(finding: &'a Finding, cx: &InvariantContext<'_>) -> Option<&'a Arc<str>> {
@@ -79,7 +79,10 @@ fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut InvariantContext
     if let Subject::Record(name, _) = &finding.subject
         && finding.is_about_acks_one
         && let epoch = kafka.leader_epoch(&name.topic, name.partition)
-        && cx.skips(name, &[(epoch.is_none_or(|epoch| epoch.0 > 0), SkipReason::UnreplicatedWrite)])
+        && cx.skips(
+            name,
+            &[(epoch.is_none_or(|epoch| epoch.0 > 0), ExemptionReason::UnreplicatedWrite)],
+        )
     {
         return;
     }
@@ -371,8 +374,8 @@ impl Invariant for GroupOffsetsAsCommitted {
         let is_unreplicated =
             self.tombstones.get(group).is_some_and(|batch| !partition.committed.has_records(batch));
         let reasons = [
-            (leaders.count() > 1, SkipReason::ReplacedCoordinator),
-            (is_unreplicated, SkipReason::UnreplicatedWrite),
+            (leaders.count() > 1, ExemptionReason::ReplacedCoordinator),
+            (is_unreplicated, ExemptionReason::UnreplicatedWrite),
         ];
         if finding.guarantee == Guarantee::DeletedOffsets && cx.skips(group, &reasons) {
             return;
@@ -455,8 +458,8 @@ impl Invariant for HealthyMemberStays {
         let session = self.session_timeouts.get(group).copied().unwrap_or_default();
         let was_misled = self.misled_at.get(group).is_some_and(|at| cx.state.now <= *at + session);
         let reasons = [
-            (spans_deletion, SkipReason::DeletedTopic),
-            (was_misled, SkipReason::ReplacedCoordinator),
+            (spans_deletion, ExemptionReason::DeletedTopic),
+            (was_misled, ExemptionReason::ReplacedCoordinator),
         ];
         if !cx.skips(group, &reasons) {
             let is_rejected = finding.contested.is_none();

@@ -36,12 +36,14 @@ pub enum Subject {
     Requests,
 }
 
-/// The part of the cluster that a fault affected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The part of the cluster that an exemption concerns.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scope {
     Cluster,
     Node(NodeId),
     Partition(PartitionKey),
+    /// Anything with a name, such as a group or a transactional id.
+    Named(String),
 }
 
 impl Subject {

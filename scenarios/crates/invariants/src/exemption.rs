@@ -14,74 +14,22 @@ use scenario::expect::LossCause;
 use world::NodeId;
 
 use crate::detection::{ClockError, Detection, Scope, Subject, WrongAge};
+use crate::exemption_reason::ExemptionReason;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Exemption {
-    ClockMoved,
-    IgnoredSyncs,
-    DiskErrors,
-    CorruptDisk,
-    LostRecords,
-    RevivedRecords,
-    NoLiveReplica,
-    IncompatibleNode,
-    DeletedTopic,
-    ForeignBrokers,
-    Guests,
+/// An interval in which a subject was not judged, and the reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Exemption {
+    pub reason: ExemptionReason,
+    pub subject: Scope,
+    pub from: Instant,
+    /// `None` if the interval has not ended.
+    pub to: Option<Instant>,
 }
 
 /// A sync that was ignored or has failed may complete up to this long after the fault has ended.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(1);
 
-impl Exemption {
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::ClockMoved => "clock-moved",
-            Self::IgnoredSyncs => "ignored-syncs",
-            Self::DiskErrors => "disk-errors",
-            Self::CorruptDisk => "corrupt-disk",
-            Self::LostRecords => "lost-records",
-            Self::RevivedRecords => "revived-records",
-            Self::NoLiveReplica => "no-live-replica",
-            Self::IncompatibleNode => "incompatible-node",
-            Self::DeletedTopic => "deleted-topic",
-            Self::ForeignBrokers => "foreign-brokers",
-            Self::Guests => "guests",
-        }
-    }
-
-    /// The user-facing reason, as a clause about the affected node or partition.
-    pub fn reason(self) -> &'static str {
-        match self {
-            Self::ClockMoved => {
-                "the node's clock was shifted by enough to explain the timing error"
-            }
-            Self::IgnoredSyncs => "the node's disk ignored fsync",
-            Self::DiskErrors => "the node's disk was full, failing or corrupt",
-            Self::CorruptDisk => "the records were stored on a corrupted disk",
-            Self::LostRecords => "the partition had lost records that the invariant depends on",
-            Self::RevivedRecords => {
-                "the new leader still had records that the previous leader had lost"
-            }
-            Self::NoLiveReplica => {
-                "all replicas are offline, so the ZooKeeper-mode controller has not initialised \
-                 the partition"
-            }
-            Self::IncompatibleNode => {
-                "the node's Kafka version or configuration is incompatible with the cluster \
-                 metadata"
-            }
-            Self::DeletedTopic => {
-                "the consumer group may still have offsets from a deleted topic with the same name"
-            }
-            Self::ForeignBrokers => "clients may have connected to another cluster's brokers",
-            Self::Guests => {
-                "the violation may have been caused by a request from the test's own code, which \
-                 the black-box checks cannot observe"
-            }
-        }
-    }
-
+impl ExemptionReason {
     /// Returns the node or partition whose fault explains the violation, if this exemption applies.
     fn explains(self, detection: &Detection, history: &History) -> Option<Scope> {
         let kafka = &history.kafka;
@@ -137,6 +85,7 @@ impl Exemption {
                     history.has_guests && subjects.any(|subject| *subject == Subject::Requests);
                 applies.then_some(Scope::Cluster)
             }
+            _ => unreachable!("`{}` is not a fault that an invariant can declare", self.name()),
         }
     }
 }
@@ -144,10 +93,10 @@ impl Exemption {
 /// Returns the first exemption in `declared` that applies to a violation, and the node or partition
 /// whose fault explains the violation.
 pub(crate) fn find(
-    declared: &[Exemption],
+    declared: &[ExemptionReason],
     detection: &Detection,
     history: &History,
-) -> Option<(Exemption, Scope)> {
+) -> Option<(ExemptionReason, Scope)> {
     declared
         .iter()
         .find_map(|exemption| Some((*exemption, exemption.explains(detection, history)?)))
@@ -252,22 +201,15 @@ fn has_lost_unreplicated_commits(key: PartitionKey, since: Instant, kafka: &Kafk
         })
 }
 
-/// An exemption that was applied to violations of one invariant in one scope.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UsedExemption {
-    pub exemption: Exemption,
-    pub scope: Scope,
-    pub invariant: &'static str,
-    /// When the first and the last exempted violation were detected.
-    pub first_at: Instant,
-    pub last_at: Instant,
-}
-
-/// Records an applied exemption, merging it with earlier ones for the same invariant and scope.
-pub(crate) fn record(used: &mut Vec<UsedExemption>, new: UsedExemption) {
-    let key = |entry: &UsedExemption| (entry.exemption, entry.scope, entry.invariant);
-    match used.iter_mut().find(|earlier| key(earlier) == key(&new)) {
-        Some(earlier) => earlier.last_at = new.last_at,
-        None => used.push(new),
+/// Records an exemption at one moment, or extends the one with the same reason and subject.
+pub(crate) fn record(
+    all: &mut Vec<Exemption>,
+    reason: ExemptionReason,
+    subject: Scope,
+    now: Instant,
+) {
+    match all.iter_mut().find(|earlier| earlier.reason == reason && earlier.subject == subject) {
+        Some(earlier) => earlier.to = Some(now),
+        None => all.push(Exemption { reason, subject, from: now, to: Some(now) }),
     }
 }

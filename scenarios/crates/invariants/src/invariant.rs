@@ -19,10 +19,9 @@ use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerE
 use zookeeper::id::{SessionId, Zxid};
 
 use crate::anomaly::Anomaly;
-use crate::detection::{Detection, Subject};
-use crate::exempt_period::ExemptionCause;
-use crate::exemption::{self, Exemption, UsedExemption};
-use crate::skip::{Skip, SkipReason};
+use crate::detection::{Detection, Scope, Subject};
+use crate::exemption::{self, Exemption};
+use crate::exemption_reason::ExemptionReason;
 use crate::stability::{StabilityTracker, UnsettledPartitions};
 use crate::timers::{ConditionKey, ConditionTimers};
 
@@ -37,9 +36,9 @@ pub struct InvariantDescription {
     /// Paragraphs are separated by an empty line.
     pub explanation: &'static str,
     /// The faults that can explain a violation.
-    pub exemptions: &'static [Exemption],
+    pub exemptions: &'static [ExemptionReason],
     /// The conditions under which the invariant is not evaluated.
-    pub exempt_during: &'static [ExemptionCause],
+    pub exempt_during: &'static [ExemptionReason],
 }
 
 impl InvariantDescription {
@@ -75,8 +74,8 @@ pub(crate) enum Subscription {
     Ticks,
 }
 
-/// Declares a type as an invariant, with its name, rule, [`Subscription`], [`Exemption`]s and
-/// [`ExemptionCause`]s. The doc comment becomes the user-facing explanation.
+/// Declares a type as an invariant, with its name, rule, [`Subscription`] and [`ExemptionReason`]s.
+/// The doc comment becomes the user-facing explanation.
 macro_rules! declare_invariant {
     (
         $(#[doc = $line:literal])+
@@ -96,8 +95,8 @@ macro_rules! declare_invariant {
                     name: $name,
                     rule: $rule,
                     explanation: concat!($($line, "\n"),+),
-                    exemptions: &[$($($crate::exemption::Exemption::$exemption),+)?],
-                    exempt_during: &[$($($crate::exempt_period::ExemptionCause::$cause),+)?],
+                    exemptions: &[$($($crate::ExemptionReason::$exemption),+)?],
+                    exempt_during: &[$($($crate::ExemptionReason::$cause),+)?],
                 },
                 subscription: $crate::invariant::Subscription::$subscription $((|change| {
                     use ::history::kafka::StateChange::*;
@@ -189,7 +188,6 @@ pub struct InvariantContext<'a> {
     pub(crate) progress: &'a mut [InvariantProgress],
     /// The state change that is being evaluated, if the event caused several.
     pub(crate) change: Option<&'a StateChange>,
-    pub(crate) used_exemptions: &'a mut Vec<UsedExemption>,
 }
 
 /// The evaluation status of one invariant in the current run.
@@ -197,7 +195,10 @@ pub(crate) struct InvariantProgress {
     pub description: &'static InvariantDescription,
     pub is_evaluated: Cell<bool>,
     pub timers: ConditionTimers,
-    pub skips: Vec<Skip>,
+    /// The suspected violations that were not judged.
+    pub skips: Vec<Exemption>,
+    /// The violations that a fault explains.
+    pub exempted: Vec<Exemption>,
 }
 
 impl InvariantContext<'_> {
@@ -242,15 +243,14 @@ impl InvariantContext<'_> {
     /// Returns `true` if any of `reasons` applies to a suspected violation. The first applicable
     /// reason is recorded, so that the report lists the subject as not evaluated.
     #[cold]
-    pub(crate) fn skips(&mut self, subject: &dyn Display, reasons: &[(bool, SkipReason)]) -> bool {
+    pub(crate) fn skips(
+        &mut self,
+        subject: &dyn Display,
+        reasons: &[(bool, ExemptionReason)],
+    ) -> bool {
         let Some(&(_, reason)) = reasons.iter().find(|(applies, _)| *applies) else { return false };
-        let now = self.state.now;
-        let subject = subject.to_string();
-        let skips = &mut self.progress[self.index].skips;
-        match skips.iter_mut().find(|skip| skip.reason == reason && skip.subject == subject) {
-            Some(skip) => skip.last_at = now,
-            None => skips.push(Skip { reason, subject, first_at: now, last_at: now }),
-        }
+        let subject = Scope::Named(subject.to_string());
+        exemption::record(&mut self.progress[self.index].skips, reason, subject, self.state.now);
         true
     }
 
@@ -282,18 +282,10 @@ impl InvariantContext<'_> {
                 .extend(named.map_or_else(changed, |name| Subject::named(name, kafka)));
         }
         let invariant = self.progress[self.index].description;
-        if let Some((exemption, scope)) =
-            exemption::find(invariant.exemptions, &detection, self.state)
+        if let Some((reason, scope)) = exemption::find(invariant.exemptions, &detection, self.state)
         {
-            let now = self.state.now;
-            let used = UsedExemption {
-                exemption,
-                scope,
-                invariant: invariant.name,
-                first_at: now,
-                last_at: now,
-            };
-            exemption::record(self.used_exemptions, used);
+            let exempted = &mut self.progress[self.index].exempted;
+            exemption::record(exempted, reason, scope, self.state.now);
             return false;
         }
         let Detection { message, location, anomaly, subjects, .. } = detection;

@@ -15,15 +15,15 @@ use machine::{Duration, Instant};
 use report::failure_id::FailureReason;
 use world::NodeId;
 
-use crate::exempt_period::{ExemptPeriod, ExemptPeriodLog, ExemptionCause};
-use crate::exemption::UsedExemption;
+use crate::exempt_period::ExemptPeriodLog;
+use crate::exemption::Exemption;
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{
     ClientEvent, ClientReply, Invariant, InvariantContext, InvariantDefinition, InvariantFailure,
     InvariantProgress, PermissibleLoss, RaftReplicaEvent, ServerEvent, Subscription,
 };
 use crate::metadata_loss;
 use crate::registry::ALL_INVARIANTS;
-use crate::skip::Skip;
 use crate::stability::{StabilityTracker, UnsettledPartitions};
 use crate::timers::{ConditionTimers, OpenCondition};
 
@@ -68,7 +68,6 @@ pub struct InvariantSet {
     stale_responses: Vec<StaleResponse>,
     unsettled: UnsettledPartitions,
     exempt_periods: ExemptPeriodLog,
-    used_exemptions: Vec<UsedExemption>,
     /// The invariants that are disabled once metadata is lost.
     need_metadata: InvariantIndexSet,
     next_tick_at: Instant,
@@ -137,6 +136,7 @@ impl InvariantSet {
             is_evaluated: Cell::new(false),
             timers: ConditionTimers::default(),
             skips: Vec::new(),
+            exempted: Vec::new(),
         });
         Self {
             progress: progress.collect(),
@@ -152,10 +152,9 @@ impl InvariantSet {
             need_metadata: (0..invariants.len())
                 .filter(|index| {
                     let causes = invariants[*index].definition.description.exempt_during;
-                    causes.contains(&ExemptionCause::LostMetadata)
+                    causes.contains(&ExemptionReason::LostMetadata)
                 })
                 .collect(),
-            used_exemptions: Vec::new(),
             invariants,
             on_change: Vec::new(),
             stability: StabilityTracker::default(),
@@ -438,7 +437,6 @@ impl InvariantSet {
             index: 0,
             progress: &mut self.progress,
             change: None,
-            used_exemptions: &mut self.used_exemptions,
         };
         let invariants = &mut self.invariants[..];
         wanted.for_each(|index| {
@@ -473,22 +471,27 @@ impl InvariantSet {
     }
 
     /// The subjects that were skipped, each with the name of its invariant.
-    pub fn skips(&self) -> impl Iterator<Item = (&'static str, &Skip)> {
+    pub fn skips(&self) -> impl Iterator<Item = (&'static str, &Exemption)> {
         let all = self.progress.iter();
         all.flat_map(|progress| progress.skips.iter().map(|skip| (progress.description.name, skip)))
     }
 
-    /// The exemptions that suppressed violations, in order.
-    pub fn used_exemptions(&self) -> &[UsedExemption] {
-        &self.used_exemptions
+    /// The exemptions that suppressed violations, in order, each with the name of its invariant.
+    pub fn used_exemptions(&self) -> Vec<(&'static str, &Exemption)> {
+        let mut all = Vec::new();
+        for progress in &self.progress {
+            all.extend(progress.exempted.iter().map(|one| (progress.description.name, one)));
+        }
+        all.sort_by_key(|(_, one)| one.from);
+        all
     }
 
     /// The exempt periods in order, each with the names of the invariants that it affects.
-    pub fn exempt_periods(&self) -> Vec<(ExemptPeriod, Vec<&'static str>)> {
-        let with_invariants = |exempt_period: ExemptPeriod| {
+    pub fn exempt_periods(&self) -> Vec<(Exemption, Vec<&'static str>)> {
+        let with_invariants = |exempt_period: Exemption| {
             let invariants = self.invariants.iter().map(|running| &running.definition.description);
             let invariants = invariants
-                .filter(|invariant| invariant.exempt_during.contains(&exempt_period.cause));
+                .filter(|invariant| invariant.exempt_during.contains(&exempt_period.reason));
             let names = invariants.map(|invariant| invariant.name).collect();
             (exempt_period, names)
         };

@@ -12,8 +12,8 @@ use machine::{Duration, Instant, SortedMap, SortedSet};
 use world::NodeId;
 
 use crate::anomaly::Anomaly;
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
-use crate::skip::SkipReason;
 
 declare_invariant! {
     /// A partition with a live in-sync or eligible replica has a leader, provided that ZooKeeper or
@@ -161,7 +161,7 @@ declare_invariant! {
         name: "broker-rejoins",
         rule: "A registered broker resumes replication within a time limit.",
         subscription: Ticks,
-        exempt_during: [Faulted, OldRelease, LostMetadata],
+        exempt_during: [Faulted, IncompatibleNode, LostMetadata],
     }
 }
 
@@ -406,12 +406,12 @@ impl Invariant for ProduceResponse {
                     cx.skips(
                         &client.name,
                         &[
-                            (queued.contains(&key), SkipReason::QueuedRequest),
+                            (queued.contains(&key), ExemptionReason::QueuedRequest),
                             (
                                 without_coordinator.contains(&key),
-                                SkipReason::UnavailableCoordinator,
+                                ExemptionReason::UnavailableCoordinator,
                             ),
-                            (replica.isr_update_pending, SkipReason::PendingIsrChange),
+                            (replica.isr_update_pending, ExemptionReason::PendingIsrChange),
                         ],
                     );
                 }
@@ -566,7 +566,7 @@ impl Invariant for PreferredLeader {
                 stability.stable_for(broker.node, state).is_some_and(|duration| duration > limit);
             let applies = controlled && stable;
             if unbalanced
-                && !cx.skips(&broker.name, &[(is_reassigning, SkipReason::Reassignment)])
+                && !cx.skips(&broker.name, &[(is_reassigning, ExemptionReason::Reassignment)])
                 && cx.has_exceeded((index, 0), &broker.name, limit, applies)
             {
                 let name = &broker.name;

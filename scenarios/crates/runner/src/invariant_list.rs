@@ -1,8 +1,8 @@
 //! Every invariant that a report can name: the cluster invariants, and those that the runner uses
 //! to evaluate a scenario. `docs/reference/invariants.md` is generated from this list.
 
+pub use invariants::ExemptionReason;
 pub use invariants::InvariantDescription;
-pub use invariants::SkipReason;
 use report::known::KnownIssueInfo;
 pub use scenario::known_issue::KnownIssue;
 

@@ -210,8 +210,12 @@ pub(crate) fn unexplained_gap(
             let leader = kafka.broker(partition.confirmed_leader?);
             let anomaly = Anomaly::NoLeader(name.clone());
             // A new leader serves no offsets until it has committed a record (KIP-207).
+            let can_replicate = |node| {
+                can_serve(node)
+                    && (node == leader.node || world.has_healthy_connection(node, leader.node))
+            };
             let is_readable =
-                partition.isr.iter().all(|member| can_serve(kafka.broker(*member).node))
+                partition.isr.iter().all(|member| can_replicate(kafka.broker(*member).node))
                     && partition.isr.len() >= kafka.effective_min_isr(partition)
                     && !partition.may_be_corrupt
                     && !kafka.topics_to_be_deleted.contains(&name.topic)

@@ -5,7 +5,7 @@
 //! detect every ongoing fault. It is then monitored until the window closes or the next step is
 //! executed.
 
-use expectations::recovery::STABLE_TIME;
+use expectations::STABLE_TIME;
 use invariants::{InvariantFailure, KnownCauses, Subject};
 use locales::message;
 use machine::{Duration, Instant, SortedMap};
@@ -128,7 +128,7 @@ impl RecoveryTracker {
         let from = duration(attempt.from.as_micros());
         let mut exemptions = Vec::new();
         for (why, subject) in &attempt.goal.exempt {
-            let mut used = ExemptPeriod::new(why.name(), why.reason(), from, vec![RECOVERY.name]);
+            let mut used = ExemptPeriod::new(why.name(), why.text(), from, vec![RECOVERY.name]);
             used.subject = Some(subject.clone());
             used.to = Some(duration(attempt.checked_at.as_micros()));
             exemptions.push(used);

@@ -3,7 +3,7 @@
 
 use broker::topic_names::TRANSACTION_STATE;
 use history::MetadataOwner;
-use invariants::KnownCauses;
+use invariants::{ExemptionReason, KnownCauses};
 use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Instant, Machine, SortedSet};
 use scenario::action::{ActionKind, DiskAction};
@@ -14,53 +14,6 @@ use crate::cluster_view::ClusterView;
 use crate::deploy::{Deployment, NodeView};
 use crate::goal_state::{self, GoalPart, Shortfall};
 
-/// A reason why, by the design of Kafka or ZooKeeper, part of the goal state cannot be reached.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RecoveryExemption {
-    TornWrite,
-    LastReplicaLost,
-    ReplicasLost,
-    TransactionStateLost,
-    TopicBeingDeleted,
-    StateOfDeletedTopic,
-    KnownBrokersLost,
-    ClientReplaced,
-}
-
-impl RecoveryExemption {
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::TornWrite => "torn-write",
-            Self::LastReplicaLost => "last-replica-lost",
-            Self::ReplicasLost => "replicas-lost",
-            Self::TransactionStateLost => "transaction-state-lost",
-            Self::TopicBeingDeleted => "topic-being-deleted",
-            Self::StateOfDeletedTopic => "state-of-deleted-topic",
-            Self::KnownBrokersLost => "known-brokers-lost",
-            Self::ClientReplaced => "client-replaced",
-        }
-    }
-
-    pub fn reason(self) -> &'static str {
-        match self {
-            Self::TornWrite => "ZooKeeper does not start after a torn write",
-            Self::LastReplicaLost => {
-                "the partition stays offline because its last in-sync replica is lost"
-            }
-            Self::ReplicasLost => "recovery depends on a partition that has lost too many replicas",
-            Self::TransactionStateLost => "the transaction was lost from the coordinator's log",
-            Self::TopicBeingDeleted => "the client's topic is being deleted",
-            Self::StateOfDeletedTopic => {
-                "the client still has positions or leader epochs from a deleted topic"
-            }
-            Self::KnownBrokersLost => "all brokers in the client's metadata are down (KIP-899)",
-            Self::ClientReplaced => {
-                "the client exited, and another one took over its transactional id or instance id"
-            }
-        }
-    }
-}
-
 /// What a cluster still owes of the goal state at one point in time.
 #[derive(Debug, Default)]
 pub(crate) struct OwedRecovery {
@@ -68,7 +21,7 @@ pub(crate) struct OwedRecovery {
     /// broker, partition and client problems.
     pub shortfalls: Vec<Shortfall>,
     /// The exemptions that apply, each with the name of the affected node, partition or client.
-    pub exempt: Vec<(RecoveryExemption, String)>,
+    pub exempt: Vec<(ExemptionReason, String)>,
     /// The reason why the participating nodes cannot form a quorum. If set, nothing else is
     /// evaluated.
     pub no_quorum: Option<String>,
@@ -90,7 +43,7 @@ impl OwedRecovery {
         let mut goal = Self::default();
         let mut nodes: SortedSet<String> = nodes.into_iter().collect();
         for server in view.plan.servers.iter().filter(|server| has_torn_write(server, view)) {
-            goal.exempt.push((RecoveryExemption::TornWrite, server.clone()));
+            goal.exempt.push((ExemptionReason::TornWrite, server.clone()));
             nodes.remove(server);
         }
         goal.no_quorum = why_no_quorum(view, &nodes);
@@ -171,21 +124,21 @@ fn exemption(
     nodes: &SortedSet<String>,
     degraded: &SortedSet<TopicPartition>,
     causes: &KnownCauses,
-) -> Option<(RecoveryExemption, String)> {
+) -> Option<(ExemptionReason, String)> {
     let topics = &view.deployment.history.kafka.topics;
     let is_lost = |id: &BrokerId| !is_participating(*id, view.deployment, nodes);
     match part {
         GoalPart::Leader(partition) if !has_candidate(partition, view, nodes) => {
-            Some((RecoveryExemption::LastReplicaLost, partition.to_string()))
+            Some((ExemptionReason::LastReplicaLost, partition.to_string()))
         }
         GoalPart::Deletion(topic) => {
             let is_blocked = topics.get(topic.as_str())?.assignment.values().flatten().any(is_lost);
-            is_blocked.then(|| (RecoveryExemption::ReplicasLost, topic.clone()))
+            is_blocked.then(|| (ExemptionReason::ReplicasLost, topic.clone()))
         }
         GoalPart::Reassignment(partition) => {
             let target = topics.get(&partition.topic)?.target_replicas(partition.partition);
             let is_blocked = target.iter().any(is_lost) || degraded.contains(partition);
-            is_blocked.then(|| (RecoveryExemption::ReplicasLost, partition.to_string()))
+            is_blocked.then(|| (ExemptionReason::ReplicasLost, partition.to_string()))
         }
         GoalPart::Transaction(id) => Some((transaction_exemption(id, view, degraded)?, id.clone())),
         GoalPart::Client { name, service, .. } => {
@@ -214,17 +167,17 @@ fn transaction_exemption(
     id: &str,
     view: &ClusterView<'_>,
     degraded: &SortedSet<TopicPartition>,
-) -> Option<RecoveryExemption> {
+) -> Option<ExemptionReason> {
     let kafka = &view.deployment.history.kafka;
     let changed_at = kafka.transactions.ids.get(id)?.changed_at;
     let log = kafka.transaction_state_partition(id).map(|key| kafka.partition(key));
     if log.is_some_and(|log| log.taints().any(|taint| taint.until >= changed_at)) {
-        return Some(RecoveryExemption::TransactionStateLost);
+        return Some(ExemptionReason::LostRecords);
     }
     let mut needed = kafka.partitions_of_transaction(id).into_iter();
     needed
         .any(|key| degraded.contains(&kafka.partition(key).name))
-        .then_some(RecoveryExemption::ReplicasLost)
+        .then_some(ExemptionReason::ReplicasLost)
 }
 
 fn is_participating(broker: BrokerId, deployment: &Deployment, nodes: &SortedSet<String>) -> bool {
@@ -238,7 +191,7 @@ fn client_exemption(
     nodes: &SortedSet<String>,
     degraded: &SortedSet<TopicPartition>,
     causes: &KnownCauses,
-) -> Option<RecoveryExemption> {
+) -> Option<ExemptionReason> {
     let deployment = view.deployment;
     let kafka = &deployment.history.kafka;
     let work = &view.plan.clients.iter().find(|planned| planned.id == client)?.work;
@@ -256,16 +209,16 @@ fn client_exemption(
     let node = deployment.nodes[client];
     let knows_leader = |partition: &_| causes.knows_leader(node, partition);
     if view.exit_reason(client).is_some() && kafka.has_successor(node) {
-        Some(RecoveryExemption::ClientReplaced)
+        Some(ExemptionReason::ClientReplaced)
     } else if degraded.iter().any(is_needed) {
-        Some(RecoveryExemption::ReplicasLost)
+        Some(ExemptionReason::ReplicasLost)
     } else if view.is_being_deleted(topic) {
-        Some(RecoveryExemption::TopicBeingDeleted)
+        Some(ExemptionReason::BeingRemoved)
     } else if deployment.history.keeps_state_of_deleted_topic(node, topic, knows_leader) {
-        Some(RecoveryExemption::StateOfDeletedTopic)
+        Some(ExemptionReason::DeletedTopic)
     } else if !known.is_empty() && !known.iter().any(|id| is_participating(*id, deployment, nodes))
     {
-        Some(RecoveryExemption::KnownBrokersLost)
+        Some(ExemptionReason::KnownBrokersLost)
     } else {
         None
     }

@@ -3,7 +3,7 @@
 use cluster::Cluster;
 use history::MetadataOwner;
 use history::kafka::{KafkaState, PartitionSummary, Reader, ReaderCounts};
-use invariants::{ExemptionCause, InvariantSet, OpenCondition, Scope, UsedExemption};
+use invariants::{Exemption, ExemptionReason, InvariantSet, OpenCondition, Scope};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kraft::raft::InitialControllers;
@@ -229,42 +229,41 @@ pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
     kafka.readers.iter().filter(|reader| reader.has_started).map(summary).collect()
 }
 
-fn name_of(scope: Scope, deployment: &Deployment) -> Option<String> {
-    match scope {
+fn to_report(
+    exemption: &Exemption,
+    invariants: Vec<&'static str>,
+    deployment: &Deployment,
+) -> ExemptPeriod {
+    let Exemption { reason, subject, from, to } = exemption;
+    let mut period =
+        ExemptPeriod::new(reason.name(), reason.text(), duration(from.as_micros()), invariants);
+    period.to = to.map(|to| duration(to.as_micros()));
+    period.subject = match subject {
         Scope::Cluster => None,
-        Scope::Node(node) => Some(deployment.world.name_of(node).to_owned()),
-        Scope::Partition(key) => Some(deployment.history.kafka.partition(key).name.to_string()),
-    }
+        Scope::Node(node) => Some(deployment.world.name_of(*node).to_owned()),
+        Scope::Partition(key) => Some(deployment.history.kafka.partition(*key).name.to_string()),
+        Scope::Named(name) => Some(name.clone()),
+    };
+    period
 }
 
 /// Returns the invariant exemptions that were applied.
 pub fn exemptions(invariants: &InvariantSet, deployment: &Deployment) -> Vec<ExemptPeriod> {
-    let summary = |used: &UsedExemption| {
-        let from = duration(used.first_at.as_micros());
-        let exemption = used.exemption;
-        let mut summary =
-            ExemptPeriod::new(exemption.name(), exemption.reason(), from, vec![used.invariant]);
-        summary.subject = name_of(used.scope, deployment);
-        summary.to = Some(duration(used.last_at.as_micros()));
-        summary
-    };
-    invariants.used_exemptions().iter().map(summary).collect()
+    let used = invariants.used_exemptions().into_iter();
+    used.map(|(invariant, one)| to_report(one, vec![invariant], deployment)).collect()
 }
 
 /// Returns the periods during which invariants were not evaluated.
 pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec<ExemptPeriod> {
-    let summary = |(exempt_period, invariants): (invariants::ExemptPeriod, _)| {
-        let invariants::ExemptPeriod { cause, scope, from, to } = exempt_period;
-        let from = duration(from.as_micros());
-        let mut summary = ExemptPeriod::new(cause.name(), cause.reason(), from, invariants);
-        summary.subject = name_of(scope, deployment);
-        summary.to = to.map(|to| duration(to.as_micros()));
+    let summary = |(exemption, invariants)| {
+        let mut summary = to_report(&exemption, invariants, deployment);
+        let Exemption { reason, subject, to, .. } = exemption;
         // Exemptions for faulted nodes are routine, except for a node that is still slow at the end
         // of the run, because that node appears to be participating.
         let world = &deployment.world;
         let stays_slow = to.is_none()
-            && matches!(scope, Scope::Node(node) if world.is_up(node) && !world.is_healthy(node));
-        summary.is_routine = cause == ExemptionCause::Faulted && !stays_slow;
+            && matches!(subject, Scope::Node(node) if world.is_up(node) && !world.is_healthy(node));
+        summary.is_routine = reason == ExemptionReason::Faulted && !stays_slow;
         summary
     };
     let inconclusive = |(invariant, open): (_, OpenCondition)| {
@@ -282,14 +281,7 @@ pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec
         summary.is_routine = invariants.evaluated().all(|evaluated| evaluated != invariant);
         summary
     };
-    let skipped = |(invariant, skip): (_, &invariants::Skip)| {
-        let (name, reason) = skip.reason.describe();
-        let from = duration(skip.first_at.as_micros());
-        let mut summary = ExemptPeriod::new(name, reason, from, vec![invariant]);
-        summary.subject = Some(skip.subject.clone());
-        summary.to = Some(duration(skip.last_at.as_micros()));
-        summary
-    };
+    let skipped = |(invariant, skip)| to_report(skip, vec![invariant], deployment);
     let intervals =
         invariants.exempt_periods().into_iter().map(summary).chain(invariants.skips().map(skipped));
     let mut all: Vec<_> = intervals.chain(invariants.open_conditions().map(inconclusive)).collect();

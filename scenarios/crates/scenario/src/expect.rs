@@ -267,7 +267,7 @@ impl LossCause {
 
 /// The coverage points that `sometimes` and a step's `on` trigger can name. They are derived from
 /// node and client events.
-pub const COVERAGE_POINTS: [&str; 58] = [
+pub const COVERAGE_POINTS: [&str; 74] = [
     "elected",
     "leader-established",
     "truncated",
@@ -326,6 +326,22 @@ pub const COVERAGE_POINTS: [&str; 58] = [
     "corrupt-batch-seen",
     "migration-claimed",
     "migration-copy-ends",
+    "registration-refused",
+    "reassignment-completed",
+    "isr-write-conflicted",
+    "producer-state-removed",
+    "transaction-timed-out",
+    "transactional-id-expired",
+    "member-expired",
+    "heartbeat-while-loading",
+    "offsets-expired",
+    "voter-change-acknowledged",
+    "follower-lost",
+    "moved-session-rejected",
+    "expired-session-rejected",
+    "poll-timer-expired",
+    "end-txn-abandoned",
+    "leader-hint-followed",
 ];
 
 /// The end of an outage.

@@ -57,24 +57,27 @@ fn each_classic_weakness_gives_a_counterexample_with_one_fault() {
         let (directory, swept) = sweep(&weak, &["--json", "--html", "sweep.html"]);
         assert_eq!(swept.code, Some(1), "{weak}{}", swept.err);
         let [_, found] = &json_lines(&swept.out)[..] else { panic!("{}", swept.out) };
-        assert_has(&found["run"]["diagnoses"].to_string(), &[mitigation]);
         let page = std::fs::read_to_string(directory.path().join("sweep.html")).expect("a page");
         assert_has(&page, &["<h2>Failures</h2>", "<h2>Counterexample"]);
 
         let file = directory.path().join(found["file"].as_str().expect("it was saved"));
         let saved = std::fs::read_to_string(&file).expect("the file exists");
         assert_eq!(saved.matches(" for = ").count(), 1, "{saved}");
-        let replay = rehearsal(&["run", "--quiet", &file.display().to_string()]);
+        let replay = rehearsal(&["run", "--verbose", &file.display().to_string()]);
         assert_eq!(replay.code, Some(1), "{saved}");
-        assert_has(&replay.out, &[found["run"]["fingerprint"].as_str().expect("a fingerprint")]);
+        assert_has(
+            &replay.out,
+            &[mitigation, found["run"]["fingerprint"].as_str().expect("a fingerprint")],
+        );
     }
 }
 
 #[test]
 fn an_unexplained_violation_has_its_own_exit_code_and_a_baseline() {
-    // A restarted broker needs longer than the recovery phase lasts.
+    // The broker needs longer to stop than the recovery phase lasts.
     let slow = TEXTBOOK
         .replace("combined = true", "brokers = 3\nbroker-stop-time = '10m'")
+        .replace("[cluster]", "chaos = { faults = ['stop'], nodes = 'kafka-1' }\n[cluster]")
         .replace("max-outage = '60s'", "");
     let (directory, swept) = sweep(&slow, &["--seed", "5"]);
     assert_eq!(swept.code, Some(5), "{}", swept.out);
@@ -88,7 +91,7 @@ fn an_unexplained_violation_has_its_own_exit_code_and_a_baseline() {
     assert_eq!(swept.code, Some(0), "{}", swept.out);
     assert_has(&swept.out, &["Accepted by the baseline: recovery"]);
 
-    let (_, swept) = sweep(&format!("{slow}max-outage = '1s'"), &options);
+    let (_, swept) = sweep(&TEXTBOOK.replace("max-outage = '60s'", "max-outage = '1s'"), &options);
     assert_eq!(swept.code, Some(1), "{}", swept.out);
 }
 

@@ -258,7 +258,8 @@ impl Episode {
             names.cluster_nodes().filter(|node| !self.nodes.contains(node)).collect();
         let step = match kind {
             ChaosFault::Kill => kill(nodes),
-            ChaosFault::Stop => stop(nodes),
+            // The service manager may request the restart first, while the node is still stopping.
+            ChaosFault::Stop => stop(nodes).best_effort(true),
             ChaosFault::PowerLoss => power_loss(nodes),
             ChaosFault::Pause => pause(nodes),
             ChaosFault::Isolate => isolate(nodes),

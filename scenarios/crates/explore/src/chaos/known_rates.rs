@@ -13,14 +13,18 @@ const RATES: &[(KnownIssue, u64)] = &[
     (KnownIssue::JoinWaitsForDeadCoordinator, 24),
     (KnownIssue::RepeatedIsrWrite, 16),
     (KnownIssue::FollowerMissesTombstone, 12),
-    (KnownIssue::HangingTransaction, 12),
-    (KnownIssue::MinIsrChangeErasesElr, 12),
     // Measured in KRaft mode, with 1,000 seeds on 3.9 and 1,500 on 4.4.
     (KnownIssue::MarkerSkipped, 187),
     (KnownIssue::TruncationHidesVoterChange, 80),
     (KnownIssue::UnregisteredBrokerLeads, 80),
     (KnownIssue::RecoveryDeletesLog, 20),
     (KnownIssue::RegistrationKeepsLeadership, 20),
+    // Measured with the focused clusters: 6,655 seeds on 4.4, and 948 in ZooKeeper mode.
+    (KnownIssue::ReassignmentKeepsOldList, 53),
+    (KnownIssue::EpochRenameUndone, 42),
+    (KnownIssue::MinIsrChangeErasesElr, 39),
+    (KnownIssue::OnlyVoterCommitsBeforeFlush, 29),
+    (KnownIssue::HangingTransaction, 24),
 ];
 
 /// The rate assumed for any issue that is not in [`RATES`].

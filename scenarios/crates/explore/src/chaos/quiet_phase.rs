@@ -92,10 +92,12 @@ pub(super) fn supervised_clients(
     let names = ScenarioNames::new(&scenario, cluster);
     let mut removed = SortedSet::new();
     let is_exit = |kind: &ActionKind| matches!(kind, ActionKind::Kill | ActionKind::Stop);
-    for step in scenario.steps.iter().filter(|step| is_exit(&step.action.kind)) {
+    let mut exits: Vec<_> =
+        scenario.steps.iter().filter(|step| is_exit(&step.action.kind)).collect();
+    exits.sort_by_key(|step| step.undo_after.is_some());
+    for step in exits {
         for name in names.static_nodes(&step.action.targets).into_iter().flatten() {
-            // A temporary fault restarts the client when it heals, even if an earlier step removed
-            // the client.
+            // A temporary fault may end after the removal, and then restarts the client.
             if step.undo_after.is_some() {
                 removed.remove(&name);
             } else {
@@ -116,4 +118,25 @@ pub(super) fn supervised_clients(
         }
     }
     supervised
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_that_an_overlapping_fault_restarts_is_supervised() {
+        let text = "name = 'overlap'
+            duration = '60s'
+            cluster = { controllers = 1, brokers = 1, topics = [{ name = 't', replicas = [[1]] }] }
+            clients = [{ id = 'a', produce.topic = 't' }, { id = 'b', produce.topic = 't' }]
+            timeline.steps = [
+              { at = '10s', do = 'kill', nodes = 'a', for = '10s' },
+              { at = '15s', do = 'stop', nodes = 'a, b' },
+            ]";
+        let scenario = scenario::parse(text, "overlap.toml").expect("the scenario is valid");
+        let cluster = scenario.build_cluster(None).expect("no cluster files are needed");
+
+        assert_eq!(supervised_clients(&scenario, &cluster, Duration::from_secs(40)), ["a"]);
+    }
 }

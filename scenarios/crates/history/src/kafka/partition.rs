@@ -499,7 +499,10 @@ impl ObservedPartition {
                 other_leader.and_then(|leader| self.replica(leader)).is_some_and(|leader| {
                     leader.epoch > batch.epoch && !leader.log.has_records(&batch)
                 });
-            if batch.base_offset < self.committed.end() || is_missing {
+            // Whether the old or the new records at a reused offset survive depends on the next
+            // confirmed leader.
+            let is_undecided = self.confirmed_leader.is_none() && replica.lost_range.is_some();
+            if batch.base_offset < self.committed.end() && !is_undecided || is_missing {
                 lost.push(batch);
             } else {
                 let key = (batch.base_offset, batch.crc);
@@ -643,12 +646,16 @@ impl ObservedPartition {
                 self.replicas[broker.index()].log.push(*removed);
             }
         }
+        let is_confirmed = self.confirmed_leader == Some(broker);
         let replica = self.replica_mut(broker);
         let end = batch.next_offset();
         let overwrites = batch.base_offset < replica.log.end();
         replica.log.push(batch);
         replica.max_log_end = replica.max_log_end.max(end);
-        replica.lost_range.take_if(|lost| end >= lost.to);
+        // A leader's own appends do not replace what it lost. Its confirmation accounts for that.
+        if replica.role != ReplicaRole::Leading || is_confirmed {
+            replica.lost_range.take_if(|lost| end >= lost.to);
+        }
         if overwrites {
             self.reset_comparison(broker);
         }

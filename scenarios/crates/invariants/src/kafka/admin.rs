@@ -16,8 +16,8 @@ use locales::{Message, message};
 use machine::{Duration, SortedMap};
 
 use crate::anomaly::Anomaly;
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
-use crate::skip::SkipReason;
 
 /// The time limit for the invariants in this file: the failover time plus one inter-broker request
 /// timeout.
@@ -70,7 +70,7 @@ struct StartedCommand {
     /// The state of the topic when the command started.
     before: ObservedTopic,
     /// The reason why the command may succeed without taking effect, if any.
-    skip: Option<SkipReason>,
+    skip: Option<ExemptionReason>,
 }
 
 impl Invariant for CommandEffects {
@@ -81,13 +81,13 @@ impl Invariant for CommandEffects {
                 let Some(topic) = changed_topic(command) else { return };
                 let before = kafka.topics.get(topic).cloned().unwrap_or_default();
                 let mut skip = if kafka.topics_to_be_deleted.contains(topic) {
-                    Some(SkipReason::BeingRemoved)
+                    Some(ExemptionReason::BeingRemoved)
                 } else {
-                    has_stale_controller(kafka).then_some(SkipReason::ReplacedController)
+                    has_stale_controller(kafka).then_some(ExemptionReason::ReplacedController)
                 };
                 for other in &mut self.unacknowledged {
                     if changed_topic(&other.command) == Some(topic) {
-                        other.skip = Some(SkipReason::ConcurrentCommand);
+                        other.skip = Some(ExemptionReason::ConcurrentCommand);
                         skip = other.skip;
                     }
                 }
@@ -421,7 +421,8 @@ impl Invariant for BrokerCleanup {
             ) {
                 return true;
             }
-            if cx.skips(who, &[(leftover.may_have_missed_request, SkipReason::MissedRequest)]) {
+            if cx.skips(who, &[(leftover.may_have_missed_request, ExemptionReason::MissedRequest)])
+            {
                 return false;
             }
             match leftover.partition {

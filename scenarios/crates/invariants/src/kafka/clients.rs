@@ -14,8 +14,8 @@ use scenario::expect::LossCause;
 use super::committed_records::PermissibleLosses;
 use crate::anomaly::Anomaly;
 use crate::detection::{Detection, Subject};
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, PermissibleLoss, declare_invariant};
-use crate::skip::SkipReason;
 
 declare_invariant! {
     /// Applications store the offsets of acknowledged records in databases and other topics.
@@ -49,8 +49,10 @@ impl Invariant for AckedOffset {
                 }
                 let may_be_of_deleted_topic =
                     partition.state.is_none() || is_recreated && !self.on_new_topic.contains(&key);
-                if cx.skips(&partition.name, &[(may_be_of_deleted_topic, SkipReason::DeletedTopic)])
-                {
+                if cx.skips(
+                    &partition.name,
+                    &[(may_be_of_deleted_topic, ExemptionReason::DeletedTopic)],
+                ) {
                     return;
                 }
                 let (who, number, at) = describe(batch, kafka);
@@ -164,9 +166,9 @@ fn is_out_of_order(ack: &ReceivedAck, cx: &mut InvariantContext<'_>) -> bool {
     }
     let partition = cx.state.kafka.partition(batch.partition);
     let reasons = [
-        (partition.was_lost(base, crc), SkipReason::LostData),
-        (base < partition.deleted_before, SkipReason::RemovedRecords),
-        (!partition.is_of_this_topic(base, crc), SkipReason::DeletedTopic),
+        (partition.was_lost(base, crc), ExemptionReason::LostRecords),
+        (base < partition.deleted_before, ExemptionReason::RemovedRecords),
+        (!partition.is_of_this_topic(base, crc), ExemptionReason::DeletedTopic),
     ];
     !cx.skips(&partition.name, &reasons)
 }
@@ -496,8 +498,8 @@ impl Invariant for ConsumerPositions {
             return;
         };
         let reasons = [
-            (may_be_of_deleted_topic, SkipReason::DeletedTopic),
-            (has_lost_data, SkipReason::LostData),
+            (may_be_of_deleted_topic, ExemptionReason::DeletedTopic),
+            (has_lost_data, ExemptionReason::LostRecords),
         ];
         if !cx.skips(name, &reasons) {
             cx.report(detection);

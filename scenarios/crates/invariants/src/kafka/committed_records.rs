@@ -14,8 +14,8 @@ use scenario::expect::LossCause;
 
 use crate::anomaly::Anomaly;
 use crate::detection::{Detection, Subject, WrongAge};
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, PermissibleLoss, declare_invariant};
-use crate::skip::SkipReason;
 
 /// Losses that a scenario may allow: the number of lost records and the time of first detection,
 /// keyed by topic and cause.
@@ -316,7 +316,7 @@ impl Invariant for JoiningReplicas {
             partition.replica(joining).filter(|replica| replica.role != ReplicaRole::None);
         let epoch = running.map_or(leader.epoch, |replica| replica.epoch);
         if epoch >= leader.epoch && partition.has_all_of(joining, leader, committed)
-            || cx.skips(&partition.name, &[(is_deleted, SkipReason::BeingRemoved)])
+            || cx.skips(&partition.name, &[(is_deleted, ExemptionReason::BeingRemoved)])
         {
             return;
         }
@@ -375,7 +375,10 @@ pub(super) fn skips_replica(
     cx: &mut InvariantContext<'_>,
 ) -> bool {
     let is_removed = cx.state.kafka.is_being_removed(partition, broker);
-    let reasons = [(has_lost_data, SkipReason::LostData), (is_removed, SkipReason::BeingRemoved)];
+    let reasons = [
+        (has_lost_data, ExemptionReason::LostRecords),
+        (is_removed, ExemptionReason::BeingRemoved),
+    ];
     cx.skips(&partition.name, &reasons)
 }
 
@@ -628,7 +631,7 @@ impl Invariant for MinInSyncReplicas {
             let joining = self.joining.get(&key).and_then(|broker| partition.replica(*broker));
             let suffices =
                 in_sync + 1 == needed && joining.is_some_and(|follower| follower.log.end() > last);
-            if cx.skips(&partition.name, &[(suffices, SkipReason::PendingIsrChange)]) {
+            if cx.skips(&partition.name, &[(suffices, ExemptionReason::PendingIsrChange)]) {
                 return;
             }
             let who = kafka.describe_replica(at);
@@ -750,9 +753,12 @@ impl Invariant for RetentionTime {
                 let retention = kafka.retention(&partition.name.topic);
                 let may_be_older = cx.state.has_guests && newest == Some(Instant::ZERO);
                 let reasons = [
-                    (may_be_older && retention.is_some(), SkipReason::UnknownTimestamp),
-                    (may_exceed_retention_bytes(at, to, kafka), SkipReason::RetentionBytes),
-                    (!leads && !partition.isr.contains(&at.broker), SkipReason::OutOfSyncFollower),
+                    (may_be_older && retention.is_some(), ExemptionReason::UnknownTimestamp),
+                    (may_exceed_retention_bytes(at, to, kafka), ExemptionReason::RetentionBytes),
+                    (
+                        !leads && !partition.isr.contains(&at.broker),
+                        ExemptionReason::OutOfSyncFollower,
+                    ),
                 ];
                 cx.mark_evaluated_if(reasons.iter().all(|(applies, _)| !applies));
                 // A record's age is the broker's clock minus the producer's timestamp.
@@ -802,5 +808,8 @@ fn may_exceed_retention_bytes(at: ReplicaKey, from: Offset, kafka: &KafkaState) 
 fn skips_new_config(at: ReplicaKey, cx: &mut InvariantContext<'_>) -> bool {
     let kafka = &cx.state.kafka;
     let name = &kafka.partition(at.partition).name;
-    cx.skips(name, &[(!kafka.knows_topic_config(at.broker, &name.topic), SkipReason::NewConfig)])
+    cx.skips(
+        name,
+        &[(!kafka.knows_topic_config(at.broker, &name.topic), ExemptionReason::NewConfig)],
+    )
 }

@@ -13,8 +13,8 @@ use machine::{Duration, Instant, SortedMap, SortedSet};
 use report::run::Symptom;
 
 use crate::detection::{Detection, Subject};
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
-use crate::skip::SkipReason;
 
 /// Returns the `__consumer_offsets` partition that stores a group, unless an operator has deleted
 /// the topic or made it subject to retention.
@@ -655,10 +655,11 @@ impl AllPartitionsAssigned {
         }
         let may_have_returned = |key: &ClientKey| {
             let member = state.kafka.client(*key);
-            let mut faults = state.faults.between(Instant::ZERO, state.now);
-            member.is_static() && faults.any(|fault| fault.node == member.node)
+            member.is_static() && member.waits.has_ever_exited
         };
-        if cx.skips(group, &[(members.keys().any(may_have_returned), SkipReason::StaticMember)]) {
+        if cx
+            .skips(group, &[(members.keys().any(may_have_returned), ExemptionReason::StaticMember)])
+        {
             return None;
         }
         members.clear();

@@ -11,8 +11,8 @@ use machine::{Instant, SortedMap, SortedSet};
 
 use super::committed_records::skips_replica;
 use crate::detection::{Detection, Subject};
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
-use crate::skip::SkipReason;
 
 declare_invariant! {
     /// A partition's leader is in its ISR, which contains only assigned replicas. The ISR is
@@ -367,7 +367,7 @@ fn commits_beyond_isr(
         let lost_data = replica.is_some_and(|replica| replica.lost_range.is_some());
         **member != at.broker
             && !partition.has_all_of(**member, leader, to)
-            && !cx.skips(&partition.name, &[(is_deleted, SkipReason::BeingRemoved)])
+            && !cx.skips(&partition.name, &[(is_deleted, ExemptionReason::BeingRemoved)])
             && !skips_replica(**member, partition, lost_data, cx)
     };
     let member = partition.isr.iter().find(lacks)?;

@@ -12,8 +12,8 @@ use locales::message;
 use machine::{Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
-use crate::skip::SkipReason;
 
 /// Returns the partitions that a state change may have invalidated, each with its topic name.
 fn affected_partitions<'a>(
@@ -71,7 +71,9 @@ impl Invariant for ActiveIsrMembers {
             }
             let name = format_args!("{topic}-{partition_id}");
             for id in isr.iter().filter(|id| !kafka.metadata.is_active(**id)) {
-                if !cx.skips(&name, &[(self.fenced_in_copy.contains(id), SkipReason::CopiedIsr)]) {
+                if !cx
+                    .skips(&name, &[(self.fenced_in_copy.contains(id), ExemptionReason::CopiedIsr)])
+                {
                     cx.fail_with(
                         Anomaly::FencedInIsr(*id),
                         message!(

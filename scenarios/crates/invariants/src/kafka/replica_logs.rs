@@ -12,8 +12,8 @@ use machine::{Instant, SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
 use crate::detection::{Detection, Subject};
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
-use crate::skip::SkipReason;
 
 declare_invariant! {
     /// All replicas hold the same records below their high watermarks.
@@ -69,8 +69,10 @@ impl Invariant for ReplicaAgreement {
                 || follows && leader.is_some_and(|leader| leader.log.has_records(batch))
         };
         let is_deleted = *from < partition.deleted_before && first_kept.is_none_or(agrees);
-        let reasons =
-            [(corrupt, SkipReason::CorruptEpoch), (is_deleted, SkipReason::RemovedRecords)];
+        let reasons = [
+            (corrupt, ExemptionReason::CorruptDisk),
+            (is_deleted, ExemptionReason::RemovedRecords),
+        ];
         if (follows || partition.confirmed_leader == Some(at.broker))
             && !cx.skips(&partition.name, &reasons)
         {
@@ -193,7 +195,7 @@ fn epoch_decreases(at: ReplicaKey, cx: &mut InvariantContext<'_>) -> Option<(Ano
     if now >= was || now == LeaderEpoch::UNKNOWN {
         return None;
     }
-    let reasons = [(corrupt(last) || corrupt(before), SkipReason::CorruptEpoch)];
+    let reasons = [(corrupt(last) || corrupt(before), ExemptionReason::CorruptDisk)];
     (!cx.skips(&kafka.partition(at.partition).name, &reasons)).then(|| {
         let who = kafka.describe_replica(at);
         let message = message!(
@@ -250,7 +252,7 @@ fn epoch_cache_mismatch(
     let cached = wrong.and_then(|(_, (epoch, _))| cache.iter().find(|entry| entry.0 == *epoch));
     let node = kafka.broker(at.broker).node;
     let anomaly = cached.map(|(_, start)| Anomaly::WrongEpochStart(node, name.clone(), *start));
-    (!cx.skips(name, &[(corrupt, SkipReason::CorruptEpoch)]))
+    (!cx.skips(name, &[(corrupt, ExemptionReason::CorruptDisk)]))
         .then(|| Detection::new(message).with(anomaly))
 }
 
@@ -301,7 +303,7 @@ impl Invariant for LogRecovery {
         cx.mark_evaluated_if(opened.was_known && !is_damaged);
         let name = &cx.state.kafka.partition(at.partition).name;
         if let Some(what) = recovery_error(opened, flushed)
-            && !cx.skips(name, &[(is_damaged, SkipReason::LostData)])
+            && !cx.skips(name, &[(is_damaged, ExemptionReason::LostRecords)])
         {
             let who = cx.state.kafka.describe_replica(*at);
             cx.fail(message!("replica-violation", "{who} {@what}"));
@@ -551,7 +553,7 @@ impl Invariant for FlushBeforeAck {
             if base <= last
                 && replica.log.end() == Offset(last.0 + 1)
                 && is_unsynced(*member, name, base, cx)
-                && !cx.skips(name, &[(need_not_wait, SkipReason::SyncInProgress)])
+                && !cx.skips(name, &[(need_not_wait, ExemptionReason::SyncInProgress)])
             {
                 let who = kafka.describe_replica(at);
                 let name = &kafka.broker(*member).name;
@@ -675,8 +677,8 @@ impl Invariant for LogDeletion {
         let name = &partition.name;
         cx.mark_evaluated();
         let reasons = [
-            (partition.deletions > 0, SkipReason::DeletedTopic),
-            (self.reassigned.contains(&at.partition), SkipReason::BeingRemoved),
+            (partition.deletions > 0, ExemptionReason::DeletedTopic),
+            (self.reassigned.contains(&at.partition), ExemptionReason::BeingRemoved),
         ];
         if partition.assigned_replicas.contains(&broker.id)
             && !kafka.topics_to_be_deleted.contains(&name.topic)

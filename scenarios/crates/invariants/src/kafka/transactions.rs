@@ -19,8 +19,8 @@ use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::detection::{Detection, Subject, WrongAge, clocks_of};
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
-use crate::skip::SkipReason;
 
 /// Returns the coordinator's stored state for the client's transactional id.
 fn state_of(client: &ObservedKafkaClient, kafka: &KafkaState) -> Option<Subject> {
@@ -97,7 +97,7 @@ impl Invariant for ReadCommitted {
                 let is_of_deleted_topic = !partition.is_of_this_topic(batch.1, batch.2);
                 (
                     phrase!("transaction-is-open", "whose transaction is open"),
-                    Some((is_of_deleted_topic, SkipReason::DeletedTopic)),
+                    Some((is_of_deleted_topic, ExemptionReason::DeletedTopic)),
                 )
             }
             (BatchOutcome::Aborted, false) => {
@@ -110,7 +110,7 @@ impl Invariant for ReadCommitted {
                 let is_cleaned = batch.1 < partition.cleaned_before;
                 (
                     phrase!("batch-is-committed", "which is committed"),
-                    Some((is_cleaned, SkipReason::RemovedRecords)),
+                    Some((is_cleaned, ExemptionReason::RemovedRecords)),
                 )
             }
             _ => return,
@@ -196,7 +196,7 @@ impl Invariant for Atomicity {
             // Records in a deleted topic have no outcome, and their offsets are reused by the
             // recreated topic.
             let is_deleted = |(key, base, crc)| !kafka.partition(key).is_of_this_topic(base, crc);
-            if !cx.skips(who, &[(batches.clone().any(is_deleted), SkipReason::DeletedTopic)]) {
+            if !cx.skips(who, &[(batches.clone().any(is_deleted), ExemptionReason::DeletedTopic)]) {
                 let records = batches.map(|(key, base, _)| Subject::records_from(key, base));
                 let state = state_of(kafka.client(known.client), kafka);
                 let detection = Detection::new(message).about(records.chain(state));
@@ -243,8 +243,8 @@ impl Invariant for ZombieFencing {
                 if kafka.limits.forgets_deleted_producers { Offset::ZERO } else { marker };
             let is_removed = replica.log_start > kept_from || partition.cleaned_before > marker;
             let reasons = [
-                (is_removed, SkipReason::RemovedRecords),
-                (until_expiry == Duration::ZERO, SkipReason::ExpiredProducer),
+                (is_removed, ExemptionReason::RemovedRecords),
+                (until_expiry == Duration::ZERO, ExemptionReason::ExpiredProducer),
             ];
             if !cx.skips(&partition.name, &reasons) {
                 let who = kafka.describe_replica(at);
@@ -472,7 +472,8 @@ impl Invariant for MarkersBeforeCompletion {
                     let is_deleted = added.deletions != Some(partition.deletions)
                         || kafka.topics_to_be_deleted.contains(&partition.name.topic);
                     if marker.is_none_or(|at| at >= partition.max_high_watermark)
-                        && !cx.skips(&partition.name, &[(is_deleted, SkipReason::DeletedTopic)])
+                        && !cx
+                            .skips(&partition.name, &[(is_deleted, ExemptionReason::DeletedTopic)])
                     {
                         let who = &kafka.broker(stored.by).name;
                         let name = &partition.name;
@@ -529,7 +530,7 @@ impl Invariant for CoordinatorAborts {
         let StateChange::ProducerFenced { by, id, epoch, has_timed_out } = change else { return };
         let key = (*by, cx.state.kafka.broker(*by).incarnation, id.clone());
         let Some((stored, idle_at)) = self.known.get(&key) else {
-            cx.skips(id, &[(true, SkipReason::UnknownTransaction)]);
+            cx.skips(id, &[(true, ExemptionReason::UnknownTransaction)]);
             return;
         };
         let who = &cx.state.kafka.broker(*by).name;
@@ -623,7 +624,7 @@ impl Invariant for FatalProducerErrors {
             }
         };
         let has_reason = is_fenced || code == ErrorCode::INVALID_TXN_STATE && has_other_outcome;
-        let reasons = [(has_replaced_coordinator(id, kafka), SkipReason::ReplacedCoordinator)];
+        let reasons = [(has_replaced_coordinator(id, kafka), ExemptionReason::ReplacedCoordinator)];
         if !has_reason && !cx.skips(id, &reasons) {
             let message = message!(
                 "current-producer-fenced",

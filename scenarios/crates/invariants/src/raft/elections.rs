@@ -7,8 +7,8 @@ use locales::{Message, message};
 use machine::{SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{InvariantContext, RaftInvariant, RaftReplicaEvent, declare_invariant};
-use crate::skip::SkipReason;
 
 /// Granted votes, as (epoch, candidate, voter).
 type GrantedVotes = SortedSet<(LeaderEpoch, BrokerId, BrokerId)>;
@@ -129,7 +129,7 @@ impl RaftInvariant for DurableElectionState {
         };
         let has_lost_state = replica.is_damaged && before.state.is_none();
         let node = format_args!("node {}", replica.id);
-        (!cx.skips(&node, &[(has_lost_state, SkipReason::LostData)])).then_some(violation)
+        (!cx.skips(&node, &[(has_lost_state, ExemptionReason::LostRecords)])).then_some(violation)
     }
 }
 

@@ -10,10 +10,10 @@ use locales::{Message, message};
 use machine::{SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{
     Invariant, InvariantContext, RaftInvariant, RaftReplicaEvent, declare_invariant,
 };
-use crate::skip::SkipReason;
 
 declare_invariant! {
     /// A new leader has all committed records (LeaderCompleteness, Durability).
@@ -115,12 +115,14 @@ impl RaftInvariant for MajorityReachedHighWatermark {
         }
         let may_have_been_durable =
             raft.is_majority(&leader.voters, &|_, voter| voter.is_damaged || has_flushed(voter));
-        (!cx.skips(&"the quorum", &[(may_have_been_durable, SkipReason::LostData)])).then(|| {
-            message!(
-                "raft-commit-not-flushed",
-                "commits metadata up to {committed} before a majority has flushed it"
-            )
-        })
+        (!cx.skips(&"the quorum", &[(may_have_been_durable, ExemptionReason::LostRecords)])).then(
+            || {
+                message!(
+                    "raft-commit-not-flushed",
+                    "commits metadata up to {committed} before a majority has flushed it"
+                )
+            },
+        )
     }
 }
 
@@ -245,8 +247,9 @@ impl RaftInvariant for CommittedMetadataStays {
         let node = format_args!("node {}", before.id);
         if *event.kind == RaftEvent::RecoveryDeletedLog {
             let had_commits = end.min(cx.state.raft.high_watermark()) > Offset::ZERO;
-            return (had_commits && !cx.skips(&node, &[(before.is_damaged, SkipReason::LostData)]))
-                .then(|| event.kind.message());
+            return (had_commits
+                && !cx.skips(&node, &[(before.is_damaged, ExemptionReason::LostRecords)]))
+            .then(|| event.kind.message());
         }
         let kept = match event.kind {
             RaftEvent::Truncated { .. } | RaftEvent::SnapshotFetched(_) => before.high_watermark?,
@@ -255,12 +258,14 @@ impl RaftInvariant for CommittedMetadataStays {
         };
         let has_lost_data = before.is_damaged && matches!(event.kind, RaftEvent::Recovered(_));
         cx.mark_evaluated_if(!has_lost_data);
-        (end < kept && !cx.skips(&node, &[(has_lost_data, SkipReason::LostData)])).then(|| {
-            message!(
-                "raft-committed-truncated",
-                "has lost committed metadata records from offset {end} to {kept}"
-            )
-        })
+        (end < kept && !cx.skips(&node, &[(has_lost_data, ExemptionReason::LostRecords)])).then(
+            || {
+                message!(
+                    "raft-committed-truncated",
+                    "has lost committed metadata records from offset {end} to {kept}"
+                )
+            },
+        )
     }
 
     fn anomaly(event: RaftReplicaEvent<'_>) -> Option<Anomaly> {

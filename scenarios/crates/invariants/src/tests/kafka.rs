@@ -9,7 +9,7 @@ use machine::Duration;
 use scenario::expect::LossCause;
 
 use super::{InvariantHarness, KAFKA_CLIENT, broker, orders};
-use crate::exemption::Exemption;
+use crate::exemption_reason::ExemptionReason;
 use crate::invariant_set::InvariantSet;
 use crate::registry::ALL_INVARIANTS;
 
@@ -146,7 +146,7 @@ fn the_revived_records_exemption_covers_only_the_revived_records() {
     let both = ["isr-has-committed-records", "leader-isr-has-committed-records"];
     let mut kafka = revive(2);
     kafka.expect(&[]);
-    assert_eq!(kafka.invariants.used_exemptions()[0].exemption, Exemption::RevivedRecords);
+    assert_eq!(kafka.invariants.used_exemptions()[0].1.reason, ExemptionReason::RevivedRecords);
     kafka.append(2, 2, 10, true);
     kafka.set_high_watermark(2, 4, true);
     kafka.expect(&both);
