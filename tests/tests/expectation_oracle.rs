@@ -372,7 +372,10 @@ fn by(run: &Value, condition: &Condition, deadline: i64) -> BTreeSet<Status> {
     }
     let became_true = not(was_true).min(condition.ever(run, start, deadline));
     let too_early = was_true.min(fails_later(run, condition, start, deadline));
-    condition_statuses(condition.at(run, deadline).max(became_true), too_early)
+    // A fault at the deadline may or may not belong to the window.
+    let is_tie = known(fault_times(run).contains(&deadline)).min(Maybe);
+    let just_before = is_tie.min(condition.at(run, deadline - TICK_MS));
+    condition_statuses(condition.at(run, deadline).max(became_true).max(just_before), too_early)
 }
 
 /// Whether the condition stopped being true, and is true again when the next fault begins.

@@ -206,3 +206,17 @@ fn a_pause_in_a_rolling_restart_is_not_its_end() {
     ];
     assert_verdicts(HEALTHY, "", roll, &claims);
 }
+
+#[test]
+fn a_window_that_begins_with_a_repair_sees_it() {
+    let steps = "{ at = '10s', do = 'kill', nodes = 'kafka-1', for = '5s' }";
+    assert_verdicts(HEALTHY, "", steps, &[(&always("kafka-1 is up", "15s..20s"), Pass)]);
+}
+
+#[test]
+fn a_replaced_leader_that_returns_does_not_end_an_outage() {
+    let steps = "{ at = '10s', do = 'isolate', nodes = 'kafka-1', for = '11s' }, \
+                 { id = 'down', at = '15s', do = 'pause', nodes = 'kafka-2, kafka-3' }";
+    let claim = eventually("offline-partitions = 0", "30s after down");
+    assert_verdicts(HEALTHY, "", steps, &[(&claim, Fail)]);
+}

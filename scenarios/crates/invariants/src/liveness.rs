@@ -344,7 +344,9 @@ impl Invariant for ProduceResponse {
         let kafka = &cx.state.kafka;
         let stability = cx.stability;
         let world = cx.world;
-        let limit = kafka.limits.replica_fetch_wait_max + RESPONSE_SLACK;
+        // A follower that contacts a new leader too early backs off, and delays acks=all.
+        let slack = RESPONSE_SLACK.max(kafka.limits.replica_fetch_backoff.saturating_mul(2));
+        let limit = kafka.limits.replica_fetch_wait_max + slack;
         let failover = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         let mut queued = producers_behind_backlogs(cx);
         let mut without_coordinator = SortedSet::new();

@@ -60,7 +60,13 @@ impl PartitionLog {
             let isr = partition.isr.iter();
             let running = isr.filter(|member| world.is_up(kafka.broker(**member).node)).count();
             self.note_in_sync_replicas(partition, running, kafka);
-            let state = if !has_running_leader(partition, &isolated, kafka, world) {
+            let state = if !has_running_leader(
+                partition,
+                self.is_offline(index),
+                &isolated,
+                kafka,
+                world,
+            ) {
                 PartitionState::Offline
             } else if partition.isr.len() < kafka.effective_min_isr(partition) {
                 PartitionState::UnderMinIsr
@@ -89,7 +95,7 @@ impl PartitionLog {
         let mut count = 0;
         for (index, partition) in kafka.partitions.iter().enumerate() {
             let Some(state) = &partition.state else { continue };
-            if has_running_leader(partition, &isolated, kafka, world)
+            if has_running_leader(partition, self.is_offline(index), &isolated, kafka, world)
                 || !kafka.topic_exists(&partition.name.topic)
                 || kafka.topics_to_be_deleted.contains(&partition.name.topic)
             {
@@ -106,6 +112,10 @@ impl PartitionLog {
             count += u64::from(!is_handover || is_overdue);
         }
         count
+    }
+
+    fn is_offline(&self, index: usize) -> bool {
+        matches!(self.open.get(&index), Some((PartitionState::Offline, _)))
     }
 
     fn note_in_sync_replicas(
@@ -152,9 +162,10 @@ pub(crate) fn isolated_brokers(history: &History, world: &dyn WorldQuery) -> Vec
 }
 
 /// A leader serves clients even if it has not learnt of the latest metadata, unless it is isolated
-/// or does not accept connections yet.
+/// or does not accept connections yet. A replaced leader that comes back does not end an outage.
 fn has_running_leader(
     partition: &ObservedPartition,
+    was_offline: bool,
     isolated: &[NodeId],
     kafka: &KafkaState,
     world: &dyn WorldQuery,
@@ -164,7 +175,11 @@ fn has_running_leader(
     };
     partition.confirmed_leader.is_some_and(|leader| can_serve(kafka.broker(leader)))
         || kafka.brokers.iter().zip(&partition.replicas).any(|(broker, replica)| {
-            replica.exists && replica.role == ReplicaRole::Leading && can_serve(broker)
+            let is_elected = partition.state.as_ref().is_some_and(|one| one.leader == broker.id);
+            replica.exists
+                && replica.role == ReplicaRole::Leading
+                && can_serve(broker)
+                && (is_elected || !was_offline)
         })
 }
 

@@ -34,8 +34,9 @@ pub(crate) enum ScheduledAction {
 
 #[derive(Default)]
 pub(crate) struct Schedule {
-    /// Ordered by time, then by insertion.
-    due: SortedMap<(Instant, u64), ScheduledAction>,
+    /// Ordered by time, then by insertion. Evaluations come last, so that a window that begins
+    /// with a step or its end sees the effect.
+    due: SortedMap<(Instant, bool, u64), ScheduledAction>,
     next_id: u64,
     /// Steps that wait for a condition.
     triggers: SortedMap<usize, ConditionTrigger>,
@@ -65,12 +66,13 @@ impl Schedule {
     }
 
     pub(crate) fn add(&mut self, at: Instant, action: ScheduledAction) {
-        self.due.insert((at, self.next_id), action);
+        let is_evaluation = matches!(action, ScheduledAction::Evaluate);
+        self.due.insert((at, is_evaluation, self.next_id), action);
         self.next_id += 1;
     }
 
     pub(crate) fn next_at(&self) -> Option<Instant> {
-        self.due.first_key_value().map(|((at, _), _)| *at)
+        self.due.first_key_value().map(|((at, ..), _)| *at)
     }
 
     pub(crate) fn pop(&mut self) -> Option<ScheduledAction> {

@@ -11,6 +11,8 @@ pub struct ClusterLimits {
     pub session_timeout: Duration,
     pub tick_time: Duration,
     pub replica_fetch_wait_max: Duration,
+    /// `replica.fetch.backoff.ms`
+    pub replica_fetch_backoff: Duration,
     /// The shortest and the longest `replica.lag.time.max.ms`.
     pub replica_lag_max: (Duration, Duration),
     /// The longest inter-broker request timeout.
@@ -59,6 +61,7 @@ impl Default for ClusterLimits {
             session_timeout: Duration::from_secs(18),
             tick_time: Duration::from_secs(2),
             replica_fetch_wait_max: Duration::from_millis(500),
+            replica_fetch_backoff: Duration::from_secs(1),
             replica_lag_max: (Duration::from_secs(30), Duration::from_secs(30)),
             socket_timeout: Duration::from_secs(30),
             transaction_abort_interval: Duration::from_secs(10),
@@ -168,6 +171,7 @@ impl ClusterLimits {
             config.mechanisms.high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays;
         let new = Self {
             replica_fetch_wait_max: config.replica_fetch_wait_max,
+            replica_fetch_backoff: config.replica_fetch_backoff,
             replica_lag_max: (config.replica_lag_max, config.replica_lag_max),
             socket_timeout: config.controller_socket_timeout.max(config.replica_socket_timeout),
             transaction_abort_interval: config.transaction.abort_interval,
@@ -187,6 +191,7 @@ impl ClusterLimits {
         let old = if self.has_broker_config { self.clone() } else { new.clone() };
         *self = Self {
             replica_fetch_wait_max: old.replica_fetch_wait_max.max(new.replica_fetch_wait_max),
+            replica_fetch_backoff: old.replica_fetch_backoff.max(new.replica_fetch_backoff),
             replica_lag_max: (
                 old.replica_lag_max.0.min(config.replica_lag_max),
                 old.replica_lag_max.1.max(config.replica_lag_max),
