@@ -52,6 +52,7 @@ function largeScenario(): string {
 duration = "50s"
 cluster = { controllers = 3, brokers = 12, topics = [${topics}] }
 clients = [${clients}]
+expect.outage = [{ operation = "produce(*)", may-begin = "0s..end" }, { operation = "consume(*)", may-begin = "0s..end" }]
 timeline.steps = [{ at = "25s", do = "kill", nodes = "kafka-1" }]`;
 }
 
