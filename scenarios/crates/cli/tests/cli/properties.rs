@@ -91,7 +91,10 @@ fn an_unexplained_violation_has_its_own_exit_code_and_a_baseline() {
     assert_eq!(swept.code, Some(0), "{}", swept.out);
     assert_has(&swept.out, &["Accepted by the baseline: recovery"]);
 
-    let (_, swept) = sweep(&TEXTBOOK.replace("max-outage = '60s'", "max-outage = '1s'"), &options);
+    let (_, swept) = sweep(
+        &TEXTBOOK.replace("max-outage = '60s'", "max-outage = '1s'"),
+        &["--seed", "1", "--baseline", options[3]],
+    );
     assert_eq!(swept.code, Some(1), "{}", swept.out);
 }
 
