@@ -131,8 +131,8 @@ pub struct Consumer {
     awaiting_reset: SortedSet<i32>,
     /// Partitions for the next OffsetForLeaderEpoch request.
     awaiting_validation: SortedSet<i32>,
-    /// Partitions that are backing off after an error, ordered by when the back-off ends.
-    backing_off: SortedSet<(Instant, i32)>,
+    /// When a partition's back-off ends, or its preferred read replica expires.
+    partition_timers: SortedSet<(Instant, i32)>,
     group: Option<Box<dyn GroupMember>>,
     application: PollLoop,
     fetches_by_topic_id: bool,
@@ -178,7 +178,7 @@ impl Consumer {
             sessions: SortedMap::new(),
             awaiting_reset: SortedSet::new(),
             awaiting_validation: SortedSet::new(),
-            backing_off: SortedSet::new(),
+            partition_timers: SortedSet::new(),
             config,
         }
     }
@@ -204,10 +204,10 @@ impl Consumer {
                 NetworkEvent::Ready => {}
             }
         }
-        while let Some((at, partition)) = self.backing_off.first().copied()
+        while let Some((at, partition)) = self.partition_timers.first().copied()
             && at <= cx.now()
         {
-            self.backing_off.pop_first();
+            self.partition_timers.pop_first();
             self.update_partition(partition, cx);
             has_changed = true;
         }
@@ -231,8 +231,8 @@ impl Consumer {
             next = next.min(next_after(cx.now(), &[group.wake_at(cx.now()), poll_deadline]));
         }
         self.client.maybe_update_metadata(cx);
-        let backoff_ends = self.backing_off.first().map_or(Instant::NEVER, |(at, _)| *at);
-        backoff_ends.min(next).min(self.client.wake_at())
+        let next_timer = self.partition_timers.first().map_or(Instant::NEVER, |(at, _)| *at);
+        next_timer.min(next).min(self.client.wake_at())
     }
 
     /// Closes the consumer. A group member first commits its positions and leaves the group.
@@ -334,7 +334,7 @@ impl Consumer {
             self.sessions.entry(broker).or_default().add(partition);
         }
         if is_backing_off {
-            self.backing_off.insert((assigned.backoff_until, partition));
+            self.partition_timers.insert((assigned.backoff_until, partition));
             return;
         }
         match assigned.fetch_state {
@@ -493,7 +493,7 @@ impl Consumer {
         }
         self.awaiting_reset.retain(|partition| !is_gone(*partition));
         self.awaiting_validation.retain(|partition| !is_gone(*partition));
-        self.backing_off.retain(|(_, partition)| !is_gone(*partition));
+        self.partition_timers.retain(|(_, partition)| !is_gone(*partition));
         self.application.buffer.retain(|fetch| !is_gone(fetch.partition));
         gone
     }
@@ -804,7 +804,9 @@ impl Consumer {
 
     fn set_read_replica(&mut self, partition: i32, replica: BrokerId, cx: &mut Cx<'_>) {
         let assigned = self.assigned.get_mut(&partition).expect("a fetched partition is assigned");
-        assigned.read_replica = Some((replica, cx.now() + self.config.metadata_age_max));
+        let expires_at = cx.now() + self.config.metadata_age_max;
+        assigned.read_replica = Some((replica, expires_at));
+        self.partition_timers.insert((expires_at, partition));
         cx.emit(KafkaClientEvent::ReadReplicaChosen {
             partition: self.partition(partition),
             replica,
@@ -876,15 +878,6 @@ impl Consumer {
             }
         }
         self.fetch_succeeded(node, cx);
-        if self.config.rack.is_some() {
-            let has_expired = |assigned: &AssignedPartition| {
-                assigned.read_replica.is_some_and(|(_, until)| until <= cx.now())
-            };
-            let expired = self.assigned.iter().filter(|(_, assigned)| has_expired(assigned));
-            for partition in expired.map(|(partition, _)| *partition).collect::<Vec<_>>() {
-                self.update_partition(partition, cx);
-            }
-        }
     }
 
     /// Handles a partition-level fetch error. If the response identifies the new leader, the

@@ -43,6 +43,9 @@ pub struct KafkaRaftServer {
     image: MetadataImage,
     /// The offset after the last record in the image.
     next_offset: Offset,
+    /// The last offset that every publisher has applied, which heartbeats report
+    /// (`MetadataLoader.lastAppliedOffset`).
+    applied_offset: Offset,
     /// The timestamp of the last record in the image, in ms since the Unix epoch.
     last_applied_ms: i64,
     /// The unclean elections among the records that this process has replayed.
@@ -140,7 +143,10 @@ impl ControlPlane for KafkaRaftServer {
             return is_busy;
         };
         let controller = &|_: &KafkaBroker| raft.leader_address().map(str::to_owned);
-        is_busy |= manager.poll(Offset(self.next_offset.0 - 1), controller, broker, cx)
+        if self.publisher.wake_at().is_none() {
+            self.applied_offset = Offset(self.next_offset.0 - 1);
+        }
+        is_busy |= manager.poll(self.applied_offset, controller, broker, cx)
             | self.alter_partition_manager.poll(controller, broker, cx)
             | self.apis.forwarding_manager.poll(controller, broker, cx);
         let assignments = self.assignments_manager.as_mut();
@@ -238,6 +244,7 @@ impl KafkaRaftServer {
             raft: KafkaRaftClient::new(config.raft_config()),
             image: MetadataImage::default(),
             next_offset: Offset::ZERO,
+            applied_offset: Offset::UNKNOWN,
             last_applied_ms: 0,
             unclean_elections: 0,
             migration_driver: None,

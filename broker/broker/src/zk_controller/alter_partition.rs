@@ -2,14 +2,14 @@
 //! sends them to all brokers. The leader epoch does not change.
 
 use kafka_wire::error;
-use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::id::{BrokerId, LeaderEpoch, TopicPartition};
 use kafka_wire::messages as m;
 use m::alter_partition_response::{PartitionData, TopicData};
 use machine::defect;
 use zookeeper::error_code::BAD_VERSION;
 
 use super::ControllerOutput;
-use super::controller_context::{ControllerContext, LeaderIsrAndVersion};
+use super::controller_context::LeaderIsrAndVersion;
 use super::controller_state::{ControllerState, write_result};
 use super::partition_state_machine::{check_controller_epoch, set_state};
 use crate::event::BrokerEvent;
@@ -41,7 +41,7 @@ pub fn process_alter_partition(
             let isr: Vec<_> = with_epochs.chain(&proposed.new_isr).copied().collect();
             let checked = topic_name.clone().ok_or(error::UNKNOWN_TOPIC_ID).and_then(|topic| {
                 let name = TopicPartition::new(topic, proposed.partition_index);
-                Ok((validate(context, &name, proposed, &isr, version)?, name))
+                Ok((validate(controller, &name, proposed, &isr, version)?, name))
             });
             match checked {
                 Err(code) => result.error_code = code,
@@ -50,10 +50,15 @@ pub fn process_alter_partition(
                     result.leader_epoch = state.leader_epoch.0;
                     result.isr = isr.clone();
                     result.partition_epoch = *version;
-                    if isr != state.isr {
-                        let state =
-                            TopicPartitionState { controller_epoch: context.epoch, isr, ..*state };
-                        writes.push(controller.write(set_state(&name, &state, *version)));
+                    if isr != state.isr || proposed.leader_epoch != state.leader_epoch.0 {
+                        let state = TopicPartitionState {
+                            controller_epoch: context.epoch,
+                            leader: request.broker_id,
+                            leader_epoch: LeaderEpoch(proposed.leader_epoch),
+                            isr,
+                        };
+                        let write = set_state(&name, &state, proposed.partition_epoch);
+                        writes.push(controller.write(write));
                         changes.push((
                             name,
                             state,
@@ -104,20 +109,23 @@ pub fn process_alter_partition(
 
 /// Returns the state that the proposal replaces, or the error code.
 fn validate<'a>(
-    context: &'a ControllerContext,
+    controller: &'a ControllerState,
     name: &TopicPartition,
     proposed: &m::alter_partition_request::PartitionData,
     isr: &[BrokerId],
     version: i16,
 ) -> Result<&'a LeaderIsrAndVersion, i16> {
+    let context = &controller.context;
     let current = context.partitions.get(name).and_then(|partition| partition.leadership.as_ref());
     let current = current.ok_or(error::UNKNOWN_TOPIC_OR_PARTITION)?;
     let leader_epoch = current.state.leader_epoch.0;
-    if proposed.leader_epoch > leader_epoch || proposed.partition_epoch > current.version {
+    let is_ahead =
+        proposed.leader_epoch > leader_epoch || proposed.partition_epoch > current.version;
+    if is_ahead && controller.config.release.broker.rejects_isr_from_later_epoch {
         Err(error::NOT_CONTROLLER)
     } else if proposed.leader_epoch < leader_epoch {
         Err(error::FENCED_LEADER_EPOCH)
-    } else if isr == current.state.isr {
+    } else if isr == current.state.isr && proposed.leader_epoch == leader_epoch {
         // The response to an earlier attempt was lost.
         Ok(current)
     } else if proposed.partition_epoch < current.version {

@@ -30,6 +30,9 @@ pub struct BrokerBehaviour {
     pub has_static_quotas: bool,
     /// The file that marks a clean shutdown contains the broker epoch.
     pub stores_epoch_at_shutdown: bool,
+    /// A ZooKeeper-mode controller responds with NOT_CONTROLLER to an ISR change whose epochs are
+    /// ahead of its own (KAFKA-14154).
+    pub rejects_isr_from_later_epoch: bool,
     /// The final SCRAM message must contain the server's nonce with no prefix. librdkafka versions
     /// before 2.6.1 prepend the client's nonce.
     pub requires_exact_scram_nonce: bool,

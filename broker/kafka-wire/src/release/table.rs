@@ -102,6 +102,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
         allows_shared_advertised_port: false,
         has_static_quotas: true,
         stores_epoch_at_shutdown: false,
+        rejects_isr_from_later_epoch: false,
         requires_exact_scram_nonce: false,
         validates_unknown_topics: false,
         invalid_config_error: error::INVALID_REQUEST,
@@ -459,6 +460,7 @@ const V3_0: &KafkaRelease = &KafkaRelease {
         },
         has_static_quotas: false,
         stores_epoch_at_shutdown: true, // KIP-966
+        rejects_isr_from_later_epoch: true,
         validates_unknown_topics: true,
         invalid_config_error: error::INVALID_CONFIG,
         ..V2_8.broker

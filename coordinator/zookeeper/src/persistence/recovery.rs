@@ -107,7 +107,7 @@ impl Recovery {
                     self.snapshots = self.paths.list_snapshots(cx)?;
                     let untried = self.snapshots.len().saturating_sub(MAX_SNAPSHOTS_TRIED);
                     self.snapshots.drain(..untried);
-                    self.next_snapshot()?
+                    self.next_snapshot()
                 }
                 RecoveryPhase::CheckTail(zxid) => {
                     let zxid = *zxid;
@@ -116,7 +116,7 @@ impl Recovery {
                             let reader = Box::new(SnapshotReader::new(zxid, length));
                             RecoveryPhase::ReadSnapshot(zxid, reader)
                         }
-                        Ok(None) => self.next_snapshot()?,
+                        Ok(None) => self.next_snapshot(),
                         Err(pause) => self.skip_snapshot(zxid, pause)?,
                     }
                 }
@@ -130,7 +130,7 @@ impl Recovery {
                             self.stage = RecoveryPhase::Logs;
                             return Err(Pause::Yielded);
                         }
-                        Ok(None) => self.next_snapshot()?,
+                        Ok(None) => self.next_snapshot(),
                         Err(pause) => self.skip_snapshot(zxid, pause)?,
                     }
                 }
@@ -189,12 +189,8 @@ impl Recovery {
         }
     }
 
-    fn next_snapshot(&mut self) -> Result<RecoveryPhase, Pause> {
-        match (self.snapshots.pop(), &self.unreadable) {
-            (Some(zxid), _) => Ok(RecoveryPhase::CheckTail(zxid)),
-            (None, Some(why)) => Err(Pause::unreadable(format!("no snapshot can be read: {why}"))),
-            (None, None) => Ok(RecoveryPhase::Logs),
-        }
+    fn next_snapshot(&mut self) -> RecoveryPhase {
+        self.snapshots.pop().map_or(RecoveryPhase::Logs, RecoveryPhase::CheckTail)
     }
 
     /// Tries an older snapshot if one looks complete but cannot be read.
@@ -206,11 +202,19 @@ impl Recovery {
         };
         let path = self.paths.snapshot_path(zxid);
         self.unreadable.get_or_insert_with(|| format!("{path}: {why}"));
-        self.next_snapshot()
+        Ok(self.next_snapshot())
     }
 
     fn list_logs(&mut self, cx: &mut Cx) -> Result<(), Pause> {
         let mut logs = self.paths.list_logs(cx)?;
+        // 3.5.3 and later can fall back to the empty snapshot of their first startup, which is
+        // purged together with the first log (`FileTxnSnapLog.restore`).
+        let has_empty_snapshot = self.mechanisms.missing_snapshot == MissingSnapshot::Refused
+            && logs.first().is_some_and(|first| first.epoch().0 <= 1 && first.counter() == 1);
+        if let (None, Some(why), false) = (self.snapshot_zxid, &self.unreadable, has_empty_snapshot)
+        {
+            return Err(Pause::unreadable(format!("no snapshot can be read: {why}")));
+        }
         // Without a snapshot, the logs are complete only if they begin with the first transaction
         // of an epoch.
         if let (None, Some(first)) = (self.snapshot_zxid, logs.first())
