@@ -18,6 +18,11 @@ pub struct SweepScope {
 }
 
 impl SweepScope {
+    /// Whether the scenario has expectations, but none that a random run could violate.
+    pub fn tests_no_expectation(&self) -> bool {
+        self.expectations.is_empty() && !self.not_applicable.is_empty()
+    }
+
     /// The scope as pairs of a label and a text.
     pub fn rows(&self) -> Vec<(&'static str, String)> {
         let property = if self.expectations.is_empty() {

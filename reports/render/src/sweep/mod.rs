@@ -424,7 +424,15 @@ impl SweepSummary {
 
     /// The reason why the sweep cannot pass regardless of its results, if any.
     fn why_incomplete(&self) -> Option<&str> {
-        self.incomplete.as_deref().or((self.runs == 0).then_some("no runs were executed"))
+        if self.incomplete.is_some() {
+            self.incomplete.as_deref()
+        } else if self.runs == 0 {
+            Some("no runs were executed")
+        } else if self.scopes.iter().any(|(_, scope)| scope.tests_no_expectation()) {
+            Some("no expectation applies to random faults")
+        } else {
+            None
+        }
     }
 
     /// PASS only if there were runs, none is missing, and all of them passed.

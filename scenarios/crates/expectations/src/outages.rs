@@ -122,12 +122,18 @@ pub struct ClientActivity {
     pub absences: Vec<(String, Period)>,
     /// When a client last used the cluster. `None` if none ever did.
     pub last_used_at: Option<Instant>,
+    pub first_fault_at: Option<Instant>,
     pub last_fault_at: Option<Instant>,
 }
 
 impl ClientActivity {
-    /// The reason why the effect of the last fault went unobserved, if there is one.
-    fn why_untested(&self, end: Instant) -> Option<String> {
+    /// The reason why the effect of a fault went unobserved, if there is one.
+    fn why_untested(&self, plan: &Plan, end: Instant) -> Option<String> {
+        let first_fault_at = self.first_fault_at?;
+        let first_start = plan.clients.iter().map(|client| client.start.unwrap_or_default()).min();
+        if first_start > Some(first_fault_at) {
+            return Some(format!("no client had started before the step at {first_fault_at}"));
+        }
         let fault_at = self.last_fault_at?;
         if end < fault_at + STABLE_TIME {
             return Some("the run ended before the last step could show".to_owned());
@@ -148,11 +154,13 @@ pub fn evaluate_limit(
 ) {
     let expect = &plan.expectations;
     let absences = &activity.absences;
-    if expect.lists_outages && expect.outages.is_empty() && impact.outages.is_empty() {
-        let lasting = absences.iter().find(|(_, period)| period.to.is_none());
-        if let Some(why) = lasting.map(describe_absence).or_else(|| activity.why_untested(end)) {
-            results.add(ExpectationKind::Outage, "outage = []".to_owned(), NotEvaluated, &why);
-        }
+    if expect.lists_outages
+        && expect.outages.is_empty()
+        && impact.outages.is_empty()
+        && let Some(why) =
+            absences.first().map(describe_absence).or_else(|| activity.why_untested(plan, end))
+    {
+        results.add(ExpectationKind::Outage, "outage = []".to_owned(), NotEvaluated, &why);
     }
     let Some(limit) = expect.outage_max else { return };
     for outage in &mut impact.outages {
@@ -179,7 +187,7 @@ pub fn evaluate_limit(
         results.add(kind, text, NotEvaluated, &why);
     } else if let Some(absence) = absences.iter().find(|one| length(one.1, end) > limit) {
         results.add(kind, text, NotEvaluated, &describe_absence(absence));
-    } else if let Some(why) = activity.why_untested(end) {
+    } else if let Some(why) = activity.why_untested(plan, end) {
         results.add(kind, text, NotEvaluated, &why);
     } else if plan.clients.is_empty() {
         results.add(kind, text, NotEvaluated, "the scenario has no client that could notice one");

@@ -338,6 +338,7 @@ fn idle_plan(cluster: &Cluster, seed: u64) -> Plan {
         topics: Vec::new(),
         best_effort_topics: Vec::new(),
         left_out: Vec::new(),
+        repetitions: Default::default(),
         not_simulated: Vec::new(),
         hosts,
         mechanisms: cluster_section::MechanismOverrides::default(),

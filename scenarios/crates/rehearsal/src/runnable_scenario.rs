@@ -202,7 +202,8 @@ impl Scenario {
 
     /// Replaces the timeline with random faults generated from each seed. All invariants are
     /// checked, and so is every expectation that names no step. The other expectations are listed
-    /// on stderr. If there is such an expectation, one host or zone fails at a time.
+    /// on stderr, and it is an error if there are only those. With an applicable expectation, one
+    /// host or zone fails at a time.
     #[must_use]
     pub fn chaos(mut self) -> Self {
         self.is_chaos = true;
@@ -347,6 +348,11 @@ impl Scenario {
             self.scenario.reject_commands("if you trust the file, call `allow_commands()`")?;
         }
         let cluster = self.target.resolve_with(&self.scenario, &self.import_options)?;
+        if self.is_chaos && self.chaos_source(&cluster).scope()?.tests_no_expectation() {
+            let message = "no expectation applies to random faults, because each one names a step";
+            let help = "expect a limit on outages or no data loss, or remove the expectations";
+            return Err(ScenarioError::new(&self.scenario.source.file, message, help));
+        }
         if !self.runs_on_model() {
             self.engine(&cluster)?.prepare(&self.plan(&cluster, 1), &cluster)?;
         } else if self.scenario.apache.is_some() {
@@ -412,10 +418,13 @@ impl Scenario {
         Ok(Engine::Model)
     }
 
+    fn chaos_source(&self, cluster: &Cluster) -> ChaosSource {
+        ChaosSource::Scenario(Box::new(self.scenario.clone()), Box::new(cluster.clone()))
+    }
+
     fn plan(&self, cluster: &Cluster, seed: u64) -> Plan {
         let generated = self.is_chaos.then(|| {
-            let base = (Box::new(self.scenario.clone()), Box::new(cluster.clone()));
-            let source = ChaosSource::Scenario(base.0, base.1);
+            let source = self.chaos_source(cluster);
             if seeds_to_run(&self.seeds).is_ok_and(|mut seeds| seeds.next() == Some(seed))
                 && let Some(warning) = source.scope().ok().and_then(|scope| scope.warning())
             {

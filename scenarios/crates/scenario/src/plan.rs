@@ -68,6 +68,8 @@ pub struct Plan {
     /// with and without a step. Other steps can still refer to their times and nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,
+    /// The `times` of each step with `every`. [`Self::steps`] has only the repetitions that can fit.
+    pub repetitions: SortedMap<String, u64>,
     pub expectations: Expectations,
     pub not_simulated: Vec<NotSimulated>,
 }
@@ -258,6 +260,14 @@ pub fn make_plan(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
         application: scenario.application.as_deref().cloned(),
         steps: scenario.steps.iter().flat_map(|step| planner.step(step)).collect(),
         left_out: Vec::new(),
+        repetitions: scenario
+            .steps
+            .iter()
+            .filter_map(|step| match step.when {
+                StepTime::Every { times, .. } => Some((step.id.value.clone(), times?)),
+                _ => None,
+            })
+            .collect(),
         expectations: planner.expectations(),
         not_simulated,
     }
