@@ -56,6 +56,9 @@ enum Call {
     /// A new leader rejects this request until its high watermark has caught up (KIP-207).
     FindLogEnd(TopicPartition),
     FindLogStart(TopicPartition),
+    /// A broker that has not become the leader of an offsets partition omits its groups from
+    /// ListGroups without an error.
+    VerifyLeader(TopicPartition),
     Fetch {
         partition: TopicPartition,
         offset: Offset,
@@ -164,11 +167,14 @@ impl ReadBack {
         self.calls.entry(*first).or_default().push_back(Call::DescribeConfigs);
         for (topic, partitions) in topics {
             for PartitionInfo { number, leader, .. } in partitions {
+                let name = TopicPartition::new(topic.clone(), *number);
                 if topic_names::is_internal(topic) {
                     self.contents.has_all_groups &= self.contents.topics.contains_key(leader);
+                    if self.contents.has_all_groups && **topic == *topic_names::CONSUMER_OFFSETS {
+                        self.calls.entry(*leader).or_default().push_back(Call::VerifyLeader(name));
+                    }
                     continue;
                 }
-                let name = TopicPartition::new(topic.clone(), *number);
                 let (_, leader) = self.leaders[&name];
                 if self.contents.topics.contains_key(&leader) {
                     self.calls.entry(leader).or_default().push_back(Call::FindLogEnd(name));
@@ -206,7 +212,7 @@ impl ReadBack {
                 });
                 m::DescribeConfigsRequest::default().with_resources(resources.collect()).into()
             }
-            Call::FindLogStart(name) | Call::FindLogEnd(name) => {
+            Call::FindLogStart(name) | Call::FindLogEnd(name) | Call::VerifyLeader(name) => {
                 let timestamp = if matches!(call, Call::FindLogEnd(_)) { LATEST } else { EARLIEST };
                 let partition = ListOffsetsPartition::default()
                     .with_partition_index(name.partition)
@@ -262,6 +268,9 @@ impl ReadBack {
                     let name = topic.resource_name.as_str().into();
                     self.contents.configs.insert(name, configs.collect());
                 }
+            }
+            (Call::VerifyLeader(_), Response::ListOffsets(response)) => {
+                self.contents.has_all_groups &= listed_offset(&response).is_some();
             }
             (Call::FindLogEnd(partition), Response::ListOffsets(response)) => {
                 if listed_offset(&response).is_some() {

@@ -288,6 +288,7 @@ impl ControllerApis<'_> {
                             let partition = name.clone();
                             let event = ControllerEvent::ReassignmentAccepted {
                                 partition,
+                                target: ids[..].into(),
                                 is_contradicted,
                             };
                             cx.emit(BrokerEvent::Controller(event));

@@ -51,6 +51,7 @@ pub enum ControllerEvent {
     /// with the new target.
     ReassignmentAccepted {
         partition: TopicPartition,
+        target: Arc<[BrokerId]>,
         is_contradicted: bool,
     },
     /// The controller responded to a request that wrote records up to this offset.
@@ -145,7 +146,7 @@ impl ControllerEvent {
             Self::IsrAccepted { partition, partition_epoch } => {
                 verbatim!("accepts an ISR for {partition} in partition epoch {partition_epoch}")
             }
-            Self::ReassignmentAccepted { partition, is_contradicted } => {
+            Self::ReassignmentAccepted { partition, is_contradicted, .. } => {
                 let rest = if *is_contradicted {
                     ", but keeps the previous reassignment's pending replica changes"
                 } else {

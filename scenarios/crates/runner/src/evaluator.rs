@@ -354,7 +354,14 @@ impl Evaluator {
         let Deployment { history, world, .. } = deployment;
         let failures = self.invariants.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false, deployment, log);
-        verdict::evaluate_losses(plan, deployment.site.as_deref(), &mut self.invariants, log)
+        let metadata_issue = self.known.consequence_of(None, &[], &deployment.history);
+        verdict::evaluate_losses(
+            plan,
+            deployment.site.as_deref(),
+            &mut self.invariants,
+            metadata_issue,
+            log,
+        )
     }
 
     fn finish_expectations(
@@ -464,6 +471,19 @@ fn unfinished_steps(
         if !steps.firings.contains_key(&step.id) && !may_miss {
             let message =
                 format!("step `{}` was never executed: its trigger did not fire", step.id);
+            inconclusive.push(InconclusiveKind::StepNotExecuted.with(message));
+        }
+        if let (Some(firings), Some(times)) =
+            (steps.firings.get(&step.id), plan.repetitions.get(&step.id))
+            && (firings.len() as u64) < *times
+            && step.repetition == 1
+            && !step.is_best_effort
+        {
+            let message = format!(
+                "step `{}` was executed only {} of {times} times; increase `duration`",
+                step.id,
+                firings.len()
+            );
             inconclusive.push(InconclusiveKind::StepNotExecuted.with(message));
         }
     }

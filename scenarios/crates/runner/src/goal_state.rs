@@ -97,6 +97,10 @@ pub(crate) fn is_open(state: TransactionState) -> bool {
 struct Shortfalls(Vec<Shortfall>);
 
 impl Shortfalls {
+    fn has(&self, anomaly: &Anomaly) -> bool {
+        self.0.iter().any(|shortfall| shortfall.anomaly.as_ref() == Some(anomaly))
+    }
+
     fn add(&mut self, reason: &'static str, anomaly: Option<Anomaly>, text: Message) {
         self.add_part(GoalPart::Other, reason, anomaly, text);
     }
@@ -209,6 +213,12 @@ impl Shortfalls {
             }
             for number in topic.reassignments.keys() {
                 let partition = TopicPartition::new(name.clone(), *number);
+                // A target replica that is listed as not in sync is the reason.
+                let mut target =
+                    topic.target_replicas(*number).into_iter().filter_map(|id| kafka.node_of(id));
+                if target.any(|node| self.has(&Anomaly::NotInIsr(node, partition.clone()))) {
+                    continue;
+                }
                 let text = message!("goal-reassignment", "{partition} is still being reassigned");
                 let anomaly = Some(Anomaly::ReassignmentUnfinished(partition.clone()));
                 self.add_part(

@@ -1,13 +1,12 @@
 //! The few reasons why, by design, Kafka does not owe a part of the [goal
 //! state](crate::goal_state). Only the `recovery` invariant applies them.
 
-use broker::topic_names::TRANSACTION_STATE;
 use history::MetadataOwner;
-use invariants::{ExemptionReason, KnownCauses};
+use invariants::{Anomaly, ExemptionReason, KnownCauses};
 use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Instant, Machine, SortedSet};
 use scenario::action::{ActionKind, DiskAction};
-use scenario::client::ClientWorkload;
+
 use scenario::cluster_query::{ClusterQuery, KafkaQuery};
 
 use crate::cluster_view::ClusterView;
@@ -50,7 +49,7 @@ impl OwedRecovery {
         if goal.no_quorum.is_some() {
             return goal;
         }
-        let shortfalls = goal_state::shortfalls(view, &nodes);
+        let shortfalls = root_causes(goal_state::shortfalls(view, &nodes), view, &nodes);
         let degraded = degraded_partitions(&shortfalls, view, &nodes);
         for shortfall in shortfalls {
             match exemption(&shortfall.part, view, &nodes, &degraded, causes) {
@@ -67,6 +66,30 @@ impl OwedRecovery {
             });
         goal
     }
+}
+
+/// Removes the shortfalls that necessarily follow from others. If the ZooKeeper servers that have
+/// exited leave no majority, nothing else can recover.
+fn root_causes(
+    mut shortfalls: Vec<Shortfall>,
+    view: &ClusterView<'_>,
+    nodes: &SortedSet<String>,
+) -> Vec<Shortfall> {
+    let servers = view.plan.servers.iter().filter(|name| nodes.contains(*name));
+    let (exited, running): (Vec<_>, Vec<_>) =
+        servers.partition(|name| view.exit_reason(name).is_some());
+    let is_exit = |shortfall: &Shortfall| {
+        exited.iter().any(|name| {
+            shortfall.anomaly == Some(Anomaly::NotServing(view.deployment.nodes[*name]))
+        })
+    };
+    if view.metadata_owner() == MetadataOwner::ZooKeeper
+        && 2 * running.len() <= view.plan.servers.len()
+        && shortfalls.iter().any(is_exit)
+    {
+        shortfalls.retain(is_exit);
+    }
+    shortfalls
 }
 
 /// Returns the reason why `nodes` cannot form a quorum, if the cluster needs one.
@@ -194,23 +217,15 @@ fn client_exemption(
 ) -> Option<ExemptionReason> {
     let deployment = view.deployment;
     let kafka = &deployment.history.kafka;
-    let work = &view.plan.clients.iter().find(|planned| planned.id == client)?.work;
-    let topic = work.topic()?;
-    // An open transaction blocks the consumer until the coordinator can write the outcome.
-    let reads_committed = matches!(work, ClientWorkload::Consume(work) if work.read_committed);
-    let transactions = reads_committed.then_some(TRANSACTION_STATE);
-    // An undeliverable batch also blocks the batches for other partitions.
-    let topics: Vec<_> = work.written_topics().chain([topic]).chain(transactions).collect();
-    let offsets = work.group().and_then(|group| kafka.offsets_partition(group));
-    let is_needed = |partition: &TopicPartition| {
-        topics.contains(&&*partition.topic) || offsets.is_some_and(|own| own.name == *partition)
-    };
-    let known = known_brokers(client, deployment);
     let node = deployment.nodes[client];
+    let observed = kafka.client_on(node)?;
+    let topic = observed.topic.as_deref()?;
+    let needed = kafka.partitions_needed_by(observed);
+    let known = known_brokers(client, deployment);
     let knows_leader = |partition: &_| causes.knows_leader(node, partition);
     if view.exit_reason(client).is_some() && kafka.has_successor(node) {
         Some(ExemptionReason::ClientReplaced)
-    } else if degraded.iter().any(is_needed) {
+    } else if needed.iter().any(|partition| degraded.contains(&partition.name)) {
         Some(ExemptionReason::ReplicasLost)
     } else if view.is_being_deleted(topic) {
         Some(ExemptionReason::BeingRemoved)

@@ -289,7 +289,7 @@ impl Scraper {
             if client.is_consumer() {
                 scrape.add(Metric::ClientConsumed, counts.read);
             }
-            if !client.is_consumer() || client.has_output {
+            if !client.is_consumer() || client.output_topic.is_some() {
                 let waits = client.pending_batches().map(|batch| batch.offered_at);
                 let waits = waits.map(|since| world.now().duration_since(since));
                 let longest = waits.fold(std::mem::take(&mut activity.longest_wait), Ord::max);

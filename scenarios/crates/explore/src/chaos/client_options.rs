@@ -4,11 +4,12 @@ use cluster::Cluster;
 use kafka_client::GroupProtocol;
 use machine::{Duration, Rng};
 use scenario::client::{
-    ClientEntry, ClientWorkload, ConsumerWorkload, KnownServers, ProducerWorkload,
+    Acks, ClientEntry, ClientWorkload, ConsumerWorkload, KnownServers, ProducerWorkload,
 };
 use scenario::selector::Selector;
 
 use super::stream;
+use super::workload::SEGMENT_BYTES_MIN;
 
 /// Randomises client options. `is_generated` says whether the cluster is also generated, in which
 /// case its addresses are known.
@@ -31,6 +32,12 @@ pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_generated:
             // By design, a consumer keeps fetching from a stale follower for this duration
             // (KIP-392).
             consumer.metadata_age_max = Some(Duration::from_secs(rng.between(5, 30)));
+        }
+        // With acks=0, a batch that is larger than a segment is lost without an error.
+        if let ClientWorkload::Produce(producer) = &mut client.work
+            && producer.acks == Acks::None
+        {
+            producer.batch_bytes = Some(SEGMENT_BYTES_MIN);
         }
         if !has_options {
             continue;
@@ -88,7 +95,8 @@ fn vary_producer(producer: &mut ProducerWorkload, rng: &mut Rng) {
     producer.bytes = bytes.unwrap_or(producer.bytes);
     producer.retries = sometimes(rng, |rng| rng.between(1, 10) as u32);
     producer.retry_backoff = sometimes(rng, |rng| Duration::from_millis(rng.between(50, 800)));
-    producer.batch_bytes = sometimes(rng, |rng| rng.between(100, 2_000) as u32);
+    producer.batch_bytes =
+        sometimes(rng, |rng| rng.between(100, 2_000) as u32).or(producer.batch_bytes);
     producer.buffer_bytes = sometimes(rng, |rng| rng.between(60_000, 200_000));
     producer.metadata_age_max = sometimes(rng, |rng| Duration::from_secs(rng.between(1, 30)));
     if producer.keys.is_none() {

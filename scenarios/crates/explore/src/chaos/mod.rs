@@ -65,8 +65,9 @@ const RESTARTS_BEFORE_ROLLBACK: u64 = 5;
 const UNSUPERVISED_TIME: Duration = Duration::from_secs(20);
 /// The step after which no more faults are injected.
 const HEALED: &str = "healed";
-/// The steps that restart dead servers and clients after [`HEALED`].
-pub(crate) const RESTARTED: [&str; 2] = ["restarted", "clients-restarted"];
+/// The steps that restart dead servers and clients after [`HEALED`], and servers after an
+/// operation.
+pub(crate) const RESTARTED: [&str; 3] = ["restarted", "clients-restarted", "restarted-again"];
 /// The id prefix of steps that permanently remove a node.
 pub(crate) const LOST: &str = "lost-";
 
@@ -251,7 +252,7 @@ fn generate(
         .duration(healed_at + quiet_time)
         .steps(faults.into_iter().map(|fault| fault.step))
         .step(restart_dead.clone().id(HEALED).at(healed_at))
-        .step(repeated(restart_dead.id(RESTARTED[0]), restarts));
+        .step(repeated(restart_dead.clone().id(RESTARTED[0]), restarts));
 
     let deleted_topic = swarm.deleted_topic.as_ref().map(|(topic, _)| topic.name.as_str());
     let mut new_clients = Vec::new();
@@ -284,6 +285,10 @@ fn generate(
                 replaced_disk.as_deref(),
                 rng,
             ));
+            if !cluster.is_migrating() {
+                let again = restart_dead.id(RESTARTED[2]).every(RESTART_INTERVAL).times(restarts);
+                scenario = scenario.step(again.starting(time_of(FINISHED) + RESTART_INTERVAL));
+            }
             if !new_clients.is_empty() {
                 let renewed =
                     kill(Selector::nodes(&new_clients)).lasting(Duration::from_millis(10));

@@ -3,9 +3,10 @@
 //! rollback.
 
 use cluster::Cluster;
+use machine::Metric;
 use machine::{Duration, Rng};
 use scenario::build::{self, Gate, RollOrder, Step, millis, secs, time_of};
-use scenario::condition::{Condition, NumericExpr};
+use scenario::condition::{Aggregation, Condition, NumericExpr};
 use scenario::kafka_variant::KafkaVariant;
 use scenario::roll::TOOLS;
 use scenario::selector::Selector;
@@ -65,9 +66,15 @@ pub(super) fn steps(
         stages.extend(runbook.rollback_steps(&last, formatted_broker).into_iter().flatten());
     }
     // If a safeguard blocks forever because replicas are out of sync, the `recovery` invariant
-    // reports those replicas.
-    let is_stuck =
-        Condition::done("deadline").and(NumericExpr::UnderReplicatedPartitions.exceeds(0));
+    // reports those replicas. A leader may not know that its ISR is complete.
+    let according_to_leaders = NumericExpr::NodeMetric {
+        aggregation: Aggregation::Sum,
+        metric: Metric::UnderReplicatedPartitions,
+        seen_by: None,
+    };
+    let is_out_of_sync =
+        NumericExpr::UnderReplicatedPartitions.exceeds(0).or(according_to_leaders.exceeds(0));
+    let is_stuck = Condition::done("deadline").and(is_out_of_sync);
     let has_ended = Condition::done(&stages[stages.len() - 1].id).or(is_stuck);
     let deadline = build::nothing().id("deadline").at(time_of(HEALED) + time_limit(cluster));
     let mut steps = vec![build::nothing().id("begin").at(secs(6)), deadline.best_effort(true)];

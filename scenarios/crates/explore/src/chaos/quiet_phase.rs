@@ -44,7 +44,13 @@ pub(super) fn recovery_time(clients: &[ClientEntry], cluster: &Cluster) -> Durat
     }
     // A follower leaves the ISR after up to 1.5 times `replica.lag.time.max.ms`.
     let needed = |timeout: Duration| timeout + timeout.divided_by(2) + TIMEOUT_MARGIN;
-    timeouts.into_iter().map(needed).fold(RECOVERY_TIME_MIN, Duration::max)
+    let time = timeouts.into_iter().map(needed).fold(RECOVERY_TIME_MIN, Duration::max);
+    // A consume-transform-produce client uses its producer only once its consumer has recovered,
+    // so the timeouts of the two add up.
+    let has_pipeline = clients
+        .iter()
+        .any(|client| client.work.group().is_some() && client.work.producer().is_some());
+    if has_pipeline { time.saturating_mul(2) } else { time }
 }
 
 /// Copies of the scenario's first producer and consumer that start after the faults. They detect a

@@ -110,7 +110,8 @@ pub(super) fn default_scenario(
                 .replication_factor(replicas as i16)
                 .min_insync_replicas(rng.between(1, replicas) as u32);
             if rng.random_ratio(1, 3) {
-                topic = topic.config("segment.bytes", rng.between(2_000, 10_000));
+                topic =
+                    topic.config("segment.bytes", rng.between(SEGMENT_BYTES_MIN.into(), 10_000));
                 if rng.random_ratio(1, 2) {
                     topic = topic.config("retention.ms", rng.between(3_000, 30_000));
                 } else if rng.random_ratio(1, 4) {
@@ -163,6 +164,9 @@ pub(super) fn default_scenario(
     }
     Ok(scenario)
 }
+
+/// The smallest `segment.bytes` of a generated topic.
+pub(super) const SEGMENT_BYTES_MIN: u32 = 2_000;
 
 /// Adds one, three or five voters: dedicated or combined, static or dynamic.
 fn with_controllers(mut section: build::Cluster, brokers: u64, rng: &mut Rng) -> build::Cluster {

@@ -25,8 +25,8 @@ pub struct ObservedKafkaClient {
     pub keeps_order: bool,
     /// Whether the client is a consumer with `isolation.level=read_committed`.
     pub reads_committed: bool,
-    /// Whether the client is a consumer that writes what it reads to another topic.
-    pub has_output: bool,
+    /// The topic to which a consumer writes what it reads.
+    pub output_topic: Option<Arc<str>>,
     /// Whether the client is a producer with acks=0 or acks=1.
     pub needs_only_leader: bool,
     /// `request.timeout.ms`; zero for admin tools.
@@ -231,7 +231,7 @@ impl ObservedKafkaClient {
             keeps_order: consumer.is_none()
                 && producer.is_some_and(|producer| producer.in_flight_max <= 1),
             reads_committed: consumer.is_some_and(|consumer| consumer.read_committed),
-            has_output: consumer.is_some() && producer.is_some(),
+            output_topic: consumer.and(producer).map(|producer| producer.topic.clone()),
             needs_only_leader: producer.is_some_and(|producer| producer.acks != -1),
             request_timeout: consumer
                 .map(|consumer| consumer.request_timeout)

@@ -17,6 +17,7 @@ mod brokers;
 mod clients;
 mod cluster_limits;
 mod consumers;
+mod dependencies;
 mod groups;
 mod metadata;
 mod metadata_log;

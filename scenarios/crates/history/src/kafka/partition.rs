@@ -806,6 +806,10 @@ impl ObservedPartition {
         let committed = &self.committed;
         let replica = self.replicas.get_mut(broker.index())?;
         let (mut common, mut index) = replica.compared;
+        // Once retention has deleted records, a follower cannot compare its own with them. It keeps
+        // them below its log start offset, where no client can read them.
+        let deleted_before = replica.log_start.min(self.deleted_before);
+        let is_deleted = |batch: &BatchInfo| batch.next_offset() <= deleted_before;
         let found = loop {
             let (Some(ours), Some(theirs)) = (committed.get(common), replica.log.get(index)) else {
                 break None;
@@ -820,7 +824,7 @@ impl ObservedPartition {
                 common += 1;
             } else if theirs.next_offset() <= ours.base_offset {
                 index += 1;
-            } else if theirs.contradicts(ours) {
+            } else if theirs.contradicts(ours) && !is_deleted(theirs) {
                 break Some(ours.base_offset);
             } else {
                 common = committed.index_of(theirs.next_offset());

@@ -10,6 +10,7 @@ use history::kafka::{
 use history::{History, MetadataOwner};
 use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
 use kraft::controller::BrokerIds;
+use kraft::controller::ControllerEvent;
 use locales::{Message, Phrase, message, phrase};
 use machine::{Duration, SortedMap, SortedSet};
 
@@ -313,7 +314,9 @@ declare_invariant! {
     PartitionGrowth {
         name: "partitions-keep-replicas",
         rule: "Topics never lose partitions, and partitions keep their replicas.",
-        subscription: Kafka(AssignmentChanged { .. } | ReassignmentStarted { .. }),
+        subscription: Kafka(
+            AssignmentChanged { .. } | ReassignmentStarted { .. } | ControllerActed { .. }
+        ),
     }
 }
 
@@ -328,6 +331,12 @@ impl Invariant for PartitionGrowth {
         if let StateChange::ReassignmentStarted { at, target, .. } = change {
             let name = cx.state.kafka.partition(*at).name.clone();
             self.targets.entry(name).or_default().push(target.clone());
+        }
+        // A KRaft record does not show the target if it keeps the lists of a replaced reassignment.
+        if let StateChange::ControllerActed { event, .. } = change
+            && let ControllerEvent::ReassignmentAccepted { partition, target, .. } = &**event
+        {
+            self.targets.entry(partition.clone()).or_default().push(target.clone());
         }
         let StateChange::AssignmentChanged { topic, was, now } = change else { return };
         cx.mark_evaluated_if(!was.is_empty());

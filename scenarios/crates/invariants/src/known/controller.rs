@@ -126,7 +126,7 @@ impl ControllerCauses {
 
     pub fn on_quorum_controller_event(&mut self, event: &ControllerEvent) {
         match event {
-            ControllerEvent::ReassignmentAccepted { partition, is_contradicted: true } => {
+            ControllerEvent::ReassignmentAccepted { partition, is_contradicted: true, .. } => {
                 self.contradicted.insert(partition.clone());
             }
             ControllerEvent::ReassignmentAccepted { partition, .. } => {

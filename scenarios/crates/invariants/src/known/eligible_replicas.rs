@@ -15,7 +15,7 @@ pub(super) struct EligibleReplicaCauses {
     /// gets a leader.
     erased: SortedMap<TopicPartition, KnownIssue>,
     /// Brokers that are in the ELR although they may lack committed records. An entry is removed
-    /// when the broker leaves the ELR, unless it was elected from the ELR.
+    /// when the broker can no longer be elected from outside the ISR, unless it has been.
     incomplete: SortedMap<(TopicPartition, BrokerId), KnownIssue>,
 }
 
@@ -35,8 +35,10 @@ impl EligibleReplicaCauses {
                 }
                 let was_elected =
                     |id| now.leader == id && (!was.isr.contains(&id) || was.isr == [id]);
+                let is_electable =
+                    |id: &BrokerId| now.elr.contains(id) || now.last_known_elr.contains(id);
                 self.incomplete
-                    .retain(|(of, id), _| of != name || now.elr.contains(id) || was_elected(*id));
+                    .retain(|(of, id), _| of != name || is_electable(id) || was_elected(*id));
                 if now.isr.len() < kafka.min_insync_replicas(&name.topic) {
                     for id in now.elr.iter().filter(|id| !now.replicas.contains(id)) {
                         self.incomplete.insert((name.clone(), *id), KnownIssue::EligibleWithoutLog);

@@ -70,8 +70,7 @@ pub struct KnownCauses {
     replicas: ReplicaCauses,
     transactions: TransactionCauses,
     zookeeper: ZooKeeperCauses,
-    /// The group and the transactional producer id of each client that has one.
-    groups: SortedMap<NodeId, Arc<str>>,
+    /// The transactional producer id of each client that has one.
     producer_ids: SortedMap<NodeId, i64>,
     /// The member that was last assigned each partition in a group, or `None` if that member has
     /// since exited.
@@ -144,7 +143,6 @@ impl KnownCauses {
                 partitions,
                 ..
             }) => {
-                self.groups.insert(node, group.clone());
                 self.awaiting_stable_offsets.remove(&node);
                 for name in partitions.iter() {
                     self.owners.insert((group.clone(), name.clone()), Some(node));
@@ -274,7 +272,7 @@ impl KnownCauses {
         if let Some(Anomaly::Unavailable(node)) = anomaly
             && kafka
                 .client_on(*node)
-                .is_some_and(|client| client.is_consumer() && !client.has_output)
+                .is_some_and(|client| client.is_consumer() && client.output_topic.is_none())
         {
             let waits = history.open_waits(*node, Service::Operations).into_iter();
             for wait in waits.filter(|wait| wait.is_overdue(history.now)) {
@@ -380,20 +378,22 @@ impl CauseSearch<'_> {
     /// transaction depends on an unavailable partition.
     fn stopped_client(&self, client: NodeId) -> Option<KnownIssue> {
         let Self { causes, history, world } = *self;
-        let offsets = || history.kafka.offsets_partition(causes.groups.get(&client)?);
+        let observed = history.kafka.client_on(client)?;
+        let blocking = history.kafka.partitions_blocking(observed);
         causes
             .connections
             .explain_wait(client, history, world)
-            .or_else(|| self.unavailable(&offsets()?.name))
+            .or_else(|| blocking.iter().find_map(|partition| self.unavailable(&partition.name)))
             .or_else(|| {
-                let id = history.kafka.client_on(client)?.transactional_id.as_ref()?;
-                self.blocked_transaction(causes.transactions.producer_of(id)?.id)
+                let producer =
+                    causes.transactions.producer_of(observed.transactional_id.as_ref()?)?;
+                causes.transactions.explain_refused_marker(producer.id, &history.kafka)
             })
             .or_else(|| self.unstable_offsets(causes.awaiting_stable_offsets.get(&client)?))
             .or_else(|| self.uninitialized_producer(client))
             .or_else(|| {
                 let kafka = &history.kafka;
-                let log = &kafka.transaction_partition(kafka.client_on(client)?)?.name;
+                let log = &kafka.transaction_partition(observed)?.name;
                 let coordinator = kafka.leader(&log.topic, log.partition)?;
                 causes.connections.explain_attempt_to(client, coordinator, history.now)
             })
@@ -417,9 +417,9 @@ impl CauseSearch<'_> {
     /// while an output batch is unacknowledged. Its producer may be waiting for metadata even
     /// though its consumer receives metadata.
     fn blocked_pipeline(&self, client: NodeId) -> Option<KnownIssue> {
-        self.causes.groups.get(&client)?;
         let kafka = &self.history.kafka;
-        let mut pending = kafka.client_on(client)?.pending_batches();
+        let pipeline = kafka.client_on(client).filter(|client| client.output_topic.is_some())?;
+        let mut pending = pipeline.pending_batches();
         pending.find_map(|batch| {
             self.wait(client, &kafka.partition(batch.partition).name).or_else(|| {
                 self.causes.connections.explain_metadata_attempt(client, self.history.now)
@@ -502,11 +502,10 @@ impl CauseSearch<'_> {
     /// Returns `true` if a static member may have received an assignment that predates an added
     /// partition.
     fn is_left_out(&self, client: NodeId, name: &TopicPartition) -> bool {
-        let group = self.causes.groups.get(&client);
-        let key = group.map(|group| (group.clone(), name.clone()));
+        let member = self.history.kafka.client_on(client).filter(|client| client.is_static());
+        let Some(group) = member.and_then(|member| member.group.clone()) else { return false };
         self.causes.added_partitions.contains(name)
-            && key.is_none_or(|key| !self.causes.owners.contains_key(&key))
-            && self.history.kafka.client_on(client).is_some_and(|client| client.is_static())
+            && !self.causes.owners.contains_key(&(group, name.clone()))
     }
 
     /// Explains why a client is waiting for a partition.
@@ -561,11 +560,12 @@ impl CauseSearch<'_> {
     }
 
     fn blocked_transaction(&self, producer: i64) -> Option<KnownIssue> {
-        let needed = self.causes.transactions.needed_partitions(producer, &self.history.kafka);
-        let unavailable = needed.iter().find_map(|name| self.unavailable(name));
-        unavailable.or_else(|| {
-            self.causes.transactions.explain_refused_marker(producer, &self.history.kafka)
-        })
+        let kafka = &self.history.kafka;
+        let transactions = &self.causes.transactions;
+        let needed = kafka.partitions_of_transaction(transactions.id_of(producer)?);
+        let unavailable =
+            needed.iter().find_map(|key| self.unavailable(&kafka.partition(*key).name));
+        unavailable.or_else(|| transactions.explain_refused_marker(producer, kafka))
     }
 
     /// Explains why a partition is unavailable to all clients.

@@ -341,7 +341,7 @@ impl ReplicaCauses {
         kafka.metadata_owner() == MetadataOwner::ZooKeeper
             && kafka.leader_epoch(&name.topic, name.partition) == Some(epoch)
             && proposed < incarnation(*node, kafka)
-            && find(at, kafka).is_some_and(|replica| replica.lost_range.is_some())
+            && find(at, kafka).is_none_or(|replica| replica.lost_range.is_some())
     }
 
     /// Returns `true` if some replica keeps a batch from an earlier epoch at an offset where

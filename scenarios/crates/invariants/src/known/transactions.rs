@@ -1,11 +1,10 @@
 //! Known transaction issues: transactions that hang because a marker or the coordinator's record
-//! was lost, and transactions that are ended by a delayed request. Also determines which partitions
-//! an open transaction needs in order to complete.
+//! was lost, and transactions that are ended by a delayed request.
 
 use std::sync::Arc;
 
 use broker::event::{BrokerEvent, TransactionState};
-use broker::topic_names::{TRANSACTION_STATE, partition_for};
+use broker::topic_names::TRANSACTION_STATE;
 use history::KafkaState;
 use history::kafka::{PartitionKey, StateChange};
 use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
@@ -200,17 +199,17 @@ impl TransactionCauses {
         if self.ended_by_duplicate.contains(&transaction) {
             return Some(KnownIssue::LateEndOfTransaction);
         }
-        if self.ended_by_stale_marker.contains(&transaction) {
-            return Some(KnownIssue::UnregisteredBrokerLeads);
-        }
+
         let split = &kafka.transactions.transactions[transaction];
         let mut batches = split.committed.into_iter().chain(split.aborted);
-        batches.find_map(|(partition, ..)| {
+        let missing_marker = batches.find_map(|(partition, ..)| {
             if self.left_open.contains(&(producer, partition)) {
                 return Some(KnownIssue::HangingTransaction);
             }
             self.explain_missing_marker((producer, partition))
-        })
+        });
+        let has_stale_marker = self.ended_by_stale_marker.contains(&transaction);
+        missing_marker.or(has_stale_marker.then_some(KnownIssue::UnregisteredBrokerLeads))
     }
 
     /// Returns the known issue if the coordinator has lost the epoch with which it fenced a
@@ -218,8 +217,7 @@ impl TransactionCauses {
     /// (`TransactionMarkerRequestCompletionHandler`).
     pub fn explain_refused_marker(&self, producer: i64, kafka: &KafkaState) -> Option<KnownIssue> {
         let stored = self.producer_of(self.ids.get(&producer)?)?;
-        let state_log = self.state_partition(producer, kafka)?;
-        let state_log = kafka.find_partition(&state_log.topic, state_log.partition)?;
+        let state_log = kafka.partition(kafka.transaction_state_partition(self.id_of(producer)?)?);
         let state = kafka.transactions.ids.get(self.ids.get(&producer)?).map(|known| known.state);
         let is_ending = matches!(state, Some(TransactionState::Prepare(_)));
         let previous = ProducerIdAndEpoch { epoch: stored.epoch - 1, ..stored };
@@ -237,19 +235,8 @@ impl TransactionCauses {
         is_cause.then_some(KnownIssue::HangingTransaction)
     }
 
-    /// Returns the partitions that must be available for a producer's transaction to complete.
-    pub fn needed_partitions(&self, producer: i64, kafka: &KafkaState) -> Vec<TopicPartition> {
-        let own = self.unfinished.iter().filter(|(id, _)| *id == producer);
-        let mut needed: Vec<_> = own.map(|(_, key)| kafka.partition(*key).name.clone()).collect();
-        needed.extend(self.state_partition(producer, kafka));
-        needed
-    }
-
-    fn state_partition(&self, producer: i64, kafka: &KafkaState) -> Option<TopicPartition> {
-        let id = self.ids.get(&producer)?;
-        let count = kafka.topics.get(TRANSACTION_STATE)?.assignment.len();
-        let count = i32::try_from(count).ok().filter(|count| *count > 0)?;
-        Some(TopicPartition::new(TRANSACTION_STATE, partition_for(id, count)))
+    pub fn id_of(&self, producer: i64) -> Option<&Arc<str>> {
+        self.ids.get(&producer)
     }
 }
 

@@ -726,7 +726,24 @@ impl Deployment {
 
     /// Adds the client that reads everything back at the end of the run.
     pub(crate) fn add_final_read_back(&mut self) -> NodeId {
-        self.add_own_admin("final read-back".to_owned(), AdminToolCommand::ReadBack)
+        // The client is new, so it can reach an isolated broker, whose list of brokers is outdated.
+        let kafka = &self.history.kafka;
+        let mut bootstrap = self.broker_addresses.clone();
+        for &broker in self.brokers.iter().filter(|broker| !kafka.is_registered(**broker)) {
+            bootstrap.retain(|address| {
+                self.world.listener_at(broker, address).is_none_or(|(to, _)| to != broker)
+            });
+        }
+        if self
+            .brokers
+            .iter()
+            .all(|broker| !kafka.is_registered(*broker) || !self.world.is_healthy(*broker))
+            || bootstrap.is_empty()
+        {
+            bootstrap.clone_from(&self.broker_addresses);
+        }
+        let admin = AdminAction { bootstrap, ..self.own_admin(AdminToolCommand::ReadBack) };
+        self.add_admin("final read-back".to_owned(), &admin)
     }
 
     /// Whether a client can reach a broker at the broker's advertised address.
@@ -739,14 +756,17 @@ impl Deployment {
 
     /// Adds an admin tool for the runner's own use.
     fn add_own_admin(&mut self, name: String, command: AdminToolCommand) -> NodeId {
-        let admin = AdminAction {
+        self.add_admin(name, &self.own_admin(command))
+    }
+
+    fn own_admin(&self, command: AdminToolCommand) -> AdminAction {
+        AdminAction {
             command,
             bootstrap: self.broker_addresses.clone(),
             timeout: None,
             expect_exit: None,
             expected_output: Vec::new(),
-        };
-        self.add_admin(name, &admin)
+        }
     }
 
     /// Adds a step's admin tool, if it uses one.

@@ -132,8 +132,11 @@ impl ControllerObserver {
                     let is_contradicted = (keeps_removing && !was.removing_replicas.is_empty())
                         || (keeps_adding
                             && was.adding_replicas.iter().any(|id| !target.contains(id)));
-                    let event =
-                        ControllerEvent::ReassignmentAccepted { partition, is_contradicted };
+                    let event = ControllerEvent::ReassignmentAccepted {
+                        partition,
+                        target: target[..].into(),
+                        is_contradicted,
+                    };
                     observed.emit(BrokerEvent::Controller(event));
                 }
             }
