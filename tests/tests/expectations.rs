@@ -220,3 +220,28 @@ fn a_replaced_leader_that_returns_does_not_end_an_outage() {
     let claim = eventually("offline-partitions = 0", "30s after down");
     assert_verdicts(HEALTHY, "", steps, &[(&claim, Fail)]);
 }
+
+#[test]
+fn an_outage_claim_needs_a_client_during_the_fault() {
+    let claims = [("outage = []", Inconclusive), ("max-outage = '12s'", Inconclusive)];
+    assert_verdicts(HEALTHY, PRODUCER, &BOUNCE.replace("kafka-1", "p"), &claims);
+    let late = PRODUCER.replace("'p',", "'p', start = '60s',");
+    assert_verdicts(HEALTHY, &late, &BOUNCE.replace("kafka-1", "kafka-2"), &claims);
+    assert_verdicts(HEALTHY, &late, KILL, &[("outage = []", Pass)]);
+}
+
+#[test]
+fn every_requested_repetition_must_fit_the_run() {
+    for (times, verdict) in [(2, Pass), (3, Inconclusive)] {
+        let step = BOUNCE.replace("at = '10s'", &format!("every = '30s', times = {times}"));
+        assert_verdicts(HEALTHY, PRODUCER, &step, &[("no-data-loss = true", verdict)]);
+    }
+}
+
+#[test]
+fn random_faults_in_a_rust_test_need_an_applicable_expectation() {
+    let text = source(HEALTHY, PRODUCER, KILL, "finally = ['victims(down) is down']");
+    let scenario = Scenario::parse(&text).expect("the scenario is valid");
+    let error = scenario.chaos().holds().expect_err("nothing can be tested");
+    assert!(error.to_string().contains("no expectation applies"), "{error}");
+}

@@ -62,6 +62,9 @@ enum Role {
     Exited,
 }
 
+/// How often a server that has left its role checks whether its log has been written.
+const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NextRole {
     /// Start a new election.
@@ -406,6 +409,10 @@ impl RunningPeer {
 
     fn begin(&mut self, next: NextRole, cx: &mut Cx) {
         match next {
+            // `SyncRequestProcessor.shutdown` waits until its queue has been written.
+            NextRole::Looking if self.server.db.storage.has_queued_operations() => {
+                self.next_role = Some((cx.now() + SHUTDOWN_POLL_INTERVAL, next));
+            }
             NextRole::Looking => self.look_for_leader(cx),
             NextRole::Elected(leader) => self.start_role(leader, cx),
         }

@@ -46,8 +46,8 @@ pub fn process_alter_partition(
             match checked {
                 Err(code) => result.error_code = code,
                 Ok((LeaderIsrAndVersion { state, version }, name)) => {
-                    result.leader_id = state.leader;
-                    result.leader_epoch = state.leader_epoch.0;
+                    result.leader_id = request.broker_id;
+                    result.leader_epoch = proposed.leader_epoch;
                     result.isr = isr.clone();
                     result.partition_epoch = *version;
                     if isr != state.isr || proposed.leader_epoch != state.leader_epoch.0 {

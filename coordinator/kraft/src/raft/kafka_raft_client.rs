@@ -417,7 +417,9 @@ impl KafkaRaftClient {
 
     fn poll_leader(&mut self, cx: &mut RaftContext<'_>) {
         let now = cx.now();
-        if self.log.voters().is_only_voter(self.quorum.local()) {
+        // This applies even if the only voter is another node, because the leader is removing itself
+        // (`LeaderState.timeUntilCheckQuorumExpires`).
+        if self.log.voters().nodes().len() == 1 {
             self.quorum.start_timer(self.config.quorum.check_quorum_timeout(), cx);
         }
         defect!(self.config.mechanisms, SkipsCheckQuorum => {

@@ -290,6 +290,11 @@ impl Storage {
         self.txn_log.last_synced_zxid()
     }
 
+    /// Whether any operation, such as an append, is still waiting for the disk.
+    pub fn has_queued_operations(&self) -> bool {
+        !self.pending_ops.is_empty()
+    }
+
     fn process_pending_ops(&mut self, cx: &mut Cx) {
         self.now = cx.now();
         while self.log_rewrite.is_none() {

@@ -122,17 +122,24 @@ pub struct ClientActivity {
     pub absences: Vec<(String, Period)>,
     /// When a client last used the cluster. `None` if none ever did.
     pub last_used_at: Option<Instant>,
-    pub first_fault_at: Option<Instant>,
+    /// The faults that ended before a topic's first client started, each with that client.
+    pub missed_faults: Vec<(String, Period)>,
     pub last_fault_at: Option<Instant>,
 }
 
 impl ClientActivity {
-    /// The reason why the effect of a fault went unobserved, if there is one.
-    fn why_untested(&self, plan: &Plan, end: Instant) -> Option<String> {
-        let first_fault_at = self.first_fault_at?;
-        let first_start = plan.clients.iter().map(|client| client.start.unwrap_or_default()).min();
-        if first_start > Some(first_fault_at) {
-            return Some(format!("no client had started before the step at {first_fault_at}"));
+    /// The reason why an outage of more than `limit` could have gone unobserved, if there is one.
+    fn why_untested(&self, limit: Duration, end: Instant) -> Option<String> {
+        let is_too_long = |(_, period): &&(String, Period)| length(*period, end) > limit;
+        if let Some((client, period)) = self.absences.iter().find(is_too_long) {
+            let from = instant(period.from);
+            return Some(format!(
+                "{client} was down or paused from {from}, and no client took over"
+            ));
+        }
+        if let Some((client, period)) = self.missed_faults.iter().find(is_too_long) {
+            let from = instant(period.from);
+            return Some(format!("{client} did not start until the fault at {from} had ended"));
         }
         let fault_at = self.last_fault_at?;
         if end < fault_at + STABLE_TIME {
@@ -153,12 +160,11 @@ pub fn evaluate_limit(
     results: &mut ExpectationResults,
 ) {
     let expect = &plan.expectations;
-    let absences = &activity.absences;
+
     if expect.lists_outages
         && expect.outages.is_empty()
         && impact.outages.is_empty()
-        && let Some(why) =
-            absences.first().map(describe_absence).or_else(|| activity.why_untested(plan, end))
+        && let Some(why) = activity.why_untested(Duration::ZERO, end)
     {
         results.add(ExpectationKind::Outage, "outage = []".to_owned(), NotEvaluated, &why);
     }
@@ -185,19 +191,13 @@ pub fn evaluate_limit(
     } else if let Some((name, _)) = outages.iter().find(|(_, period)| period.to.is_none()) {
         let why = format!("{name} was still unavailable when the run ended; increase `duration`");
         results.add(kind, text, NotEvaluated, &why);
-    } else if let Some(absence) = absences.iter().find(|one| length(one.1, end) > limit) {
-        results.add(kind, text, NotEvaluated, &describe_absence(absence));
-    } else if let Some(why) = activity.why_untested(plan, end) {
+    } else if let Some(why) = activity.why_untested(limit, end) {
         results.add(kind, text, NotEvaluated, &why);
     } else if plan.clients.is_empty() {
         results.add(kind, text, NotEvaluated, "the scenario has no client that could notice one");
     } else {
         results.add(kind, text, Held, &format!("the longest outage lasted {time}"));
     }
-}
-
-fn describe_absence((client, period): &(String, Period)) -> String {
-    format!("{client} was down or paused from {}, and no client took over", instant(period.from))
 }
 
 /// The entries of `outage`, and the outages that do not match them.

@@ -49,10 +49,6 @@ impl RecoveryLog {
         }
     }
 
-    pub fn first_fault_at(&self) -> Option<Instant> {
-        self.faults.first().copied()
-    }
-
     pub fn last_fault_at(&self) -> Option<Instant> {
         self.faults.last().copied()
     }

@@ -123,18 +123,16 @@ impl Subject {
         }))
     }
 
-    /// The partitions that an anomaly affects: the partition it names, or those that its client
-    /// needs.
+    /// The partitions that an anomaly affects: the partition it names, or those that its client has
+    /// used.
     pub fn of_anomaly(anomaly: &Anomaly, kafka: &KafkaState) -> Vec<Self> {
         let (Anomaly::Unavailable(node) | Anomaly::ProducerFailed(node)) = anomaly else {
             return Vec::from_iter(anomaly.partition().and_then(|name| Self::named(name, kafka)));
         };
-        let needed = kafka.client_on(*node).map(|client| kafka.partitions_needed_by(client));
-        needed
-            .iter()
-            .flatten()
-            .filter_map(|partition| Self::named(&partition.name, kafka))
-            .collect()
+        let is_used = |key: &PartitionKey| {
+            kafka.partition(*key).clients.iter().any(|client| kafka.client(*client).node == *node)
+        };
+        kafka.partition_keys().filter(is_used).map(Self::whole_log).collect()
     }
 
     pub fn partition(&self) -> Option<PartitionKey> {

@@ -354,14 +354,7 @@ impl Evaluator {
         let Deployment { history, world, .. } = deployment;
         let failures = self.invariants.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false, deployment, log);
-        let metadata_issue = self.known.consequence_of(None, &[], &deployment.history);
-        verdict::evaluate_losses(
-            plan,
-            deployment.site.as_deref(),
-            &mut self.invariants,
-            metadata_issue,
-            log,
-        )
+        verdict::evaluate_losses(plan, deployment.site.as_deref(), &mut self.invariants, log)
     }
 
     fn finish_expectations(
@@ -480,7 +473,7 @@ fn unfinished_steps(
             && !step.is_best_effort
         {
             let message = format!(
-                "step `{}` was executed only {} of {times} times; increase `duration`",
+                "step `{}` was executed only {} of {times}  times before the run ended",
                 step.id,
                 firings.len()
             );

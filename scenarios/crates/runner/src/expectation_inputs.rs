@@ -153,8 +153,8 @@ impl ExpectationTracker {
         );
         let activity = ClientActivity {
             absences: outages::absences(plan, deployment),
+            missed_faults: outages::missed_faults(plan, deployment),
             last_used_at: outages::last_used_at(plan, deployment),
-            first_fault_at: self.recovery.first_fault_at(),
             last_fault_at: self.recovery.last_fault_at(),
         };
         expectations::outages::evaluate_limit(plan, impact, &activity, end, &mut results);

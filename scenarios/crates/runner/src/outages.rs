@@ -136,6 +136,25 @@ pub(crate) fn absences(plan: &Plan, deployment: &Deployment) -> Vec<(String, Per
     absences
 }
 
+/// The faults that had ended when the first client of a topic, or of ZooKeeper, started.
+pub(crate) fn missed_faults(plan: &Plan, deployment: &Deployment) -> Vec<(String, Period)> {
+    let mut missed = Vec::new();
+    for client in &plan.clients {
+        let Some(start) = client.start else { continue };
+        let mut peers = plan.clients.iter().filter(|peer| peer.work.topic() == client.work.topic());
+        if peers.any(|peer| peer.start < client.start) {
+            continue;
+        }
+        for fault in deployment.history.faults.between(Instant::ZERO, start) {
+            if fault.to <= start {
+                let [from, to] = [fault.from, fault.to].map(|at| duration(at.as_micros()));
+                missed.push((client.id.clone(), Period { from, to: Some(to) }));
+            }
+        }
+    }
+    missed
+}
+
 /// The time of the last success of the scenario's own clients. A ZooKeeper client uses its session
 /// all the time.
 pub(crate) fn last_used_at(plan: &Plan, deployment: &Deployment) -> Option<Instant> {

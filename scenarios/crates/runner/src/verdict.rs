@@ -6,22 +6,19 @@ use locales::message;
 use report::failure_id::FailureReason;
 use report::run::{AllowedLoss, Expectation, ExpectationKind, ExpectationStatus};
 use scenario::action::ActionKind;
-use scenario::expect::LossCause;
 use scenario::plan::Plan;
 
 use crate::cluster_view::ClusterView;
-use crate::invariant_list::{EXPECT, KnownIssue};
-use crate::run_log::{Attribution, RunLog};
+use crate::invariant_list::EXPECT;
+use crate::run_log::RunLog;
 
 /// Returns the allowed losses, each with the number of records that were actually lost, and logs
 /// the losses that the scenario does not allow. Lost application output is left to the
-/// application's verdict, which knows whether the application produced it again. `metadata_issue`
-/// is the known issue that has corrupted the metadata, if any.
+/// application's verdict, which knows whether the application produced it again.
 pub(crate) fn evaluate_losses(
     plan: &Plan,
     application: Option<&application::RunSetup>,
     invariants: &mut InvariantSet,
-    metadata_issue: Option<KnownIssue>,
     log: &mut RunLog,
 ) -> Vec<AllowedLoss> {
     let allowed = &plan.expectations.allowed_losses;
@@ -36,11 +33,6 @@ pub(crate) fn evaluate_losses(
         };
         if let Some(index) = allowed.iter().position(is_allowed) {
             losses[index].records = losses[index].records.max(loss.records);
-        } else if let Some(issue) = metadata_issue
-            && loss.cause == LossCause::ExternalDamage
-        {
-            let attribution = Some(Attribution::Consequence(issue));
-            log.add_broken_invariant(failure, attribution, loss.first_detected_at, false);
         } else if application.is_none_or(|application| !application.is_result_topic(&loss.topic)) {
             let allowance = format!(
                 "{{ records = \"acked({})\", rule = \"{}\" }}",

@@ -69,6 +69,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,
     /// The `times` of each step with `every`. [`Self::steps`] has only the repetitions that can fit.
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub repetitions: SortedMap<String, u64>,
     pub expectations: Expectations,
     pub not_simulated: Vec<NotSimulated>,

@@ -119,3 +119,11 @@ fn faults_cannot_be_limited_to_a_role() {
     assert_eq!(swept.code, Some(3));
     assert_has(&swept.err, &["depends on the run"]);
 }
+
+#[test]
+fn a_sweep_that_tests_none_of_the_expectations_is_inconclusive() {
+    let text = TEXTBOOK.replace("no-data-loss = true\nmax-outage = '60s'", "");
+    let (_, swept) = sweep(&text, &["--seed", "1"]);
+    assert_eq!(swept.code, Some(2), "{}", swept.out);
+    assert_has(&swept.out, &["no expectation applies"]);
+}

@@ -546,7 +546,13 @@ impl<'a> FaultGenerator<'a> {
         vec![match kind {
             ChaosFault::Kill => lasting(kill(target())),
             ChaosFault::Stop => lasting(stop(target())),
-            ChaosFault::PowerLoss if rng.random_ratio(1, 2) => {
+            // ZooKeeper may not start after a torn write, which could leave no majority.
+            ChaosFault::PowerLoss
+                if rng.random_ratio(1, 2)
+                    && (is_broker
+                        || self.cluster.is_kraft()
+                        || remaining(servers).count() == servers.len()) =>
+            {
                 return vec![timed(torn_tail(target())), lasting(power_loss(target()))];
             }
             ChaosFault::PowerLoss => lasting(power_loss(target())),

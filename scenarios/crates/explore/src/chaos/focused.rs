@@ -6,6 +6,7 @@
 
 use scenario::build::{Builder, client, cluster, consume, millis, produce, secs, topic, write};
 use scenario::chaos::{ChaosFault, ChaosSection};
+use scenario::client::Acks;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::{Scenario, ScenarioError};
 
@@ -32,16 +33,18 @@ enum Subsystem {
     Quorum,
     Groups,
     Transactions,
+    Pipeline,
     Compaction,
 }
 
 /// Each subsystem with each of the operations and faults that concern it in particular.
-const OPERATIONS: [(Subsystem, ChaosFault); 13] = [
+const OPERATIONS: [(Subsystem, ChaosFault); 17] = [
     (Subsystem::Replication, ChaosFault::ReassignPartitions),
     (Subsystem::Replication, ChaosFault::AlterConfig),
     (Subsystem::Replication, ChaosFault::ReplaceDisk),
     (Subsystem::Replication, ChaosFault::ElectLeaders),
     (Subsystem::Replication, ChaosFault::FailRequests),
+    (Subsystem::Replication, ChaosFault::ExpireSession),
     (Subsystem::Quorum, ChaosFault::ChangeVoters),
     (Subsystem::Quorum, ChaosFault::SlowFsync),
     (Subsystem::Quorum, ChaosFault::Latency),
@@ -49,7 +52,10 @@ const OPERATIONS: [(Subsystem, ChaosFault); 13] = [
     (Subsystem::Groups, ChaosFault::FailRequests),
     (Subsystem::Transactions, ChaosFault::DelayRequests),
     (Subsystem::Transactions, ChaosFault::FailRequests),
+    (Subsystem::Pipeline, ChaosFault::ChangeMembers),
+    (Subsystem::Pipeline, ChaosFault::ElectLeaders),
     (Subsystem::Compaction, ChaosFault::ReplaceDisk),
+    (Subsystem::Compaction, ChaosFault::ElectLeaders),
 ];
 
 /// The number of a focused seed among all of them; `None` for a seed of the general mix.
@@ -78,6 +84,7 @@ pub(super) fn scenario(
         Subsystem::Transactions => {
             one_partition(Some(workload::transactional_clients), kafka_variant, seed)
         }
+        Subsystem::Pipeline => one_partition(Some(workload::pipeline), kafka_variant, seed),
         Subsystem::Compaction => {
             one_partition(Some(workload::compacted_topic), kafka_variant, seed)
         }
@@ -108,6 +115,10 @@ fn one_partition(workload: Option<AddWorkload>, kafka_variant: KafkaVariant, see
         clients.extend(more);
     } else if rng.random_ratio(1, 2) {
         clients.push(client("consumer").does(consume("orders")));
+    }
+    // With acks=1, a leader that loses its followers keeps appending records that they lack.
+    if rng.random_ratio(1, 3) {
+        clients.push(client("loose-producer").does(produce("orders").rate(2).acks(Acks::Leader)));
     }
     clients.into_iter().fold(Builder::new("chaos").cluster(section), Builder::client)
 }

@@ -586,12 +586,10 @@ impl Swarm {
         if has(ChaosFault::UncleanElection) {
             rules.push(LossCause::UncleanElection);
         }
-        // Kafka does not fsync records before it acknowledges them.
+        // Kafka does not fsync records before it acknowledges them. If a known issue loses metadata
+        // in the same way, that counts as external damage.
         if is_damaged || has(ChaosFault::PowerLoss) {
-            rules.push(LossCause::LostDiskData);
-        }
-        if is_damaged {
-            rules.push(LossCause::ExternalDamage);
+            rules.extend([LossCause::LostDiskData, LossCause::ExternalDamage]);
         }
         rules
     }

@@ -494,7 +494,7 @@ pub(super) fn transactional_clients(
 }
 
 /// A consume-transform-produce group, which usually uses transactions.
-fn pipeline(
+pub(super) fn pipeline(
     mut section: build::Cluster,
     topic: &str,
     protocols: &Protocols,

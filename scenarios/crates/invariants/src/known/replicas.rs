@@ -341,7 +341,7 @@ impl ReplicaCauses {
         kafka.metadata_owner() == MetadataOwner::ZooKeeper
             && kafka.leader_epoch(&name.topic, name.partition) == Some(epoch)
             && proposed < incarnation(*node, kafka)
-            && find(at, kafka).is_none_or(|replica| replica.lost_range.is_some())
+            && has_lost_records(at, kafka) == Some(true)
     }
 
     /// Returns `true` if some replica keeps a batch from an earlier epoch at an offset where
@@ -394,6 +394,13 @@ impl ReplicaCauses {
 pub(super) fn find<'a>(replica: &Replica, kafka: &'a KafkaState) -> Option<&'a ObservedReplica> {
     let (name, node) = replica;
     kafka.replica_on(*node, &name.topic, name.partition)
+}
+
+/// Unlike [`find`], this also knows a replica whose log is gone.
+fn has_lost_records((name, node): &Replica, kafka: &KafkaState) -> Option<bool> {
+    let partition = kafka.find_partition(&name.topic, name.partition)?;
+    let broker = kafka.broker_by_id(kafka.broker_on(*node)?.id)?;
+    Some(partition.replicas.get(broker.index())?.lost_range.is_some())
 }
 
 fn incarnation(node: NodeId, kafka: &KafkaState) -> u64 {
