@@ -1,7 +1,10 @@
 //! Tests runs that must not pass even though no invariant is violated, and the messages that
 //! explain why.
 
+use history::{History, NodeEvent};
+use kafka_client::event::KafkaClientEvent;
 use report::run::{ExpectationStatus, InconclusiveKind, Run, Verdict};
+use runner::RunObserver;
 use tests::{problems, run_source};
 
 /// Runs a scenario with three brokers, a topic replicated on all three, and a producer.
@@ -97,6 +100,9 @@ fn an_unfinished_reassignment_prevents_recovery() {
                  { id = 'y', at = '15s', do = 'reassign-partitions', topic = 't', \
                  replicas = [[1, 3]] }";
     let run = recovery(30, KRAFT, steps, "within = '10s after y'");
+    assert_verdict(&run, Verdict::Fail, "kafka-3 is not in sync for t-0");
+    let without_target = "within = '10s after y', nodes = 'controllers, kafka-1, kafka-2'";
+    let run = self::run(30, KRAFT, steps, &format!("recovers = {{ {without_target} }}"));
     assert_verdict(&run, Verdict::Fail, "t-0 is still being reassigned");
 }
 
@@ -185,4 +191,22 @@ fn an_outage_that_lasts_too_long_is_one_failure_even_if_its_request_preceded_the
     let run = run(30, KRAFT, steps, &format!("outage = [{outage}]"));
     assert_verdict(&run, Verdict::Fail, "starts 0s to 1s after step `x`");
     assert_eq!(run.violations.len(), 1, "{}", problems(&run));
+}
+
+/// Missing group offsets are a violation only if the list of groups is complete.
+#[test]
+fn the_read_back_of_a_healthy_cluster_has_all_groups() {
+    let source = "name = 'groups'\nduration = '15s'\n\
+        cluster = { controllers = 1, brokers = 3, topics = [{ name = 't' }] }\n\
+        clients = [{ id = 'c', consume = { topic = 't', group-id = 'g' } }]\n\
+        timeline.steps = [{ at = '12s', do = 'read-back' }]";
+    let mut has_all_groups = false;
+    let mut on_event = |_: &str, event: &NodeEvent, _: &History| {
+        if let NodeEvent::KafkaClient(KafkaClientEvent::ReadBack(contents)) = event {
+            has_all_groups = contents.has_all_groups;
+        }
+    };
+    let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
+    tests::run_observed(source, "groups", 1, &mut observer);
+    assert!(has_all_groups);
 }

@@ -417,8 +417,8 @@ impl KafkaRaftClient {
 
     fn poll_leader(&mut self, cx: &mut RaftContext<'_>) {
         let now = cx.now();
-        // This applies even if the only voter is another node, because the leader is removing itself
-        // (`LeaderState.timeUntilCheckQuorumExpires`).
+        // This applies even if the only voter is another node, because the leader is removing
+        // itself (`LeaderState.timeUntilCheckQuorumExpires`).
         if self.log.voters().nodes().len() == 1 {
             self.quorum.start_timer(self.config.quorum.check_quorum_timeout(), cx);
         }
@@ -1336,11 +1336,13 @@ impl KafkaRaftClient {
     }
 
     /// A leader that has removed itself from the voter set remains the leader until that change is
-    /// committed.
+    /// committed. If the request has timed out by then, it never resigns
+    /// (`RemoveVoterHandler.highWatermarkUpdated`).
     fn handle_committed_voters(&mut self) {
-        if self.voter_change.as_ref().is_some_and(|change| change.unconfirmed_voter.is_none()) {
-            self.complete_voter_change(error::NONE, None);
+        if self.voter_change.as_ref().is_none_or(|change| change.unconfirmed_voter.is_some()) {
+            return;
         }
+        self.complete_voter_change(error::NONE, None);
         if !self.quorum.is_voter(&self.log)
             && let EpochState::Leader(leader) = &mut self.quorum.state
         {

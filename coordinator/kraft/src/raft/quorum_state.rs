@@ -313,6 +313,8 @@ impl QuorumState {
                 self.start_timer(backoff.min(self.config.quorum.election_backoff_max), cx);
                 self.due_transition(log, is_shutting_down, cx)
             }
+            // Even the only voter follows a leader that is removing itself.
+            EpochState::Follower { .. } if !has_expired => None,
             _ if is_voter && voters.is_only_voter(self.local) && !is_shutting_down => {
                 Some(RaftTransition::Candidate)
             }

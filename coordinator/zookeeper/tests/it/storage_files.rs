@@ -73,7 +73,9 @@ fn a_truncated_snapshot_is_ignored_and_a_corrupt_one_is_rejected() {
     for at in 0..whole.len() - 5 {
         let mut damaged = whole.clone();
         damaged[at] ^= 1;
-        assert_eq!(start(&[(LOG, &log), (SNAPSHOT, &damaged)]), None, "byte {at}");
+        assert_eq!(start(&[(SNAPSHOT, &damaged)]), None, "byte {at}");
+        // The very first log can be replayed over an empty tree instead.
+        assert_eq!(start(&[(LOG, &log), (SNAPSHOT, &damaged)]), Some(2), "byte {at}");
     }
 }
 

@@ -68,7 +68,8 @@ pub struct Plan {
     /// with and without a step. Other steps can still refer to their times and nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,
-    /// The `times` of each step with `every`. [`Self::steps`] has only the repetitions that can fit.
+    /// The `times` of each step with `every`. [`Self::steps`] has only the repetitions that can
+    /// fit.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub repetitions: SortedMap<String, u64>,
     pub expectations: Expectations,

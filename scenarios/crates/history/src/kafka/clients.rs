@@ -692,6 +692,12 @@ impl ObservedKafkaClient {
         for key in partitions {
             self.consuming_mut(*key, now.at);
         }
+        // A pipeline member without input writes nothing that could end its failures.
+        if partitions.is_empty() {
+            for key in Vec::from_iter(self.failing_partitions()) {
+                self.stop_failing(key, now);
+            }
+        }
         self.generation = generation;
         self.assigned_partitions = partitions.len() as u64;
         self.has_started(now);
