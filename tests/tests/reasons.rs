@@ -382,16 +382,9 @@ fn apply(change: &Value, plan: &mut Plan, cluster: &mut Cluster) {
                 consumer.output.iter_mut().for_each(|output| set_producer(output, name, value));
             }
             ("consumer", ClientWorkload::Consume(consumer)) => match name {
-                "request.timeout.ms" => consumer.request_timeout = millis,
-                "metadata.max.age.ms" => consumer.metadata_age_max = millis,
-                "session.timeout.ms" => consumer.session_timeout = millis,
-                "heartbeat.interval.ms" => consumer.heartbeat_interval = millis,
-                "max.poll.interval.ms" => consumer.poll_interval_max = millis,
-                "max.poll.records" => consumer.poll_records_max = value.parse().ok(),
-                "auto.commit.interval.ms" => consumer.commit_interval = millis,
                 "client.rack" => consumer.rack = None,
                 "auto.offset.reset" => consumer.from_beginning = value == "earliest",
-                other => panic!("unknown consumer setting {other}"),
+                _ => consumer.properties.set(name, value),
             },
             _ => {}
         }
@@ -421,11 +414,14 @@ fn set_producer(producer: &mut ProducerWorkload, name: &str, value: &str) {
         ("enable.idempotence", "true") => {
             producer.idempotent = Some(true);
             producer.acks = Acks::All;
-            producer.retries.take_if(|retries| *retries == 0);
-            producer.in_flight.take_if(|requests| *requests > 5);
+            if producer.properties.number(&scenario::client::RETRIES) == Some(0) {
+                producer.properties.remove(scenario::client::RETRIES.name);
+            }
+            if producer.properties.number(&scenario::client::IN_FLIGHT) > Some(5) {
+                producer.properties.remove(scenario::client::IN_FLIGHT.name);
+            }
         }
-        ("request.timeout.ms", _) => producer.request_timeout = millis,
-        ("metadata.max.age.ms", _) => producer.metadata_age_max = millis,
+        ("request.timeout.ms" | "metadata.max.age.ms", _) => producer.properties.set(name, value),
         ("transaction.timeout.ms", _) => {
             if let Some(transactions) = &mut producer.transactions {
                 transactions.timeout = millis.expect("it is a number");

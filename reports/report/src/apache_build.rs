@@ -32,6 +32,7 @@ impl ApacheBuild {
             ReplicationThrottles { .. }
             | ClientQuotas { .. }
             | TimestampLimits { .. }
+            | JavaClientProperties { .. }
             | OtherFeatures => true,
             _ => false,
         }

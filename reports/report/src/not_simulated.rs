@@ -61,6 +61,11 @@ pub enum NotSimulated {
         /// The names of the properties.
         properties: Vec<String>,
     },
+    /// Only the real Java clients use these producer or consumer properties.
+    JavaClientProperties {
+        /// The names of the properties.
+        properties: Vec<String>,
+    },
     /// The scenario names a version that has no model of its own.
     Version {
         /// `Kafka` or `ZooKeeper`.
@@ -130,6 +135,11 @@ impl fmt::Display for NotSimulated {
             Self::IgnoredSettings { settings } => {
                 write!(f, "{} (ignored by the simulated brokers)", first_names(settings, 5))
             }
+            Self::JavaClientProperties { properties } => write!(
+                f,
+                "client properties that need `--engine apache`: {}",
+                properties.join(", ")
+            ),
             Self::IgnoredClientProperties { properties } => write!(
                 f,
                 "client properties that have no effect in the simulation: {}",

@@ -214,6 +214,7 @@ pub fn producer() -> ProducerConfig {
         keys: None,
         tombstone_every: None,
         samples: None,
+        written_properties: Default::default(),
         transactions: None,
         retries: u32::MAX,
         retry_backoff: Duration::from_millis(100),
@@ -243,6 +244,7 @@ pub fn consumer() -> ConsumerConfig {
         rack: None,
         processing_time: Duration::ZERO,
         poll_records_max: 500,
+        written_properties: Default::default(),
         group: None,
     }
 }

@@ -11,7 +11,7 @@ use kafka_wire::Api;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch, decompress_records};
-use machine::Duration;
+use machine::{Duration, SortedMap};
 
 /// The source code of the class `Clients`.
 pub const SOURCE: &str = include_str!("java/Clients.java");
@@ -68,6 +68,16 @@ impl Settings {
         }
     }
 
+    /// Adds the properties that the scenario sets. A later pair overrides an earlier one.
+    fn add_written(&mut self, client: &str, properties: &SortedMap<String, String>) {
+        for (name, value) in properties {
+            let pair = format!("{client}.{name}={value}");
+            if !self.0.contains(&pair) {
+                self.0.push(pair);
+            }
+        }
+    }
+
     fn add_producer(&mut self, config: &ProducerConfig, id: &str) {
         self.set("output", &config.topic);
         self.set_if_some("partition", config.partition);
@@ -89,6 +99,7 @@ impl Settings {
         self.set("producer.buffer.memory", config.buffer_bytes);
         self.set_if_some("producer.max.block.ms", config.block_max.map(|time| time.as_millis()));
         self.set("producer.metadata.max.age.ms", config.metadata_age_max.as_millis());
+        self.add_written("producer", &config.written_properties);
         if let Some(transactions) = &config.transactions {
             self.set("producer.transactional.id", transactions.id.as_deref().unwrap_or(id));
             self.set("producer.transaction.timeout.ms", transactions.timeout.as_millis());
@@ -135,6 +146,7 @@ impl Settings {
                 self.set("consumer.partition.assignment.strategy", class);
             }
         }
+        self.add_written("consumer", &config.written_properties);
         if let Some(output) = &config.output {
             self.add_producer(output, id);
         }

@@ -49,3 +49,21 @@ fn a_formatted_disk_survives_an_early_power_loss() -> Result<(), ScenarioError> 
     assert_eq!(runs[0].verdict, Verdict::Pass, "{:?}", runs[0].remarks);
     Ok(())
 }
+
+#[test]
+fn the_java_client_receives_a_property_that_the_model_lacks() -> Result<(), ScenarioError> {
+    let source = r#"
+name     = "small-requests"
+duration = "10s"
+cluster  = { controllers = 1, brokers = 1, topics = [{ name = "orders" }] }
+[[clients]]
+id      = "p1"
+produce = { topic = "orders", bytes = 1000, config = { "max.request.size" = 200 } }
+"#;
+    let modelled = Scenario::parse(source)?.run()?;
+    assert!(modelled[0].not_simulated[0].to_string().contains("max.request.size"));
+    let real = Scenario::parse(source)?.on_apache(ApacheOptions::default())?.run()?;
+    assert_eq!(real[0].verdict, Verdict::Fail);
+    assert_eq!(real[0].not_simulated, []);
+    Ok(())
+}

@@ -11,7 +11,9 @@ use machine::Duration;
 use serde::{Deserialize, Serialize};
 pub use zookeeper::workload::GivesUp;
 
+use crate::client_properties::{ClientProperties, Property, PropertyValues};
 use crate::file_context::Located;
+use crate::limits;
 use crate::selector::Selector;
 
 /// A client as declared in the scenario file.
@@ -124,24 +126,9 @@ pub struct ProducerWorkload {
     pub partition: Option<i32>,
     /// Stops after this number of batches.
     pub batches: Option<u64>,
-    pub retries: Option<u32>,
-    pub retry_backoff: Option<Duration>,
-    pub linger: Option<Duration>,
-    pub delivery_timeout: Option<Duration>,
-    pub request_timeout: Option<Duration>,
-    pub in_flight: Option<u32>,
-    /// `batch.size`
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub batch_bytes: Option<u32>,
-    /// `buffer.memory`
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub buffer_bytes: Option<u64>,
-    /// `max.block.ms`
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub block_max: Option<Duration>,
-    /// `metadata.max.age.ms`
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub metadata_age_max: Option<Duration>,
+    /// The Kafka properties that have no field of their own.
+    #[serde(default, skip_serializing_if = "ClientProperties::is_empty")]
+    pub properties: ClientProperties,
 }
 
 /// `acks`
@@ -178,46 +165,143 @@ pub struct ConsumerWorkload {
     /// Whether the consumer is a static member, with a `group.instance.id`.
     #[serde(default)]
     pub is_static: bool,
-    /// `auto.commit.interval.ms`
-    pub commit_interval: Option<Duration>,
-    pub session_timeout: Option<Duration>,
-    pub request_timeout: Option<Duration>,
     /// `group.instance.id`, if it differs from the client's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance_id: Option<String>,
     /// `None` for the classic protocol with eager rebalances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol: Option<GroupProtocol>,
-    /// `heartbeat.interval.ms`
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub heartbeat_interval: Option<Duration>,
     /// The time that the application takes to process one record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub processing_time: Option<Duration>,
-    /// `max.poll.records`
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub poll_records_max: Option<u32>,
-    /// `max.poll.interval.ms`
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub poll_interval_max: Option<Duration>,
     /// `client.rack`
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rack: Option<String>,
-    /// `metadata.max.age.ms`
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub metadata_age_max: Option<Duration>,
+    /// The Kafka properties that have no field of their own.
+    #[serde(default, skip_serializing_if = "ClientProperties::is_empty")]
+    pub properties: ClientProperties,
 }
 
-/// `request.timeout.ms` of producers and consumers.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// `delivery.timeout.ms`
-const DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
-/// `retry.backoff.ms`
-const RETRY_BACKOFF: Duration = Duration::from_millis(100);
-/// `heartbeat.interval.ms`
-pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
-/// `metadata.max.age.ms`
-const METADATA_AGE_MAX: Duration = Duration::from_secs(300);
+/// The producer properties that the model simulates, in the order in which they are saved.
+pub const PRODUCER_PROPERTIES: &[Property] = &[
+    RETRIES,
+    RETRY_BACKOFF,
+    LINGER,
+    DELIVERY_TIMEOUT,
+    REQUEST_TIMEOUT,
+    IN_FLIGHT,
+    BATCH_SIZE,
+    BUFFER_MEMORY,
+    MAX_BLOCK,
+    METADATA_MAX_AGE,
+];
+/// The consumer properties that the model simulates, in the order in which they are saved.
+pub const CONSUMER_PROPERTIES: &[Property] = &[
+    GROUP_SESSION_TIMEOUT,
+    HEARTBEAT_INTERVAL,
+    COMMIT_INTERVAL,
+    REQUEST_TIMEOUT,
+    MAX_POLL_RECORDS,
+    MAX_POLL_INTERVAL,
+    METADATA_MAX_AGE,
+];
+
+pub const RETRIES: Property = Property {
+    name: "retries",
+    key: "retries",
+    values: PropertyValues::Number(0..=i32::MAX as u64),
+    description: "how often a batch is retried (default: unlimited)",
+};
+pub const RETRY_BACKOFF: Property = Property {
+    name: "retry.backoff.ms",
+    key: "retry-backoff",
+    values: PropertyValues::Time,
+    description: "the wait before a retry (default: 100ms)",
+};
+pub const LINGER: Property = Property {
+    name: "linger.ms",
+    key: "linger",
+    values: PropertyValues::Time,
+    description: "the wait for more records (default: 5ms, or 0s before Kafka 4.0)",
+};
+pub const DELIVERY_TIMEOUT: Property = Property {
+    name: "delivery.timeout.ms",
+    key: "delivery-timeout",
+    values: PropertyValues::Time,
+    description: "a batch fails after this time (default: 2m)",
+};
+pub const REQUEST_TIMEOUT: Property = Property {
+    name: "request.timeout.ms",
+    key: "request-timeout",
+    values: PropertyValues::Time,
+    description: "the wait for a response (default: 30s)",
+};
+pub const IN_FLIGHT: Property = Property {
+    name: "max.in.flight.requests.per.connection",
+    key: "in-flight",
+    values: PropertyValues::Number(limits::IN_FLIGHT),
+    description: "the limit on requests without a response (default: 5)",
+};
+pub const BATCH_SIZE: Property = Property {
+    name: "batch.size",
+    key: "batch-size",
+    values: PropertyValues::Number(limits::BYTES),
+    description: "the size of a batch in bytes (default: 16384)",
+};
+pub const BUFFER_MEMORY: Property = Property {
+    name: "buffer.memory",
+    key: "buffer-memory",
+    values: PropertyValues::Number(limits::POSITIVE),
+    description: "`send` blocks while this many bytes are buffered (default: 32 MiB)",
+};
+pub const MAX_BLOCK: Property = Property {
+    name: "max.block.ms",
+    key: "max-block",
+    values: PropertyValues::Time,
+    description: "a record is dropped if `send` blocks for this long. Not for an `output`",
+};
+pub const METADATA_MAX_AGE: Property = Property {
+    name: "metadata.max.age.ms",
+    key: "metadata-max-age",
+    values: PropertyValues::PositiveTime,
+    description: "metadata is refreshed after this time (default: 5m)",
+};
+pub const GROUP_SESSION_TIMEOUT: Property = Property {
+    name: "session.timeout.ms",
+    key: "session-timeout",
+    values: PropertyValues::Time,
+    description: "when a silent member is removed (default: 45s, or 10s before Kafka 3.0)",
+};
+pub const HEARTBEAT_INTERVAL: Property = Property {
+    name: "heartbeat.interval.ms",
+    key: "heartbeat-interval",
+    values: PropertyValues::PositiveTime,
+    description: "the time between two heartbeats (default: 3s)",
+};
+pub const COMMIT_INTERVAL: Property = Property {
+    name: "auto.commit.interval.ms",
+    key: "commit-interval",
+    values: PropertyValues::PositiveTime,
+    description: "the time between two commits (default: 5s)",
+};
+pub const MAX_POLL_RECORDS: Property = Property {
+    name: "max.poll.records",
+    key: "max-poll-records",
+    values: PropertyValues::Number(1..=i32::MAX as u64),
+    description: "the most records that one poll returns (default: 500)",
+};
+pub const MAX_POLL_INTERVAL: Property = Property {
+    name: "max.poll.interval.ms",
+    key: "max-poll-interval",
+    values: PropertyValues::PositiveTime,
+    description: "a member that does not poll in time leaves its group (default: 5m)",
+};
+
+const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const DEFAULT_DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
+const DEFAULT_RETRY_BACKOFF: Duration = Duration::from_millis(100);
+pub(crate) const DEFAULT_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
+const DEFAULT_METADATA_AGE_MAX: Duration = Duration::from_secs(300);
 
 /// The session timeout that a ZooKeeper client requests by default.
 pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(6);
@@ -256,6 +340,7 @@ impl ProducerWorkload {
             keys: self.keys,
             tombstone_every: self.tombstone_every,
             samples: None,
+            written_properties: self.properties.for_java(PRODUCER_PROPERTIES),
             batches_max: self.batches,
             acks: match self.acks {
                 Acks::None => 0,
@@ -266,16 +351,25 @@ impl ProducerWorkload {
                 .idempotent
                 .unwrap_or(defaults.is_idempotent && idempotence_blocker(self).is_none()),
             transactions: self.transactions.clone(),
-            retries: self.retries.unwrap_or(2_147_483_647),
-            retry_backoff: self.retry_backoff.unwrap_or(RETRY_BACKOFF),
-            linger: self.linger.unwrap_or(defaults.linger),
-            batch_bytes: self.batch_bytes.unwrap_or(16_384),
-            in_flight_max: self.in_flight.unwrap_or(5),
-            request_timeout: self.request_timeout.unwrap_or(REQUEST_TIMEOUT),
-            delivery_timeout: self.delivery_timeout.unwrap_or(DELIVERY_TIMEOUT),
-            buffer_bytes: self.buffer_bytes.unwrap_or(32 * 1024 * 1024),
-            block_max: self.block_max,
-            metadata_age_max: self.metadata_age_max.unwrap_or(METADATA_AGE_MAX),
+            retries: self.properties.number(&RETRIES).unwrap_or(2_147_483_647),
+            retry_backoff: self.properties.time(&RETRY_BACKOFF).unwrap_or(DEFAULT_RETRY_BACKOFF),
+            linger: self.properties.time(&LINGER).unwrap_or(defaults.linger),
+            batch_bytes: self.properties.number(&BATCH_SIZE).unwrap_or(16_384),
+            in_flight_max: self.properties.number(&IN_FLIGHT).unwrap_or(5),
+            request_timeout: self
+                .properties
+                .time(&REQUEST_TIMEOUT)
+                .unwrap_or(DEFAULT_REQUEST_TIMEOUT),
+            delivery_timeout: self
+                .properties
+                .time(&DELIVERY_TIMEOUT)
+                .unwrap_or(DEFAULT_DELIVERY_TIMEOUT),
+            buffer_bytes: self.properties.number(&BUFFER_MEMORY).unwrap_or(32 * 1024 * 1024),
+            block_max: self.properties.time(&MAX_BLOCK),
+            metadata_age_max: self
+                .properties
+                .time(&METADATA_MAX_AGE)
+                .unwrap_or(DEFAULT_METADATA_AGE_MAX),
         }
     }
 }
@@ -296,23 +390,40 @@ impl ConsumerWorkload {
             read_committed: self.read_committed,
             output: self.output.as_ref().map(|output| Box::new(output.config(release))),
             fetch_wait_max: Duration::from_millis(500),
-            request_timeout: self.request_timeout.unwrap_or(REQUEST_TIMEOUT),
-            retry_backoff: RETRY_BACKOFF,
-            metadata_age_max: self.metadata_age_max.unwrap_or(METADATA_AGE_MAX),
+            request_timeout: self
+                .properties
+                .time(&REQUEST_TIMEOUT)
+                .unwrap_or(DEFAULT_REQUEST_TIMEOUT),
+            retry_backoff: DEFAULT_RETRY_BACKOFF,
+            metadata_age_max: self
+                .properties
+                .time(&METADATA_MAX_AGE)
+                .unwrap_or(DEFAULT_METADATA_AGE_MAX),
             rack: self.rack.clone(),
+            written_properties: self.properties.for_java(CONSUMER_PROPERTIES),
             processing_time: self.processing_time.unwrap_or_default(),
-            poll_records_max: self.poll_records_max.unwrap_or(500),
+            poll_records_max: self.properties.number(&MAX_POLL_RECORDS).unwrap_or(500),
             group: self.group.as_deref().map(|id| GroupMembershipConfig {
                 id: id.into(),
-                session_timeout: self.session_timeout.unwrap_or(session_timeout),
+                session_timeout: self
+                    .properties
+                    .time(&GROUP_SESSION_TIMEOUT)
+                    .unwrap_or(session_timeout),
                 protocol: self.protocol.clone().unwrap_or_default(),
                 instance_id: self
                     .is_static
                     .then(|| self.instance_id.as_deref().unwrap_or(name).into()),
-                heartbeat_interval: self.heartbeat_interval.unwrap_or(HEARTBEAT_INTERVAL),
-                poll_interval_max: self.poll_interval_max.unwrap_or(Duration::from_secs(300)),
-                auto_commit: commits
-                    .then_some(self.commit_interval.unwrap_or(Duration::from_secs(5))),
+                heartbeat_interval: self
+                    .properties
+                    .time(&HEARTBEAT_INTERVAL)
+                    .unwrap_or(DEFAULT_HEARTBEAT_INTERVAL),
+                poll_interval_max: self
+                    .properties
+                    .time(&MAX_POLL_INTERVAL)
+                    .unwrap_or(Duration::from_secs(300)),
+                auto_commit: commits.then_some(
+                    self.properties.time(&COMMIT_INTERVAL).unwrap_or(Duration::from_secs(5)),
+                ),
             }),
         }
     }
@@ -331,6 +442,27 @@ impl ClientWorkload {
             Self::Produce(_) => "produce",
             Self::Consume(_) => "consume",
         }
+    }
+
+    /// The properties of a producer or consumer, without those of its `output`.
+    pub fn properties_mut(&mut self) -> Option<&mut ClientProperties> {
+        match self {
+            Self::Produce(produce) => Some(&mut produce.properties),
+            Self::Consume(consume) => Some(&mut consume.properties),
+            _ => None,
+        }
+    }
+
+    /// The names of the properties that only the real Java client uses.
+    pub(crate) fn properties_not_simulated(&self) -> Vec<&str> {
+        let mut properties = Vec::new();
+        if let Some(produce) = self.producer() {
+            properties.extend(produce.properties.other_than(PRODUCER_PROPERTIES));
+        }
+        if let Self::Consume(consume) = self {
+            properties.extend(consume.properties.other_than(CONSUMER_PROPERTIES));
+        }
+        properties.into_iter().map(|(name, _)| name).collect()
     }
 
     /// The group of a consumer.
@@ -403,16 +535,15 @@ pub fn workload_names() -> impl Iterator<Item = &'static str> {
 pub(crate) fn idempotence_blocker(
     produce: &ProducerWorkload,
 ) -> Option<(&'static str, &'static str)> {
-    Some(match produce {
-        ProducerWorkload { acks: Acks::None | Acks::Leader, .. } => {
-            ("acks", "set `acks = \"all\"`")
-        }
-        ProducerWorkload { retries: Some(0), .. } => ("retries", "set `retries` to at least 1"),
-        ProducerWorkload { in_flight: Some(6..), .. } => {
-            ("in-flight", "set `in-flight` to at most 5")
-        }
-        _ => return None,
-    })
+    if produce.acks != Acks::All {
+        Some(("acks", "set `acks = \"all\"`"))
+    } else if produce.properties.number(&RETRIES) == Some(0) {
+        Some((RETRIES.key, "set `retries` to at least 1"))
+    } else if produce.properties.number(&IN_FLIGHT) > Some(5) {
+        Some((IN_FLIGHT.key, "set `in-flight` to at most 5"))
+    } else {
+        None
+    }
 }
 
 /// The values of a lock's `gives-up` key.

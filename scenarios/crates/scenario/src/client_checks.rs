@@ -6,9 +6,10 @@ use kafka_wire::release::KafkaRelease;
 use machine::Duration;
 
 use crate::client::{
-    ClientEntry, ClientWorkload, ConsumerWorkload, HEARTBEAT_INTERVAL, KnownServers,
+    self, ClientEntry, ClientWorkload, ConsumerWorkload, DEFAULT_HEARTBEAT_INTERVAL, KnownServers,
     ProducerWorkload, SESSION_TIMEOUT, idempotence_blocker,
 };
+use crate::client_config_reader::{CONSUMER, PRODUCER};
 use crate::file_context::{FileContext, Located};
 use crate::table_reader::TableReader;
 use crate::{limits, topic};
@@ -40,16 +41,6 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
         ClientWorkload::Consume(consume) => {
             check_consumer(consume, fields);
             if let Some(output) = &consume.output {
-                let has_load = output.every > Duration::ZERO
-                    || output.records != 1
-                    || output.batches.is_some()
-                    || output.block_max.is_some();
-                if has_load {
-                    let message = "an `output` cannot set its own load, because it writes one \
-                         record per record consumed";
-                    let report = fields.cx.error("E0101", &fields.span, message);
-                    report.help("remove `rate`, `every`, `records`, `batches` and `max-block`");
-                }
                 check_producer(output, fields);
             }
         }
@@ -82,7 +73,7 @@ pub fn check_load(produce: &ProducerWorkload, fields: &TableReader<'_>) {
         let message = "`every` must be greater than zero";
         fields.cx.error("E0105", &fields.text_span("every"), message);
     }
-    if produce.block_max.is_some() && produce.transactions.is_some() {
+    if produce.properties.has(&client::MAX_BLOCK) && produce.transactions.is_some() {
         let message = "max.block.ms is not simulated for transactions";
         let report = fields.cx.error("E0408", &fields.key_span("max-block"), message);
         report.help("remove `max-block`; the simulated application retries a call that times out");
@@ -91,15 +82,11 @@ pub fn check_load(produce: &ProducerWorkload, fields: &TableReader<'_>) {
 
 pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
     let cx = fields.cx;
+    PRODUCER.check(&produce.properties, fields);
     fields.check_range("bytes", Some(produce.bytes), limits::BYTES);
     fields.check_range("partition", produce.partition, limits::PARTITION_NUMBER);
-    fields.check_range("in-flight", produce.in_flight, limits::IN_FLIGHT);
     fields.check_range("keys", produce.keys, limits::KEYS);
     fields.check_range("tombstone-every", produce.tombstone_every, limits::KEYS);
-    fields.check_range("batch-size", produce.batch_bytes, limits::BYTES);
-    fields.check_range("buffer-memory", produce.buffer_bytes, limits::POSITIVE);
-    fields.check_range("retries", produce.retries, limits::RETRIES);
-    check_interval("metadata-max-age", produce.metadata_age_max, fields);
     if produce.tombstone_every.is_some() && produce.keys.is_none() && !fields.has("keys") {
         fields
             .report_missing("keys")
@@ -114,8 +101,8 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
             let span = fields.text_span("transactional-id");
             cx.error("E0305", &span, "a transactional id must be 1 to 255 bytes long");
         }
-        check_interval("transaction-timeout", Some(transactions.timeout), fields);
-        check_interval("commit-after", Some(transactions.duration), fields);
+        fields.check_interval("transaction-timeout", transactions.timeout);
+        fields.check_interval("commit-after", transactions.duration);
         fields.check_range("abort-every", transactions.abort_every, limits::POSITIVE);
         fields.check_range(
             "transaction-version",
@@ -135,8 +122,10 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
         let report = cx.error("E0114", &fields.key_span(key), message);
         report.label("the producer would not start").help(help);
     }
-    let batch = u64::from(produce.bytes.max(produce.batch_bytes.unwrap_or(16_384)));
-    if produce.buffer_bytes.is_some_and(|buffer| buffer < batch) {
+    let batch = u64::from(
+        produce.bytes.max(produce.properties.number(&client::BATCH_SIZE).unwrap_or(16_384)),
+    );
+    if produce.properties.number(&client::BUFFER_MEMORY).is_some_and(|buffer: u64| buffer < batch) {
         let span = fields.value_span("buffer-memory");
         cx.error("E0114", &span, "`buffer-memory` is too small for one batch")
             .label("every `send` would fail")
@@ -166,13 +155,22 @@ fn check_delivery(produce: &ProducerWorkload, fields: &TableReader<'_>) {
 pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
     let cx = fields.cx;
     fields.check_range("members", consume.members, limits::MEMBERS);
-    fields.check_range("max-poll-records", consume.poll_records_max, limits::POLL_RECORDS);
-    check_interval("heartbeat-interval", consume.heartbeat_interval, fields);
-    check_interval("max-poll-interval", consume.poll_interval_max, fields);
-    check_interval("metadata-max-age", consume.metadata_age_max, fields);
+    CONSUMER.check(&consume.properties, fields);
+    if let Some(output) = &consume.output {
+        let has_load = output.every > Duration::ZERO
+            || output.records != 1
+            || output.batches.is_some()
+            || output.properties.has(&client::MAX_BLOCK);
+        if has_load {
+            let message = "an `output` cannot set its own load, because it writes one \
+                         record per record consumed";
+            let report = fields.cx.error("E0101", &fields.span, message);
+            report.help("remove `rate`, `every`, `records`, `batches` and `max-block`");
+        }
+    }
     let has_transactions =
         consume.output.as_ref().is_some_and(|output| output.transactions.is_some());
-    let commit_interval = ("commit-interval", consume.commit_interval.is_some());
+    let commit_interval = ("commit-interval", consume.properties.has(&client::COMMIT_INTERVAL));
     fields.not_both_set(("output", has_transactions), commit_interval);
     let has_group = consume.group.is_some() || fields.has("group-id");
     fields.not_both_set(("group-id", has_group), ("partitions", consume.partitions.is_some()));
@@ -184,8 +182,8 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
         ("output", consume.output.is_some()),
         ("protocol", matches!(consume.protocol, Some(GroupProtocol::Consumer { .. }))),
         ("assignor", consume.protocol.is_some()),
-        ("heartbeat-interval", consume.heartbeat_interval.is_some()),
-        ("max-poll-interval", consume.poll_interval_max.is_some()),
+        ("heartbeat-interval", consume.properties.has(&client::HEARTBEAT_INTERVAL)),
+        ("max-poll-interval", consume.properties.has(&client::MAX_POLL_INTERVAL)),
     ];
     if !has_group
         && let Some((key, _)) = of_groups.iter().find(|(key, is_set)| *is_set || fields.has(key))
@@ -197,15 +195,16 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
     if consume.group.as_ref().is_some_and(|group| !(1..=255).contains(&group.len())) {
         cx.error("E0305", &fields.text_span("group-id"), "a group id must be 1 to 255 bytes long");
     }
-    let between = consume.heartbeat_interval.unwrap_or(HEARTBEAT_INTERVAL);
-    if consume.session_timeout.is_some_and(|timeout| timeout <= between) {
+    let between =
+        consume.properties.time(&client::HEARTBEAT_INTERVAL).unwrap_or(DEFAULT_HEARTBEAT_INTERVAL);
+    if consume
+        .properties
+        .time(&client::GROUP_SESSION_TIMEOUT)
+        .is_some_and(|timeout| timeout <= between)
+    {
         let message =
             format!("`session-timeout` must be greater than the heartbeat interval ({between})");
         cx.error("E0105", &fields.text_span("session-timeout"), message);
-    }
-    if consume.commit_interval == Some(Duration::ZERO) {
-        let span = fields.text_span("commit-interval");
-        cx.error("E0105", &span, "`commit-interval` must be greater than zero");
     }
     if let Some(partitions) = &consume.partitions {
         fields.check_range("partitions", partitions.iter().min().copied(), 0..=u64::MAX);
@@ -231,8 +230,16 @@ fn check_consumer_protocol(
         report_assignor("consumer", foreign, fields);
     }
     for (key, setting, value) in [
-        ("session-timeout", "session.timeout.ms", consume.session_timeout),
-        ("heartbeat-interval", "heartbeat.interval.ms", consume.heartbeat_interval),
+        (
+            "session-timeout",
+            "session.timeout.ms",
+            consume.properties.time(&client::GROUP_SESSION_TIMEOUT),
+        ),
+        (
+            "heartbeat-interval",
+            "heartbeat.interval.ms",
+            consume.properties.time(&client::HEARTBEAT_INTERVAL),
+        ),
     ] {
         if value.is_some() {
             let message =
@@ -255,13 +262,6 @@ pub fn report_assignor(protocol: &str, assignor: &str, fields: &TableReader<'_>)
         "use `range` or `cooperative-sticky` with the classic protocol, and `uniform` or `range` \
          with the consumer protocol",
     );
-}
-
-/// Reports a duration of less than a millisecond.
-fn check_interval(key: &str, interval: Option<Duration>, fields: &TableReader<'_>) {
-    if interval.is_some_and(|interval| interval.as_millis() == 0) {
-        fields.cx.error("E0105", &fields.text_span(key), format!("`{key}` must be at least 1ms"));
-    }
 }
 
 /// Checks a znode path. Returns `None` if an error was reported.

@@ -1,290 +1,149 @@
-//! The `config` table of a producer or consumer, which takes Kafka's own property names. Each
-//! simulated property is translated to the equivalent key of the scenario language before the
-//! client is parsed.
+//! The Kafka properties of a producer or consumer, under the Java client's names.
+//!
+//! A [`Property`] declares one that the model simulates. Its key in the scenario language, its
+//! validation, its schema, its reference entry and its shrinking all follow from that declaration.
+//! Any other property is kept as written, for the real Java client.
 
-use machine::SortedMap;
-use report::not_simulated::NotSimulated;
-use serde_json::json;
-use toml::Spanned;
-use toml::de::{DeTable, DeValue};
+use std::ops::RangeInclusive;
 
-use crate::file_context::{FileContext, Located, Span};
-use crate::limits;
-use crate::table_reader::{TableReader, settings};
+use machine::{Duration, SortedMap};
+use serde::{Deserialize, Serialize};
 
-/// A Kafka client property, and the equivalent key of the scenario language.
-pub(crate) type Property = (&'static str, &'static str);
+use crate::table_reader::TableReader;
+use crate::table_writer::{Table, Value};
 
-pub(crate) const PRODUCER: &[Property] = &[
-    ("acks", "acks"),
-    ("batch.size", "batch-size"),
-    ("buffer.memory", "buffer-memory"),
-    ("delivery.timeout.ms", "delivery-timeout"),
-    ("enable.idempotence", "idempotent"),
-    ("linger.ms", "linger"),
-    ("max.block.ms", "max-block"),
-    ("max.in.flight.requests.per.connection", "in-flight"),
-    ("metadata.max.age.ms", "metadata-max-age"),
-    ("request.timeout.ms", "request-timeout"),
-    ("retries", "retries"),
-    ("retry.backoff.ms", "retry-backoff"),
-    ("transaction.timeout.ms", "transaction-timeout"),
-    ("transactional.id", "transactional-id"),
-];
-
-pub(crate) const CONSUMER: &[Property] = &[
-    ("auto.commit.interval.ms", "commit-interval"),
-    ("auto.offset.reset", "from"),
-    ("client.rack", "rack"),
-    ("group.id", "group-id"),
-    ("group.instance.id", "instance-id"),
-    ("group.protocol", "protocol"),
-    ("group.remote.assignor", "assignor"),
-    ("heartbeat.interval.ms", "heartbeat-interval"),
-    ("isolation.level", "isolation-level"),
-    ("max.poll.interval.ms", "max-poll-interval"),
-    ("max.poll.records", "max-poll-records"),
-    ("metadata.max.age.ms", "metadata-max-age"),
-    ("partition.assignment.strategy", "assignor"),
-    ("request.timeout.ms", "request-timeout"),
-    ("session.timeout.ms", "session-timeout"),
-];
-
-/// librdkafka's names for producer properties, each with the name that the Java client uses.
-const PRODUCER_ALIASES: [(&str, &str); 5] = [
-    ("max.in.flight", "max.in.flight.requests.per.connection"),
-    ("message.send.max.retries", "retries"),
-    ("message.timeout.ms", "delivery.timeout.ms"),
-    ("queue.buffering.max.ms", "linger.ms"),
-    ("request.required.acks", "acks"),
-];
-
-/// Returns the scenario key for a property in `properties` or for one of its aliases.
-fn key_of(name: &str, properties: &[Property]) -> Option<&'static str> {
-    let alias = PRODUCER_ALIASES.iter().find(|(alias, _)| *alias == name);
-    let name = alias.map_or(name, |(_, java_name)| java_name);
-    properties.iter().find(|(known, _)| *known == name).map(|(_, key)| *key)
+/// A client property that the model simulates. The declarations are in [`crate::client`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Property {
+    /// The Java client's name, such as `linger.ms`.
+    pub name: &'static str,
+    /// The shorthand in a `produce` or `consume` table, such as `linger`.
+    pub key: &'static str,
+    pub values: PropertyValues,
+    pub description: &'static str,
 }
 
-/// Producer and consumer properties that the simulated clients accept and ignore: those of the
-/// Java clients (`ProducerConfig`, `ConsumerConfig`), then those that only librdkafka has.
-const IGNORED: &str = "
-    allow.auto.create.topics bootstrap.servers check.crcs client.dns.lookup client.id
-    compression.gzip.level compression.lz4.level compression.type compression.zstd.level
-    config.providers connections.max.idle.ms default.api.timeout.ms enable.auto.commit
-    enable.metrics.push exclude.internal.topics fetch.max.bytes fetch.max.wait.ms fetch.min.bytes
-    interceptor.classes key.deserializer key.serializer max.partition.fetch.bytes max.request.size
-    metadata.max.idle.ms metadata.recovery.rebootstrap.trigger.ms metadata.recovery.strategy
-    metric.reporters metrics.num.samples metrics.recording.level metrics.sample.window.ms
-    partitioner.adaptive.partitioning.enable partitioner.availability.timeout.ms partitioner.class
-    partitioner.ignore.keys receive.buffer.bytes reconnect.backoff.max.ms reconnect.backoff.ms
-    retry.backoff.max.ms retry.backoff.ms security.protocol security.providers send.buffer.bytes
-    socket.connection.setup.timeout.max.ms socket.connection.setup.timeout.ms
-    transaction.two.phase.commit.enable value.deserializer value.serializer
-    auto.include.jmx.reporter
-
-    api.version.request batch.num.messages broker.address.family broker.address.ttl client.rack
-    compression.codec compression.level coordinator.query.interval.ms debug enable.auto.offset.store
-    enable.gapless.guarantee enable.partition.eof enable.ssl.certificate.verification
-    fetch.error.backoff.ms fetch.message.max.bytes fetch.queue.backoff.ms fetch.wait.max.ms
-    log.connection.close log_level max.in.flight message.max.bytes message.send.max.retries
-    message.timeout.ms metadata.broker.list partitioner queue.buffering.max.kbytes
-    queue.buffering.max.messages queue.buffering.max.ms queued.max.messages.kbytes
-    queued.min.messages receive.message.max.bytes request.required.acks socket.keepalive.enable
-    socket.max.fails socket.nagle.disable socket.receive.buffer.bytes socket.send.buffer.bytes
-    socket.timeout.ms statistics.interval.ms sticky.partitioning.linger.ms
-    topic.metadata.propagation.max.ms topic.metadata.refresh.fast.interval.ms
-    topic.metadata.refresh.interval.ms topic.metadata.refresh.sparse delivery.report.only.error
-    produce.offset.report queuing.strategy";
-
-/// Prefixes of further ignored properties: security, and the Schema Registry and Spring
-/// serializers.
-const IGNORED_PREFIXES: [&str; 10] = [
-    "ssl.",
-    "sasl.",
-    "schema.registry.",
-    "basic.auth.",
-    "specific.",
-    "auto.register.",
-    "use.latest.",
-    "key.subject.",
-    "value.subject.",
-    "spring.",
-];
-
-/// Whether this is a real client property that the simulated clients ignore.
-fn is_ignored(name: &str) -> bool {
-    // A real producer only warns about a consumer property, and vice versa.
-    PRODUCER.iter().chain(CONSUMER).any(|(known, _)| *known == name)
-        || IGNORED.split_whitespace().any(|ignored| ignored == name)
-        || IGNORED_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+/// The values that a [`Property`] can have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PropertyValues {
+    /// Any duration. Kafka takes it in milliseconds.
+    Time,
+    /// A duration of at least 1 ms.
+    PositiveTime,
+    Number(RangeInclusive<u64>),
 }
 
-/// The cap on timeouts: ten years. `Long.MAX_VALUE` is a common way to disable a timeout.
-const FOREVER_MS: i64 = 10 * 365 * 86_400_000;
+/// The properties that a scenario sets for one client, as in a `.properties` file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientProperties(SortedMap<String, String>);
 
-/// Kafka client properties by name, as in a `.properties` file.
-pub type ClientProperties = SortedMap<String, String>;
+impl ClientProperties {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
 
-/// Calls `read` on a table after translating its `config` entry, which may set any of the Kafka
-/// properties in `properties`.
-pub(crate) fn read_with<T>(
-    properties: &[Property],
-    fields: &mut TableReader<'_>,
-    read: impl FnOnce(&mut TableReader<'_>) -> Option<T>,
-) -> Option<T> {
-    let schema = || {
-        let value = json!({ "type": ["string", "number", "boolean", "object"] });
-        json!({ "type": "object", "additionalProperties": value })
-    };
-    let description = "Kafka client properties, such as `\"request.timeout.ms\" = 10000`";
-    let Some(config) = fields.value("config", description, schema) else { return read(fields) };
-    let cx = fields.cx;
-    let mut translated: Vec<(Located<&str>, Translated)> = Vec::new();
-    let mut names = Vec::new();
-    let mut ignored = Vec::new();
-    for (name, value) in settings(config, "`config`", cx, ["false", "true"], &|_, _| {}) {
-        let Some(key) = key_of(&name, properties) else {
-            if is_ignored(&name) {
-                ignored.push(Located { value: name, span: value.span });
-            } else {
-                report_unknown(&name, &value.span, properties, cx);
-            }
-            continue;
-        };
-        let translation = translate(&name, key, &value.value);
-        if let Some(closest) = closest_simulated_value(key, &translation) {
-            let message = format!("{name}={} is not simulated", value.value);
-            cx.error("E0107", &value.span, message).help(format!("use {closest}"));
-            continue;
+    pub fn has(&self, property: &Property) -> bool {
+        self.0.contains_key(property.name)
+    }
+
+    /// The names and values, in alphabetical order.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    /// The names and values of the properties that are not in `simulated`.
+    pub fn other_than(&self, simulated: &[Property]) -> impl Iterator<Item = (&str, &str)> {
+        self.iter().filter(|(name, _)| simulated.iter().all(|property| property.name != *name))
+    }
+
+    pub fn set(&mut self, name: &str, value: impl ToString) {
+        self.0.insert(name.to_owned(), value.to_string());
+    }
+
+    pub fn remove(&mut self, name: &str) {
+        self.0.remove(name);
+    }
+
+    pub fn set_time(&mut self, property: &Property, time: Duration) {
+        match time.as_micros() % 1_000 {
+            0 => self.set(property.name, time.as_millis()),
+            micros => self.set(property.name, format!("{}.{micros:03}", time.as_millis())),
         }
-        let written = fields.entries().get(key).and_then(|written| written.get_ref().as_str());
-        if written == Some(&value.value) {
-            continue;
+    }
+
+    /// Returns `None` if the property is not set, or has a value that validation rejects.
+    pub fn number<T: std::str::FromStr>(&self, property: &Property) -> Option<T> {
+        self.0.get(property.name)?.parse().ok()
+    }
+
+    /// Returns `None` if the property is not set, or has a value that validation rejects.
+    pub fn time(&self, property: &Property) -> Option<Duration> {
+        let text = self.0.get(property.name)?;
+        let (millis, fraction) = text.split_once('.').unwrap_or((text, ""));
+        if millis.is_empty() || fraction.len() > 3 {
+            return None;
         }
-        if fields.has(key) || translated.iter().any(|(other, _)| other.value == key) {
-            let report = cx.error(
-                "E0403",
-                &value.span,
-                format!("`{name}` sets `{key}`, which is already set"),
-            );
-            report.help("remove one of the two settings");
-            continue;
+        format!("{millis}{fraction:0<3}").parse().ok().map(Duration::from_micros)
+    }
+
+    /// The names and values for the Java client, which takes only whole milliseconds.
+    pub(crate) fn for_java(&self, simulated: &[Property]) -> SortedMap<String, String> {
+        let mut rounded = self.clone();
+        for property in simulated {
+            if let Some(time) = self.time(property) {
+                rounded.set(property.name, time.as_millis());
+            }
         }
-        names.push((name.to_string(), value.span.clone()));
-        translated.push((Located { value: key, span: value.span }, translation));
+        rounded.0
     }
-    // Unlike the Java producer, librdkafka is not idempotent by default.
-    let librdkafka_name =
-        names.iter().find(|(name, _)| PRODUCER_ALIASES.iter().any(|(alias, _)| alias == name));
-    let is_set = |key| fields.has(key) || translated.iter().any(|(other, _)| other.value == key);
-    if let Some((_, span)) = librdkafka_name
-        && !["idempotent", "transactional", "transactional-id"].into_iter().any(is_set)
-    {
-        let key = Located { value: "idempotent", span: span.clone() };
-        translated.push((key, Translated::Flag(false)));
-    }
-    if let Some(first) = ignored.first() {
-        let properties = ignored.iter().map(|name| name.value.clone()).collect();
-        cx.approximate(NotSimulated::IgnoredClientProperties { properties }, &first.span);
-    }
-    let mut table: DeTable<'_> = fields.entries().clone();
-    table.remove("config");
-    for (key, value) in &translated {
-        let value = match value {
-            Translated::Text(text) => DeValue::String(text.into()),
-            Translated::Flag(flag) => DeValue::Boolean(*flag),
-            // The TOML crate has no other constructor for integers.
-            Translated::Digits(digits) => {
-                DeValue::parse(digits).expect("the digits were formatted from an i64").into_inner()
+
+    /// Adds the properties that a table sets with their keys.
+    pub(crate) fn read(&mut self, simulated: &[Property], fields: &mut TableReader<'_>) {
+        for property in simulated {
+            let description = format!("{}: {}", property.name, property.description);
+            if let PropertyValues::Number(range) = &property.values {
+                if let Some(number) =
+                    fields.number::<u64>(property.key, &description, range.clone())
+                {
+                    self.set(property.name, number);
+                }
+            } else if let Some(time) = fields.duration(property.key, &description) {
+                self.set_time(property, time.value);
             }
-        };
-        table.insert(
-            Spanned::new(key.span.clone(), key.value.into()),
-            Spanned::new(key.span.clone(), value),
-        );
+        }
     }
-    let protocol =
-        table.get("protocol").and_then(|value| value.get_ref().as_str()).unwrap_or("classic");
-    let foreign = if protocol == "consumer" {
-        "partition.assignment.strategy"
-    } else {
-        "group.remote.assignor"
-    };
-    if let Some((_, span)) = names.iter().find(|(name, _)| name == foreign) {
-        let message = format!("{foreign} cannot be set with group.protocol={protocol}");
-        cx.error("E0114", span, message)
-            .label("the consumer would not start")
-            .help("remove this property, or change `group.protocol`");
-    }
-    fields.ignore_others();
-    TableReader::new(cx, &table, fields.span.clone(), &fields.name).read_all(read)
-}
 
-fn report_unknown(name: &str, span: &Span, properties: &[Property], cx: &FileContext) {
-    let simulated = properties.iter().map(|(known, _)| *known);
-    cx.error("E0101", span, format!("`{name}` is not a Kafka client property"))
-        .label("unknown property")
-        .suggest(name, simulated.chain(IGNORED.split_whitespace()));
-}
-
-/// A value of the scenario language.
-enum Translated {
-    Text(String),
-    Flag(bool),
-    Digits(String),
-}
-
-/// Translates the value of the property `name` to a value for the scenario key `key`.
-fn translate(name: &str, key: &str, text: &str) -> Translated {
-    let word = text.trim().to_lowercase();
-    let number = word.parse::<i64>().ok();
-    Translated::Text(match (key, word.as_str()) {
-        ("group-id" | "instance-id" | "rack" | "transactional-id", _) => text.to_owned(),
-        ("assignor", _) => assignor(&word).to_owned(),
-        ("from", "smallest" | "beginning") => "earliest".to_owned(),
-        ("from", "largest" | "end") => "latest".to_owned(),
-        // In librdkafka, 0 disables the timeout.
-        (_, "0") if name == "message.timeout.ms" => format!("{FOREVER_MS}ms"),
-        (_, "true" | "false") => return Translated::Flag(word == "true"),
-        _ => match number {
-            Some(number) if name.ends_with(".ms") => format!("{}ms", number.min(FOREVER_MS)),
-            // librdkafka's default of a million means "unlimited".
-            Some(number) if key == "in-flight" => {
-                return Translated::Digits(number.min(*limits::IN_FLIGHT.end() as i64).to_string());
+    pub(crate) fn write(&self, simulated: &[Property], table: &mut Table) {
+        for property in simulated {
+            match property.values {
+                PropertyValues::Number(_) => {
+                    table.optional(property.key, self.number::<u64>(property))
+                }
+                PropertyValues::Time | PropertyValues::PositiveTime => {
+                    table.optional(property.key, self.time(property))
+                }
             }
-            Some(number) => return Translated::Digits(number.to_string()),
-            None if name.ends_with(".ms") && word.parse::<f64>().is_ok() => format!("{word}ms"),
-            None => word.replace('-', "_"),
-        },
-    })
-}
-
-/// For a value that real clients accept but the simulated ones lack, returns what to use instead.
-fn closest_simulated_value(key: &str, value: &Translated) -> Option<&'static str> {
-    let Translated::Text(text) = value else { return None };
-    match (key, text.trim_end_matches("assignor")) {
-        ("from", "none" | "error") => Some("`earliest` or `latest`"),
-        ("assignor", "roundrobin" | "sticky") => Some("`range`, which also rebalances eagerly"),
-        _ => None,
+        }
+        let others =
+            self.other_than(simulated).map(|(name, value)| (name, Value::setting(value, true)));
+        table.unless_empty("config", Table::from_iter(others));
     }
-}
 
-/// Translates a list of assignors, given by Java class name or librdkafka name. The first assignor
-/// in the list is used. If a later name is unknown, returns that name instead so that it is
-/// rejected.
-fn assignor(list: &str) -> &str {
-    let known = ["range", "roundrobin", "sticky", "cooperativesticky", "cooperative-sticky"];
-    let mut names = list
-        .split(',')
-        .map(|name| name.trim().trim_start_matches("org.apache.kafka.clients.consumer."));
-    let first = names.next().unwrap_or_default();
-    let unknown = names.find(|name| !known.contains(&name.trim_end_matches("assignor")));
-    match unknown.unwrap_or(first) {
-        "rangeassignor" => "range",
-        // One eager assignor in the list makes the whole group eager.
-        "cooperativestickyassignor" | "cooperative-sticky" if list.contains(',') => "range",
-        "cooperativestickyassignor" => "cooperative-sticky",
-        other => other,
+    /// Reports the simulated properties that have an invalid value.
+    pub(crate) fn check(&self, simulated: &[Property], fields: &TableReader<'_>) {
+        for property in simulated.iter().filter(|property| self.has(property)) {
+            let Property { name, key, values, .. } = property;
+            match (values, self.number::<u64>(property), self.time(property)) {
+                (PropertyValues::Number(range), Some(number), _) => {
+                    fields.check_range(key, Some(number), range.clone())
+                }
+                (PropertyValues::PositiveTime, _, Some(time)) => fields.check_interval(key, time),
+                (PropertyValues::Time, _, Some(_)) => {}
+                _ => {
+                    let message = format!("`{name}` must be a non-negative integer");
+                    fields.cx.error("E0103", &fields.value_span(key), message);
+                }
+            }
+        }
     }
 }

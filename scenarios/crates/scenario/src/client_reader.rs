@@ -7,16 +7,17 @@ use serde_json::{Value as Json, json};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::client_properties::{CONSUMER, ClientProperties, PRODUCER, Property, read_with};
+use crate::client_config_reader::{CONSUMER, PRODUCER, PropertyNames, read_with};
+use crate::client_properties::ClientProperties;
 use crate::file_context::{FileContext, NOWHERE, Span};
 use crate::selector::{self};
 use crate::table_reader::{TableReader, describe, int32};
 use crate::{client_checks, limits, topic};
 
 use crate::client::{
-    Acks, ClientEntry, ClientWorkload, ConsumerWorkload, GIVES_UP, INTERVAL, KnownServers,
-    ProducerWorkload, RECORD_BYTES, SESSION_TIMEOUT, TRANSACTIONS, WORKLOADS, ZNODE_BYTES,
-    ZNODE_INTERVAL_MIN, workload_names,
+    Acks, CONSUMER_PROPERTIES, ClientEntry, ClientWorkload, ConsumerWorkload, GIVES_UP, INTERVAL,
+    KnownServers, PRODUCER_PROPERTIES, ProducerWorkload, RECORD_BYTES, SESSION_TIMEOUT,
+    TRANSACTIONS, WORKLOADS, ZNODE_BYTES, ZNODE_INTERVAL_MIN, workload_names,
 };
 use crate::client_checks::{check_addresses, check_path};
 
@@ -161,8 +162,11 @@ fn mention_partition(
     }
 }
 
-fn read_produce(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
-    let producer = read_producer(fields);
+fn read_produce(
+    fields: &mut TableReader<'_>,
+    properties: ClientProperties,
+) -> Option<ProducerWorkload> {
+    let producer = read_producer(fields, properties);
     let every = read_rate(fields, "every");
     let records = fields.number(
         "records",
@@ -171,21 +175,17 @@ fn read_produce(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     );
     let batches =
         fields.number("batches", "Stop after sending this many batches", limits::POSITIVE);
-    let description = "max.block.ms: a record is dropped if `send` blocks for this long";
-    let block_max = fields.duration("max-block", description).map(|span| span.value);
-    let produce = ProducerWorkload {
-        every: every?,
-        records: records.unwrap_or(1),
-        batches,
-        block_max,
-        ..producer?
-    };
+    let produce =
+        ProducerWorkload { every: every?, records: records.unwrap_or(1), batches, ..producer? };
     client_checks::check_load(&produce, fields);
     Some(produce)
 }
 
 /// Reads a producer's settings, except those that define its load.
-fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
+fn read_producer(
+    fields: &mut TableReader<'_>,
+    mut properties: ClientProperties,
+) -> Option<ProducerWorkload> {
     let topic = read_topic(fields);
 
     let bytes =
@@ -200,14 +200,8 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     if let Some(partition) = partition {
         mention_partition(topic.as_ref(), partition, &fields.key_span("partition"), fields);
     }
-    let mut span = |key, setting| fields.duration(key, setting).map(|span| span.value);
-    let retry_backoff = span("retry-backoff", "retry.backoff.ms");
-    let linger = span("linger", "linger.ms");
-    let delivery_timeout = span("delivery-timeout", "delivery.timeout.ms");
-    let request_timeout = span("request-timeout", "request.timeout.ms");
-    let description = "max.in.flight.requests.per.connection";
+    properties.read(PRODUCER_PROPERTIES, fields);
     let produce = ProducerWorkload {
-        in_flight: fields.number("in-flight", description, limits::IN_FLIGHT),
         keys: fields.number("keys", "The number of distinct record keys", limits::KEYS),
         tombstone_every: fields.number(
             "tombstone-every",
@@ -215,15 +209,6 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
             limits::KEYS,
         ),
         batches: None,
-        batch_bytes: fields.number("batch-size", "batch.size in bytes", limits::BYTES),
-        buffer_bytes: fields.number(
-            "buffer-memory",
-            "buffer.memory in bytes: `send` blocks while the buffer is full",
-            limits::POSITIVE,
-        ),
-        block_max: None,
-        metadata_age_max: read_duration(fields, "metadata-max-age", "metadata.max.age.ms"),
-        retries: fields.number("retries", "retries", limits::RETRIES),
         topic: topic?,
         every: Duration::ZERO,
         records: 1,
@@ -232,10 +217,7 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
         idempotent: written_idempotent.or(transactions.is_some().then_some(true)),
         transactions,
         partition,
-        retry_backoff,
-        linger,
-        delivery_timeout,
-        request_timeout,
+        properties,
     };
     client_checks::check_producer(&produce, fields);
     Some(produce)
@@ -339,10 +321,15 @@ fn read_acks(fields: &mut TableReader<'_>) -> Option<Acks> {
     }
 }
 
-fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
+fn read_consume(
+    fields: &mut TableReader<'_>,
+    mut properties: ClientProperties,
+) -> Option<ConsumerWorkload> {
     let topic = read_topic(fields);
     let words = [("earliest", true), ("latest", false)];
-    let from_beginning = fields.word("from", "auto.offset.reset: where to start without a valid committed offset (default: `earliest`)", &words).unwrap_or(true);
+    let description =
+        "auto.offset.reset: where to start without a valid committed offset (default: `earliest`)";
+    let from_beginning = fields.word("from", description, &words).unwrap_or(true);
     let levels = [("read_uncommitted", false), ("read_committed", true)];
     let read_committed = fields.word("isolation-level", "isolation.level", &levels);
     let output = fields.table(
@@ -358,8 +345,7 @@ fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
     });
     let group = fields.text("group-id", "group.id: the consumer group to join");
 
-    let session_timeout = fields
-        .duration("session-timeout", "session.timeout.ms (default: 45s, or 10s before Kafka 3.0)");
+    properties.read(CONSUMER_PROPERTIES, fields);
     let members = fields.number(
         "members",
         "The number of identical group members: ID-1, ID-2, …",
@@ -369,27 +355,16 @@ fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
         "static",
         "Use static membership (group.instance.id), so that a restart causes no rebalance",
     );
-    let commit_interval =
-        fields.duration("commit-interval", "auto.commit.interval.ms (default: 5s)");
     let instance_id =
         fields.text("instance-id", "group.instance.id, if it is not the client's name");
     fields.not_both("instance-id", "static");
     let protocol = read_protocol(fields);
-    let heartbeat_interval =
-        read_duration(fields, "heartbeat-interval", "heartbeat.interval.ms (default: 3s)");
-    let description =
-        "max.poll.interval.ms: a member that does not poll in time leaves its group (default: 5m)";
-    let poll_interval_max = read_duration(fields, "max-poll-interval", description);
-    let request_timeout = fields.duration("request-timeout", "request.timeout.ms");
     let processing_time = fields.duration(
         "processing-time",
         "The time that the application takes to process one record (default: 0s)",
     );
-    let poll_records_max =
-        fields.number("max-poll-records", "max.poll.records (default: 500)", limits::POLL_RECORDS);
     let rack = fields
         .text("rack", "client.rack: fetch from a follower in this rack, if the brokers select one");
-    let metadata_age_max = read_duration(fields, "metadata-max-age", "metadata.max.age.ms");
     let partitions: Vec<_> = partitions.into_iter().collect::<Option<_>>()?;
     for (partition, span) in &partitions {
         mention_partition(topic.as_ref(), *partition, span, fields);
@@ -406,15 +381,11 @@ fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
         is_static: is_static || instance_id.is_some(),
         instance_id: instance_id.map(|id| id.value),
         protocol,
-        heartbeat_interval,
+
         processing_time: processing_time.map(|span| span.value),
-        poll_records_max,
-        poll_interval_max,
+
         rack: rack.map(|rack| rack.value),
-        metadata_age_max,
-        commit_interval: commit_interval.map(|span| span.value),
-        session_timeout: session_timeout.map(|span| span.value),
-        request_timeout: request_timeout.map(|span| span.value),
+        properties,
     };
     client_checks::check_consumer(&consume, fields);
     Some(consume)
@@ -462,10 +433,10 @@ impl ConsumerWorkload {
 }
 
 fn read_properties<T>(
-    properties: &[Property],
+    properties: &PropertyNames,
     topic: &str,
     lines: &ClientProperties,
-    read: fn(&mut TableReader<'_>) -> Option<T>,
+    read: fn(&mut TableReader<'_>, ClientProperties) -> Option<T>,
 ) -> Result<T, Vec<Diagnostic>> {
     fn table<'a>(entries: impl Iterator<Item = (&'a str, DeValue<'a>)>) -> DeTable<'a> {
         let entry = |(key, value): (&'a str, _)| {
@@ -473,7 +444,7 @@ fn read_properties<T>(
         };
         entries.map(entry).collect()
     }
-    let config = table(lines.iter().map(|(key, text)| (&**key, DeValue::String(text.into()))));
+    let config = table(lines.iter().map(|(key, text)| (key, DeValue::String(text.into()))));
     let entries = [("topic", DeValue::String(topic.into())), ("config", DeValue::Table(config))];
     let workload = table(entries.into_iter());
     let cx = FileContext::new("", "");

@@ -42,7 +42,8 @@ pub mod build;
 pub mod chaos;
 pub mod client;
 mod client_checks;
-mod client_properties;
+mod client_config_reader;
+pub mod client_properties;
 mod client_reader;
 pub mod cluster_query;
 pub mod cluster_section;
@@ -78,6 +79,7 @@ pub mod step;
 mod step_times;
 mod synonyms;
 mod table_reader;
+mod table_writer;
 pub mod target_cluster;
 pub mod time;
 mod time_checks;
@@ -87,7 +89,7 @@ pub mod versions;
 mod zoo_cfg;
 
 pub use action::VERBS;
-pub use client_properties::ClientProperties;
+
 pub use cluster::diagnostic::Diagnostic;
 pub use file_context::{Located, Source, Span, render};
 pub use formatter::format_source;

@@ -36,8 +36,6 @@ pub const BATCH_BYTES_MAX: u64 = 32 << 20;
 pub const IN_FLIGHT: Limit = 1..=1_000;
 /// The number of distinct keys, or of records between two tombstones.
 pub const KEYS: Limit = 1..=1_000_000;
-pub const RETRIES: Limit = 0..=i32::MAX as u64;
-pub const POLL_RECORDS: Limit = 1..=i32::MAX as u64;
 pub const TRANSACTION_VERSION: Limit = 1..=2;
 /// The number of group members that one client declares or one step adds.
 pub const MEMBERS: Limit = 1..=100;

@@ -474,7 +474,7 @@ fn check_client_defaults(scenario: &Scenario, cluster: &Cluster, cx: &FileContex
         if let Some(produce) = client.work.producer()
             && defaults.limits_in_flight
             && produce.idempotent.is_none()
-            && produce.in_flight > Some(5)
+            && produce.properties.number::<u32>(&crate::client::IN_FLIGHT) > Some(5)
         {
             cx.error(
                 "E0114",
@@ -485,8 +485,8 @@ fn check_client_defaults(scenario: &Scenario, cluster: &Cluster, cx: &FileContex
             .help("set `in-flight` to at most 5, or set `idempotent = false`");
         }
         if let ClientWorkload::Consume(consume) = &client.work
-            && let Some(between) = consume.heartbeat_interval
-            && consume.session_timeout.is_none()
+            && let Some(between) = consume.properties.time(&crate::client::HEARTBEAT_INTERVAL)
+            && consume.properties.time(&crate::client::GROUP_SESSION_TIMEOUT).is_none()
             && defaults.session_timeout <= between
         {
             let message = format!(

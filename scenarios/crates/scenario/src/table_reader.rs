@@ -342,6 +342,13 @@ impl<'a> TableReader<'a> {
         }
     }
 
+    /// Reports a duration of less than a millisecond.
+    pub fn check_interval(&self, key: &str, interval: Duration) {
+        if interval.as_millis() == 0 {
+            self.cx.error("E0105", &self.text_span(key), format!("`{key}` must be at least 1ms"));
+        }
+    }
+
     fn report_out_of_range(&self, key: &str, range: &RangeInclusive<u64>) -> DiagnosticBuilder<'a> {
         let most = match range.end() {
             &u64::MAX => String::new(),

@@ -11,11 +11,12 @@ use scenario::build::{
     heal_all, partition, produce, stop, time_of, write,
 };
 use scenario::client::{ConsumerWorkload, ProducerWorkload};
+use scenario::client_properties::ClientProperties;
 use scenario::condition::NumericExpr;
 use scenario::expect::LossCause;
 use scenario::selector::{NodeState, Selector};
 use scenario::time::DurationRange;
-use scenario::{ClientProperties, Scenario, ScenarioError};
+use scenario::{Scenario, ScenarioError};
 
 use super::experiment::{ADMIN_DELAY, Experiment, LOSS_WINDOW, PlannedLoss, TestTopic};
 use super::question::{FailureMode, Question};
@@ -123,8 +124,13 @@ pub const COMMIT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns the settings with the given keys.
 fn select(keys: &[&str], settings: &SortedMap<String, Property>) -> ClientProperties {
-    let line = |key: &&str| Some(((*key).to_owned(), settings.get(*key)?.value.to_string()));
-    keys.iter().filter_map(line).collect()
+    let mut properties = ClientProperties::default();
+    for key in keys {
+        if let Some(setting) = settings.get(*key) {
+            properties.set(key, &setting.value);
+        }
+    }
+    properties
 }
 
 fn add_clients(
@@ -136,8 +142,10 @@ fn add_clients(
     let rate = experiment.rate as u64;
     let consumer_with = |topic: &str, mut lines: ClientProperties, group: Option<&String>| {
         if let Some(group) = group {
-            lines.extend(select(&MEMBER_KEYS, &settings.consumer));
-            lines.insert("group.id".to_owned(), group.clone());
+            for (name, value) in select(&MEMBER_KEYS, &settings.consumer).iter() {
+                lines.set(name, value);
+            }
+            lines.set("group.id", group);
         }
         ConsumerWorkload::with_properties(topic, &lines).map(Consumer::from)
     };
@@ -163,7 +171,8 @@ fn add_clients(
         scenario = scenario.client(if coordinated.is_transactional {
             entry.does(produce(topic).rate(rate).transactional())
         } else {
-            let member = consumer_with(topic, ClientProperties::new(), Some(&coordinated.name))?;
+            let member =
+                consumer_with(topic, ClientProperties::default(), Some(&coordinated.name))?;
             entry.does(member.commit_interval(COMMIT_INTERVAL))
         });
     }

@@ -521,7 +521,10 @@ impl Executor<'_> {
                     continue;
                 };
                 let client = self.plan.clients.iter().find(|client| client.id == self.name(node));
-                if client.and_then(|client| client.work.producer()?.retries) != Some(0) {
+                let producer = client.and_then(|client| client.work.producer());
+                if producer.and_then(|work| work.properties.number(&scenario::client::RETRIES))
+                    != Some(0)
+                {
                     let reason = RequestFailure::Disconnected;
                     let retry =
                         KafkaClientEvent::Retrying { partition: partition.clone(), batch, reason };

@@ -1,11 +1,14 @@
 //! Unusual options for the generated clients, enabled in half of the seeds.
 
+use std::ops::RangeInclusive;
+
 use cluster::Cluster;
 use kafka_client::GroupProtocol;
 use machine::{Duration, Rng};
 use scenario::client::{
-    Acks, ClientEntry, ClientWorkload, ConsumerWorkload, KnownServers, ProducerWorkload,
+    self, Acks, ClientEntry, ClientWorkload, ConsumerWorkload, KnownServers, ProducerWorkload,
 };
+use scenario::client_properties::{ClientProperties, Property};
 use scenario::selector::Selector;
 
 use super::stream;
@@ -31,13 +34,15 @@ pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_generated:
             consumer.rack = Some((*rack).to_owned());
             // By design, a consumer keeps fetching from a stale follower for this duration
             // (KIP-392).
-            consumer.metadata_age_max = Some(Duration::from_secs(rng.between(5, 30)));
+            consumer
+                .properties
+                .set_time(&client::METADATA_MAX_AGE, Duration::from_secs(rng.between(5, 30)));
         }
         // With acks=0, a batch that is larger than a segment is lost without an error.
         if let ClientWorkload::Produce(producer) = &mut client.work
             && producer.acks == Acks::None
         {
-            producer.batch_bytes = Some(SEGMENT_BYTES_MIN);
+            producer.properties.set(client::BATCH_SIZE.name, SEGMENT_BYTES_MIN);
         }
         if !has_options {
             continue;
@@ -49,8 +54,7 @@ pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_generated:
             ClientWorkload::Produce(producer) => {
                 vary_producer(producer, rng);
                 if producer.transactions.is_none() {
-                    producer.block_max =
-                        sometimes(rng, |rng| Duration::from_secs(rng.between(1, 20)));
+                    vary_seconds(&mut producer.properties, &client::MAX_BLOCK, 1..=20, rng);
                 }
             }
             ClientWorkload::Consume(consumer) => vary_consumer(consumer, rng),
@@ -93,12 +97,11 @@ fn vary_producer(producer: &mut ProducerWorkload, rng: &mut Rng) {
     let bytes_max = 1_200 / producer.records.max(1);
     let bytes = sometimes(rng, |rng| (rng.between(20, 600) as u32).min(bytes_max));
     producer.bytes = bytes.unwrap_or(producer.bytes);
-    producer.retries = sometimes(rng, |rng| rng.between(1, 10) as u32);
-    producer.retry_backoff = sometimes(rng, |rng| Duration::from_millis(rng.between(50, 800)));
-    producer.batch_bytes =
-        sometimes(rng, |rng| rng.between(100, 2_000) as u32).or(producer.batch_bytes);
-    producer.buffer_bytes = sometimes(rng, |rng| rng.between(60_000, 200_000));
-    producer.metadata_age_max = sometimes(rng, |rng| Duration::from_secs(rng.between(1, 30)));
+    vary_number(&mut producer.properties, &client::RETRIES, 1..=10, rng);
+    vary_number(&mut producer.properties, &client::RETRY_BACKOFF, 50..=800, rng);
+    vary_number(&mut producer.properties, &client::BATCH_SIZE, 100..=2_000, rng);
+    vary_number(&mut producer.properties, &client::BUFFER_MEMORY, 60_000..=200_000, rng);
+    vary_seconds(&mut producer.properties, &client::METADATA_MAX_AGE, 1..=30, rng);
     if producer.keys.is_none() {
         producer.partition = sometimes(rng, |_| 0);
     }
@@ -106,20 +109,43 @@ fn vary_producer(producer: &mut ProducerWorkload, rng: &mut Rng) {
 
 fn vary_consumer(consumer: &mut ConsumerWorkload, rng: &mut Rng) {
     consumer.processing_time = sometimes(rng, |rng| Duration::from_millis(rng.between(1, 3)));
-    consumer.poll_records_max = sometimes(rng, |rng| rng.between(1, 50) as u32);
+    vary_number(&mut consumer.properties, &client::MAX_POLL_RECORDS, 1..=50, rng);
     if consumer.rack.is_none() {
-        consumer.metadata_age_max = sometimes(rng, |rng| Duration::from_secs(rng.between(1, 30)));
+        vary_seconds(&mut consumer.properties, &client::METADATA_MAX_AGE, 1..=30, rng);
     }
     if consumer.group.is_none() {
         consumer.partitions = sometimes(rng, |_| vec![0]);
         return;
     }
-    consumer.poll_interval_max = sometimes(rng, |rng| Duration::from_secs(rng.between(10, 30)));
+    vary_seconds(&mut consumer.properties, &client::MAX_POLL_INTERVAL, 10..=30, rng);
     if !matches!(consumer.protocol, Some(GroupProtocol::Consumer { .. })) {
-        consumer.heartbeat_interval =
-            sometimes(rng, |rng| Duration::from_millis(rng.between(300, 2_000)));
+        vary_number(&mut consumer.properties, &client::HEARTBEAT_INTERVAL, 300..=2_000, rng);
     }
     if let Some(output) = &mut consumer.output {
         vary_producer(output, rng);
+    }
+}
+
+/// Sometimes sets a property to a number in `range`, in the property's own unit.
+fn vary_number(
+    properties: &mut ClientProperties,
+    property: &Property,
+    range: RangeInclusive<u64>,
+    rng: &mut Rng,
+) {
+    if let Some(number) = sometimes(rng, |rng| rng.between(*range.start(), *range.end())) {
+        properties.set(property.name, number);
+    }
+}
+
+/// Sometimes sets a property to a whole number of seconds in `range`.
+fn vary_seconds(
+    properties: &mut ClientProperties,
+    property: &Property,
+    range: RangeInclusive<u64>,
+    rng: &mut Rng,
+) {
+    if let Some(seconds) = sometimes(rng, |rng| rng.between(*range.start(), *range.end())) {
+        properties.set_time(property, Duration::from_secs(seconds));
     }
 }

@@ -5,7 +5,10 @@ use cluster::Cluster;
 use machine::{Duration, SortedSet};
 use scenario::action::ActionKind;
 use scenario::build::{Client, Producer, client, consume};
-use scenario::client::{ClientEntry, ClientWorkload, KnownServers, ProducerWorkload};
+use scenario::client::{
+    ClientEntry, ClientWorkload, GROUP_SESSION_TIMEOUT, KnownServers, ProducerWorkload,
+    REQUEST_TIMEOUT,
+};
 use scenario::{Scenario, ScenarioNames};
 
 /// The minimum time allowed for recovery. It covers Kafka's default timeouts, even after TCP has
@@ -35,11 +38,17 @@ pub(super) fn recovery_time(clients: &[ClientEntry], cluster: &Cluster) -> Durat
     }
     for client in clients {
         if let Some(producer) = client.work.producer() {
-            timeouts.extend(producer.request_timeout);
+            timeouts.extend(producer.properties.time(&REQUEST_TIMEOUT));
             timeouts.extend(producer.transactions.as_ref().map(|config| config.timeout));
         }
         if let ClientWorkload::Consume(consumer) = &client.work {
-            timeouts.extend(consumer.request_timeout.into_iter().chain(consumer.session_timeout));
+            timeouts.extend(
+                consumer
+                    .properties
+                    .time(&REQUEST_TIMEOUT)
+                    .into_iter()
+                    .chain(consumer.properties.time(&GROUP_SESSION_TIMEOUT)),
+            );
         }
     }
     // A follower leaves the ISR after up to 1.5 times `replica.lag.time.max.ms`.

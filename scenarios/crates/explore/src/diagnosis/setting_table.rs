@@ -6,7 +6,7 @@ use kafka_client::{ConsumerConfig, GroupMembershipConfig, GroupProtocol};
 use machine::Duration;
 use scenario::action::ActionKind;
 use scenario::admin::AdminToolCommand;
-use scenario::client::{Acks, GIVES_UP, ProducerWorkload};
+use scenario::client::{self, Acks, GIVES_UP, ProducerWorkload};
 use scenario::plan::Plan;
 
 use super::settings::Value::{Computed, DividedBy, Exactly, Times};
@@ -498,7 +498,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         name: "request.timeout.ms",
         place: Place::Producer(
             |config| Some(config.request_timeout.as_millis()),
-            |work, value| work.request_timeout = millis(value),
+            |work, value| work.properties.set(client::REQUEST_TIMEOUT.name, value),
         ),
         unit: Unit::Timeout,
         minimum: 1_000,
@@ -513,7 +513,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         name: "metadata.max.age.ms",
         place: Place::Producer(
             |config| Some(config.metadata_age_max.as_millis()),
-            |work, value| work.metadata_age_max = millis(value),
+            |work, value| work.properties.set(client::METADATA_MAX_AGE.name, value),
         ),
         unit: Unit::Timeout,
         minimum: 1_000,
@@ -550,7 +550,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         name: "request.timeout.ms",
         place: Place::Consumer(
             |config| Some(config.request_timeout.as_millis()),
-            |work, value| work.request_timeout = millis(value),
+            |work, value| work.properties.set(client::REQUEST_TIMEOUT.name, value),
         ),
         unit: Unit::Timeout,
         minimum: 1_000,
@@ -565,7 +565,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         name: "metadata.max.age.ms",
         place: Place::Consumer(
             |config| Some(config.metadata_age_max.as_millis()),
-            |work, value| work.metadata_age_max = millis(value),
+            |work, value| work.properties.set(client::METADATA_MAX_AGE.name, value),
         ),
         unit: Unit::Timeout,
         minimum: 1_000,
@@ -580,7 +580,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         name: "session.timeout.ms",
         place: Place::Consumer(
             |config| Some(classic_group(config)?.session_timeout.as_millis()),
-            |work, value| work.session_timeout = millis(value),
+            |work, value| work.properties.set(client::GROUP_SESSION_TIMEOUT.name, value),
         ),
         unit: Unit::Timeout,
         minimum: 6_000,
@@ -602,7 +602,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         name: "heartbeat.interval.ms",
         place: Place::Consumer(
             |config| Some(classic_group(config)?.heartbeat_interval.as_millis()),
-            |work, value| work.heartbeat_interval = millis(value),
+            |work, value| work.properties.set(client::HEARTBEAT_INTERVAL.name, value),
         ),
         unit: Unit::Timeout,
         minimum: 500,
@@ -617,7 +617,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         name: "max.poll.interval.ms",
         place: Place::Consumer(
             |config| Some(config.group.as_ref()?.poll_interval_max.as_millis()),
-            |work, value| work.poll_interval_max = millis(value),
+            |work, value| work.properties.set(client::MAX_POLL_INTERVAL.name, value),
         ),
         unit: Unit::Timeout,
         minimum: 1_000,
@@ -634,7 +634,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             |config| {
                 (config.processing_time > Duration::ZERO).then_some(config.poll_records_max.into())
             },
-            |work, value| work.poll_records_max = u32::try_from(value).ok(),
+            |work, value| work.properties.set(client::MAX_POLL_RECORDS.name, value),
         ),
         unit: Unit::Number,
         minimum: 1,
@@ -649,7 +649,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         name: "auto.commit.interval.ms",
         place: Place::Consumer(
             |config| Some(config.group.as_ref()?.auto_commit?.as_millis()),
-            |work, value| work.commit_interval = millis(value),
+            |work, value| work.properties.set(client::COMMIT_INTERVAL.name, value),
         ),
         unit: Unit::Number,
         minimum: 100,
@@ -824,8 +824,12 @@ fn disk_sizes(cluster: &Cluster) -> impl Iterator<Item = u64> {
 fn enable_idempotence(work: &mut ProducerWorkload, _: u64) {
     work.idempotent = Some(true);
     work.acks = Acks::All;
-    work.retries = work.retries.filter(|retries| *retries > 0);
-    work.in_flight = work.in_flight.filter(|requests| *requests <= 5);
+    if work.properties.number(&client::RETRIES) == Some(0) {
+        work.properties.remove(client::RETRIES.name);
+    }
+    if work.properties.number(&client::IN_FLIGHT) > Some(5) {
+        work.properties.remove(client::IN_FLIGHT.name);
+    }
 }
 
 fn set_transaction_timeout(work: &mut ProducerWorkload, value: u64) {

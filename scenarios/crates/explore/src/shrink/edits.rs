@@ -60,7 +60,7 @@ pub const SIMPLER_TOPIC: [Edit<Topic>; 3] = [
     },
 ];
 
-const SIMPLER_PRODUCER: [Edit<ProducerWorkload>; 20] = [
+const SIMPLER_PRODUCER: &[Edit<ProducerWorkload>] = &[
     |produce| produce.every = INTERVAL,
     |produce| produce.records = 1,
     |produce| produce.bytes = RECORD_BYTES,
@@ -71,16 +71,6 @@ const SIMPLER_PRODUCER: [Edit<ProducerWorkload>; 20] = [
     |produce| produce.acks = Acks::All,
     |produce| produce.transactions = None,
     |produce| produce.idempotent = None,
-    |produce| produce.retries = None,
-    |produce| produce.retry_backoff = None,
-    |produce| produce.linger = None,
-    |produce| produce.delivery_timeout = None,
-    |produce| produce.request_timeout = None,
-    |produce| produce.in_flight = None,
-    |produce| produce.batch_bytes = None,
-    |produce| produce.buffer_bytes = None,
-    |produce| produce.block_max = None,
-    |produce| produce.metadata_age_max = None,
 ];
 
 const SIMPLER_TRANSACTIONS: [Edit<TransactionConfig>; 4] = [
@@ -90,7 +80,7 @@ const SIMPLER_TRANSACTIONS: [Edit<TransactionConfig>; 4] = [
     |config| config.version = None,
 ];
 
-const SIMPLER_CONSUMER: [Edit<ConsumerWorkload>; 18] = [
+const SIMPLER_CONSUMER: &[Edit<ConsumerWorkload>] = &[
     |consume| consume.from_beginning = true,
     |consume| consume.read_committed = false,
     |consume| consume.output = None,
@@ -106,15 +96,8 @@ const SIMPLER_CONSUMER: [Edit<ConsumerWorkload>; 18] = [
         }
     },
     |consume| consume.protocol = None,
-    |consume| consume.commit_interval = None,
-    |consume| consume.heartbeat_interval = None,
-    |consume| consume.session_timeout = None,
-    |consume| consume.request_timeout = None,
     |consume| consume.processing_time = None,
-    |consume| consume.poll_records_max = None,
-    |consume| consume.poll_interval_max = None,
     |consume| consume.rack = None,
-    |consume| consume.metadata_age_max = None,
     |consume| consume.group = None,
 ];
 
@@ -148,9 +131,15 @@ fn znode_interval(work: &mut ClientWorkload) -> Option<&mut Duration> {
     }
 }
 
-/// The edits for all workload types.
-pub fn workload_edits() -> Vec<WorkloadEdit> {
+/// The edits for a client's workload.
+pub fn workload_edits(mut work: ClientWorkload) -> Vec<WorkloadEdit> {
     let mut edits: Vec<WorkloadEdit> = Vec::new();
+    for (name, _) in work.properties_mut().iter().flat_map(|properties| properties.iter()) {
+        let name = name.to_owned();
+        edits.push(Box::new(move |work| {
+            work.properties_mut().expect("no edit changes the kind of workload").remove(&name);
+        }));
+    }
     for edit in SIMPLER_PRODUCER {
         edits.push(Box::new(move |work| {
             if let ClientWorkload::Produce(produce) = work {

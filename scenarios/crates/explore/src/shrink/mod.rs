@@ -387,7 +387,7 @@ impl Shrinker<'_> {
             self.try_edit(|scenario| _ = scenario.clients.remove(index));
         }
         for index in 0..self.best.clients.len() {
-            for edit in workload_edits() {
+            for edit in workload_edits(self.best.clients[index].work.clone()) {
                 self.try_edit(|scenario| edit(&mut scenario.clients[index].work));
             }
         }

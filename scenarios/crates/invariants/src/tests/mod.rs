@@ -204,6 +204,7 @@ impl InvariantHarness {
             keys: None,
             tombstone_every: None,
             samples: None,
+            written_properties: Default::default(),
             batches_max: None,
             acks: -1,
             idempotent: false,

@@ -6,7 +6,7 @@ use machine::Duration;
 use super::Nodes;
 use super::support::{Errors, collect_errors, setters, take};
 use crate::client::{
-    Acks, ClientEntry, ClientWorkload, ConsumerWorkload, GivesUp, INTERVAL, KnownServers,
+    self, Acks, ClientEntry, ClientWorkload, ConsumerWorkload, GivesUp, INTERVAL, KnownServers,
     ProducerWorkload, SESSION_TIMEOUT, TRANSACTIONS, ZNODE_BYTES, ZNODE_INTERVAL_MIN,
 };
 use crate::file_context::NOWHERE;
@@ -108,26 +108,80 @@ impl Producer {
         acks(acks: Acks) => 0.acks = acks;
         /// `enable.idempotence`
         idempotent(is_set: bool) => 0.idempotent = Some(is_set);
-        /// `retries`
-        retries(count: u32) => 0.retries = Some(count);
-        /// `retry.backoff.ms`
-        retry_backoff(span: impl Into<TimeSpan>) => 0.retry_backoff = Some(span.into().0);
-        /// `linger.ms`
-        linger(span: impl Into<TimeSpan>) => 0.linger = Some(span.into().0);
-        /// `delivery.timeout.ms`
-        delivery_timeout(span: impl Into<TimeSpan>) => 0.delivery_timeout = Some(span.into().0);
-        /// `request.timeout.ms`
-        request_timeout(span: impl Into<TimeSpan>) => 0.request_timeout = Some(span.into().0);
-        /// `max.in.flight.requests.per.connection`
-        in_flight(count: u32) => 0.in_flight = Some(count);
-        /// `batch.size`
-        batch_size(bytes: u32) => 0.batch_bytes = Some(bytes);
-        /// `buffer.memory`
-        buffer_memory(bytes: u64) => 0.buffer_bytes = Some(bytes);
-        /// `max.block.ms`
-        max_block(span: impl Into<TimeSpan>) => 0.block_max = Some(span.into().0);
-        /// `metadata.max.age.ms`
-        metadata_max_age(span: impl Into<TimeSpan>) => 0.metadata_age_max = Some(span.into().0);
+    }
+
+    /// Sets a Kafka property that has no method of its own, such as `reconnect.backoff.ms`. If the
+    /// model does not simulate it, only the real Java client receives it.
+    #[must_use]
+    pub fn property(mut self, name: &str, value: impl ToString) -> Self {
+        self.0.properties.set(name, value);
+        self
+    }
+
+    /// `retries`
+    #[must_use]
+    pub fn retries(self, count: u32) -> Self {
+        self.property(client::RETRIES.name, count)
+    }
+
+    /// `retry.backoff.ms`
+    #[must_use]
+    pub fn retry_backoff(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::RETRY_BACKOFF, span.into().0);
+        self
+    }
+
+    /// `linger.ms`
+    #[must_use]
+    pub fn linger(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::LINGER, span.into().0);
+        self
+    }
+
+    /// `delivery.timeout.ms`
+    #[must_use]
+    pub fn delivery_timeout(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::DELIVERY_TIMEOUT, span.into().0);
+        self
+    }
+
+    /// `request.timeout.ms`
+    #[must_use]
+    pub fn request_timeout(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::REQUEST_TIMEOUT, span.into().0);
+        self
+    }
+
+    /// `max.in.flight.requests.per.connection`
+    #[must_use]
+    pub fn in_flight(self, count: u32) -> Self {
+        self.property(client::IN_FLIGHT.name, count)
+    }
+
+    /// `batch.size`
+    #[must_use]
+    pub fn batch_size(self, bytes: u32) -> Self {
+        self.property(client::BATCH_SIZE.name, bytes)
+    }
+
+    /// `buffer.memory`
+    #[must_use]
+    pub fn buffer_memory(self, bytes: u64) -> Self {
+        self.property(client::BUFFER_MEMORY.name, bytes)
+    }
+
+    /// `max.block.ms`
+    #[must_use]
+    pub fn max_block(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::MAX_BLOCK, span.into().0);
+        self
+    }
+
+    /// `metadata.max.age.ms`
+    #[must_use]
+    pub fn metadata_max_age(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::METADATA_MAX_AGE, span.into().0);
+        self
     }
 
     /// Writes in transactions, with the client's name as `transactional.id`. The other transaction
@@ -209,26 +263,68 @@ impl Consumer {
         /// `group.protocol` and the assignor.
         protocol(protocol: GroupProtocol)
             => 0.protocol = Some(protocol).filter(|chosen| *chosen != GroupProtocol::Eager);
-        /// `session.timeout.ms`
-        session_timeout(span: impl Into<TimeSpan>) => 0.session_timeout = Some(span.into().0);
-        /// `heartbeat.interval.ms`
-        heartbeat_interval(span: impl Into<TimeSpan>) => 0.heartbeat_interval = Some(span.into().0);
-        /// `auto.commit.interval.ms`
-        commit_interval(span: impl Into<TimeSpan>) => 0.commit_interval = Some(span.into().0);
-        /// `request.timeout.ms`
-        request_timeout(span: impl Into<TimeSpan>) => 0.request_timeout = Some(span.into().0);
         /// The time that the application takes to process one record.
         processing_time(span: impl Into<TimeSpan>) => 0.processing_time = Some(span.into().0);
-        /// `max.poll.records`
-        max_poll_records(count: u32) => 0.poll_records_max = Some(count);
-        /// `max.poll.interval.ms`
-        max_poll_interval(span: impl Into<TimeSpan>) => 0.poll_interval_max = Some(span.into().0);
         /// `client.rack`
         rack(name: &str) => 0.rack = Some(name.to_owned());
-        /// `metadata.max.age.ms`
-        metadata_max_age(span: impl Into<TimeSpan>) => 0.metadata_age_max = Some(span.into().0);
         /// Uses this producer to write one record for each consumed record.
         output(producer: Producer) => 0.output = Some(producer.into_output());
+    }
+
+    /// Sets a Kafka property that has no method of its own, such as `reconnect.backoff.ms`. If the
+    /// model does not simulate it, only the real Java client receives it.
+    #[must_use]
+    pub fn property(mut self, name: &str, value: impl ToString) -> Self {
+        self.0.properties.set(name, value);
+        self
+    }
+
+    /// `request.timeout.ms`
+    #[must_use]
+    pub fn request_timeout(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::REQUEST_TIMEOUT, span.into().0);
+        self
+    }
+
+    /// `metadata.max.age.ms`
+    #[must_use]
+    pub fn metadata_max_age(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::METADATA_MAX_AGE, span.into().0);
+        self
+    }
+
+    /// `session.timeout.ms`
+    #[must_use]
+    pub fn session_timeout(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::GROUP_SESSION_TIMEOUT, span.into().0);
+        self
+    }
+
+    /// `heartbeat.interval.ms`
+    #[must_use]
+    pub fn heartbeat_interval(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::HEARTBEAT_INTERVAL, span.into().0);
+        self
+    }
+
+    /// `auto.commit.interval.ms`
+    #[must_use]
+    pub fn commit_interval(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::COMMIT_INTERVAL, span.into().0);
+        self
+    }
+
+    /// `max.poll.records`
+    #[must_use]
+    pub fn max_poll_records(self, count: u32) -> Self {
+        self.property(client::MAX_POLL_RECORDS.name, count)
+    }
+
+    /// `max.poll.interval.ms`
+    #[must_use]
+    pub fn max_poll_interval(mut self, span: impl Into<TimeSpan>) -> Self {
+        self.0.properties.set_time(&client::MAX_POLL_INTERVAL, span.into().0);
+        self
     }
 
     /// Whether each member has its own name as `group.instance.id`.

@@ -3,7 +3,7 @@
 
 use broker::config::ConfigWarning;
 use broker::mechanism::Mechanisms;
-use machine::SortedMap;
+use machine::{SortedMap, SortedSet};
 use report::not_simulated::NotSimulated;
 
 use super::LintContext;
@@ -51,6 +51,7 @@ pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
         adaptive_partitioning(lint),
         other_features(lint),
         ignored_settings(lint),
+        client_properties(lint),
     ];
     let approximations = lint.scenario.source.approximations.iter().cloned();
     approximations.chain(found.into_iter().flatten()).collect()
@@ -116,6 +117,19 @@ fn ignored_settings(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let is_set = |value: &str| !matches!(value.trim(), "" | "-1" | "2147483647");
     let Located { value: settings, span } = find_settings(&keys, &[], is_set, lint)?;
     Some(Located { value: NotSimulated::IgnoredSettings { settings }, span })
+}
+
+fn client_properties(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let mut names = SortedSet::new();
+    let mut first_span = None;
+    for client in &lint.scenario.clients {
+        for name in client.work.properties_not_simulated() {
+            names.insert(name.to_owned());
+            first_span.get_or_insert_with(|| client.id.span.clone());
+        }
+    }
+    let value = NotSimulated::JavaClientProperties { properties: names.into_iter().collect() };
+    Some(Located { value, span: first_span? })
 }
 
 fn log_dirs(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {

@@ -3,13 +3,14 @@
 use kafka_client::GroupProtocol;
 use machine::Duration;
 
-use super::table::{Table, Value};
 use crate::client::GIVES_UP;
 use crate::client::{
-    Acks, ClientEntry, ClientWorkload, ConsumerWorkload, INTERVAL, KnownServers, ProducerWorkload,
-    RECORD_BYTES, SESSION_TIMEOUT, TRANSACTIONS, ZNODE_BYTES,
+    Acks, CONSUMER_PROPERTIES, ClientEntry, ClientWorkload, ConsumerWorkload, INTERVAL,
+    KnownServers, PRODUCER_PROPERTIES, ProducerWorkload, RECORD_BYTES, SESSION_TIMEOUT,
+    TRANSACTIONS, ZNODE_BYTES,
 };
 use crate::table_reader::keyword_of;
+use crate::table_writer::{Table, Value};
 
 pub fn table(client: &ClientEntry) -> Table {
     assert!(client.member_of.is_none(), "groups are saved as they were declared");
@@ -91,16 +92,7 @@ fn producer(produce: &ProducerWorkload) -> Table {
             table.optional("transaction-version", transactions.version);
         }
     }
-    table.optional("retries", produce.retries);
-    table.optional("retry-backoff", produce.retry_backoff);
-    table.optional("linger", produce.linger);
-    table.optional("delivery-timeout", produce.delivery_timeout);
-    table.optional("request-timeout", produce.request_timeout);
-    table.optional("in-flight", produce.in_flight);
-    table.optional("batch-size", produce.batch_bytes);
-    table.optional("buffer-memory", produce.buffer_bytes);
-    table.optional("max-block", produce.block_max);
-    table.optional("metadata-max-age", produce.metadata_age_max);
+    produce.properties.write(PRODUCER_PROPERTIES, &mut table);
     table
 }
 
@@ -121,15 +113,9 @@ fn consumer(consume: &ConsumerWorkload) -> Table {
             table.optional("assignor", assignor.as_ref());
         }
     }
-    table.optional("session-timeout", consume.session_timeout);
-    table.optional("heartbeat-interval", consume.heartbeat_interval);
-    table.optional("commit-interval", consume.commit_interval);
-    table.optional("request-timeout", consume.request_timeout);
+    consume.properties.write(CONSUMER_PROPERTIES, &mut table);
     table.optional("processing-time", consume.processing_time);
-    table.optional("max-poll-records", consume.poll_records_max);
-    table.optional("max-poll-interval", consume.poll_interval_max);
     table.optional("rack", consume.rack.as_ref());
-    table.optional("metadata-max-age", consume.metadata_age_max);
     table.optional("output", consume.output.as_deref().map(producer));
     table
 }

@@ -6,11 +6,11 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
-use super::table::{Table, Value};
 use crate::cluster_section::{ClusterSection, MechanismOverrides, SERVER_LISTS, ServerSource};
 use crate::file_context::Located;
 use crate::limits;
 use crate::table_reader::keyword_of;
+use crate::table_writer::{Table, Value};
 use crate::topic::MIN_INSYNC;
 
 pub fn table(section: &ClusterSection) -> Table {

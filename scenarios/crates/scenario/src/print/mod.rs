@@ -4,7 +4,6 @@ mod clients;
 mod cluster;
 mod expressions;
 mod steps;
-mod table;
 
 use std::fmt::Write;
 
@@ -18,8 +17,8 @@ use crate::expect::{
 use crate::known_issue::KnownIssue;
 use crate::model::Scenario;
 use crate::table_reader::keyword_of;
+use crate::table_writer::{Table, Value};
 use crate::time::{DurationRange, TimePoint, Window};
-use table::{Table, Value};
 
 impl Scenario {
     /// Serialises the scenario to TOML. If the scenario is valid, [`crate::parse`] returns an equal

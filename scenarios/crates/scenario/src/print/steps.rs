@@ -6,7 +6,6 @@ use kafka_wire::error;
 use machine::{Duration, Instant};
 
 use super::cluster::{add_topic_options, replicas, size, topic_config};
-use super::table::{Table, Value};
 use crate::action::{Action, ActionKind, DiskAction, Filter};
 use crate::admin::{AdminAction, AdminToolCommand};
 use crate::node_change::NodeChange;
@@ -14,6 +13,7 @@ use crate::roll::{GATES, ORDERS, Roll, TOOLS};
 use crate::selector::Selector;
 use crate::step::{StepEntry, StepTime, default_id};
 use crate::table_reader::keyword_of;
+use crate::table_writer::{Table, Value};
 use crate::time::{TimePoint, format_rate};
 
 /// `number` is the step's position in the timeline, counting from 1.

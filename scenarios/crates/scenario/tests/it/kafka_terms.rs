@@ -80,7 +80,10 @@ fn a_real_client_property_without_effect_is_reported_and_an_unknown_one_is_an_er
     };
     let config = "{ 'compression.type' = 'lz4', 'linger.ms' = 7, 'ssl.key.password' = 'hunter2' }";
     let (_, approximations) = model_and_approximations(&with(config));
-    assert!(approximations[0].ends_with(": compression.type, ssl.key.password"));
+    assert!(approximations.iter().any(|text| text.ends_with("simulation: ssl.key.password")));
+    let saved = good(&with(config)).to_toml();
+    assert!(saved.contains(r#"config = { "compression.type" = "lz4" }"#), "{saved}");
+    assert_eq!(good(&saved), good(&with(config)));
     assert!(good(&with(config)).to_toml().contains("linger = \"0.007s\""));
     assert!(errors(&with("{ 'compresion.type' = 'lz4' }")).contains("`compression.type`"));
     let (_, approximations) = model_and_approximations(&with("{ 'group.id' = 'g' }"));

@@ -1,0 +1,331 @@
+//! The `config` table of a producer or consumer, which takes Kafka's own property names. Each
+//! simulated property is translated to the equivalent key of the scenario language before the
+//! client is parsed.
+
+use report::not_simulated::NotSimulated;
+use serde_json::json;
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+use crate::client::{CONSUMER_PROPERTIES, PRODUCER_PROPERTIES};
+use crate::client_properties::{ClientProperties, Property};
+use crate::file_context::{FileContext, Located, Span};
+use crate::limits;
+use crate::table_reader::{TableReader, settings};
+
+/// The property names of producers, or of consumers.
+pub(crate) struct PropertyNames {
+    simulated: &'static [Property],
+    /// The properties that define the workload and have a field in it, each with its key.
+    of_workload: &'static [(&'static str, &'static str)],
+    /// The further properties that the Java client receives, besides [`JAVA_COMMON`].
+    of_java: &'static str,
+}
+
+pub(crate) const PRODUCER: &PropertyNames = &PropertyNames {
+    simulated: PRODUCER_PROPERTIES,
+    of_workload: &[
+        ("acks", "acks"),
+        ("enable.idempotence", "idempotent"),
+        ("transaction.timeout.ms", "transaction-timeout"),
+        ("transactional.id", "transactional-id"),
+    ],
+    of_java: "
+        compression.gzip.level compression.lz4.level compression.type compression.zstd.level
+        max.request.size metadata.max.idle.ms",
+};
+
+pub(crate) const CONSUMER: &PropertyNames = &PropertyNames {
+    simulated: CONSUMER_PROPERTIES,
+    of_workload: &[
+        ("auto.offset.reset", "from"),
+        ("client.rack", "rack"),
+        ("group.id", "group-id"),
+        ("group.instance.id", "instance-id"),
+        ("group.protocol", "protocol"),
+        ("group.remote.assignor", "assignor"),
+        ("isolation.level", "isolation-level"),
+        ("partition.assignment.strategy", "assignor"),
+    ],
+    of_java: "
+        allow.auto.create.topics check.crcs default.api.timeout.ms exclude.internal.topics
+        fetch.max.bytes fetch.max.wait.ms fetch.min.bytes max.partition.fetch.bytes
+        retry.backoff.ms",
+};
+
+/// The properties that both Java clients receive, but that the model does not simulate.
+const JAVA_COMMON: &str = "
+    auto.include.jmx.reporter client.dns.lookup connections.max.idle.ms enable.metrics.push
+    metadata.recovery.rebootstrap.trigger.ms metadata.recovery.strategy metrics.num.samples
+    metrics.recording.level metrics.sample.window.ms receive.buffer.bytes reconnect.backoff.max.ms
+    reconnect.backoff.ms retry.backoff.max.ms send.buffer.bytes
+    socket.connection.setup.timeout.max.ms socket.connection.setup.timeout.ms";
+
+/// librdkafka's names for producer properties, each with the name that the Java client uses.
+const PRODUCER_ALIASES: [(&str, &str); 5] = [
+    ("max.in.flight", "max.in.flight.requests.per.connection"),
+    ("message.send.max.retries", "retries"),
+    ("message.timeout.ms", "delivery.timeout.ms"),
+    ("queue.buffering.max.ms", "linger.ms"),
+    ("request.required.acks", "acks"),
+];
+
+impl PropertyNames {
+    /// The properties that have a key in the scenario language, each with that key.
+    fn keys(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        let simulated = self.simulated.iter().map(|property| (property.name, property.key));
+        simulated.chain(self.of_workload.iter().copied())
+    }
+
+    /// Returns the key for a property, or for one of its aliases.
+    fn key_of(&self, name: &str) -> Option<&'static str> {
+        let alias = PRODUCER_ALIASES.iter().find(|(alias, _)| *alias == name);
+        let name = alias.map_or(name, |(_, java_name)| java_name);
+        self.keys().find(|(known, _)| *known == name).map(|(_, key)| key)
+    }
+
+    /// Every property that the Java client receives.
+    fn all(&self) -> impl Iterator<Item = &'static str> {
+        let only_java = self.of_java.split_whitespace().chain(JAVA_COMMON.split_whitespace());
+        self.keys().map(|(name, _)| name).chain(only_java)
+    }
+
+    fn contains(&self, name: &str) -> bool {
+        self.all().any(|known| known == name)
+    }
+
+    /// Validates a client's properties, which may have been set in code.
+    pub fn check(&self, properties: &ClientProperties, fields: &TableReader<'_>) {
+        properties.check(self.simulated, fields);
+        let TableReader { cx, span, .. } = fields;
+        for (name, value) in properties.other_than(self.simulated) {
+            if let Some(key) = self.key_of(name) {
+                cx.error("E0101", span, format!("`{name}` cannot be set as a property"))
+                    .help(format!("use the builder's method for `{key}`"));
+            } else if !self.contains(name) {
+                cx.error("E0101", span, format!("no engine uses the property `{name}` here"))
+                    .suggest(name, self.all());
+            } else if value.contains(char::is_control) {
+                cx.error("E0105", span, format!("`{name}` contains a control character"));
+            }
+        }
+    }
+}
+
+/// The properties that no engine uses. Their values are not kept, because they may be secrets. The
+/// first are those that name a class or another cluster, or that the workload decides. Only
+/// librdkafka has the others.
+const IGNORED: &str = "
+    bootstrap.servers client.id config.providers enable.auto.commit interceptor.classes
+    key.deserializer key.serializer metric.reporters partitioner.adaptive.partitioning.enable
+    partitioner.availability.timeout.ms partitioner.class partitioner.ignore.keys security.protocol
+    security.providers transaction.two.phase.commit.enable value.deserializer value.serializer
+
+    api.version.request batch.num.messages broker.address.family broker.address.ttl client.rack
+    compression.codec compression.level coordinator.query.interval.ms debug enable.auto.offset.store
+    enable.gapless.guarantee enable.partition.eof enable.ssl.certificate.verification
+    fetch.error.backoff.ms fetch.message.max.bytes fetch.queue.backoff.ms fetch.wait.max.ms
+    log.connection.close log_level max.in.flight message.max.bytes message.send.max.retries
+    message.timeout.ms metadata.broker.list partitioner queue.buffering.max.kbytes
+    queue.buffering.max.messages queue.buffering.max.ms queued.max.messages.kbytes
+    queued.min.messages receive.message.max.bytes request.required.acks socket.keepalive.enable
+    socket.max.fails socket.nagle.disable socket.receive.buffer.bytes socket.send.buffer.bytes
+    socket.timeout.ms statistics.interval.ms sticky.partitioning.linger.ms
+    topic.metadata.propagation.max.ms topic.metadata.refresh.fast.interval.ms
+    topic.metadata.refresh.interval.ms topic.metadata.refresh.sparse delivery.report.only.error
+    produce.offset.report queuing.strategy";
+
+/// Prefixes of further ignored properties: security, and the Schema Registry and Spring
+/// serializers.
+const IGNORED_PREFIXES: [&str; 10] = [
+    "ssl.",
+    "sasl.",
+    "schema.registry.",
+    "basic.auth.",
+    "specific.",
+    "auto.register.",
+    "use.latest.",
+    "key.subject.",
+    "value.subject.",
+    "spring.",
+];
+
+/// Whether this is a real client property that the simulated clients ignore.
+fn is_ignored(name: &str) -> bool {
+    // A real producer only warns about a consumer property, and vice versa.
+    PRODUCER.contains(name)
+        || CONSUMER.contains(name)
+        || IGNORED.split_whitespace().any(|ignored| ignored == name)
+        || IGNORED_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// The cap on timeouts: ten years. `Long.MAX_VALUE` is a common way to disable a timeout.
+const FOREVER_MS: i64 = 10 * 365 * 86_400_000;
+
+/// Calls `read` on a table after translating its `config` entry, which may set any of the Kafka
+/// properties in `properties`. `read` also receives those that only the Java client uses.
+pub(crate) fn read_with<T>(
+    properties: &PropertyNames,
+    fields: &mut TableReader<'_>,
+    read: impl FnOnce(&mut TableReader<'_>, ClientProperties) -> Option<T>,
+) -> Option<T> {
+    let schema = || {
+        let value = json!({ "type": ["string", "number", "boolean", "object"] });
+        json!({ "type": "object", "additionalProperties": value })
+    };
+    let description = "Kafka client properties, such as `\"request.timeout.ms\" = 10000`";
+    let mut for_java = ClientProperties::default();
+    let Some(config) = fields.value("config", description, schema) else {
+        return read(fields, for_java);
+    };
+    let cx = fields.cx;
+    let mut translated: Vec<(Located<&str>, Translated)> = Vec::new();
+    let mut names = Vec::new();
+    let mut ignored = Vec::new();
+    for (name, value) in settings(config, "`config`", cx, ["false", "true"], &|_, _| {}) {
+        let Some(key) = properties.key_of(&name) else {
+            if properties.contains(&name) {
+                for_java.set(&name, value.value);
+            } else if is_ignored(&name) {
+                ignored.push(Located { value: name, span: value.span });
+            } else {
+                report_unknown(&name, &value.span, properties, cx);
+            }
+            continue;
+        };
+        let translation = translate(&name, key, &value.value);
+        if let Some(closest) = closest_simulated_value(key, &translation) {
+            let message = format!("{name}={} is not simulated", value.value);
+            cx.error("E0107", &value.span, message).help(format!("use {closest}"));
+            continue;
+        }
+        let written = fields.entries().get(key).and_then(|written| written.get_ref().as_str());
+        if written == Some(&value.value) {
+            continue;
+        }
+        if fields.has(key) || translated.iter().any(|(other, _)| other.value == key) {
+            let report = cx.error(
+                "E0403",
+                &value.span,
+                format!("`{name}` sets `{key}`, which is already set"),
+            );
+            report.help("remove one of the two settings");
+            continue;
+        }
+        names.push((name.to_string(), value.span.clone()));
+        translated.push((Located { value: key, span: value.span }, translation));
+    }
+    // Unlike the Java producer, librdkafka is not idempotent by default.
+    let librdkafka_name =
+        names.iter().find(|(name, _)| PRODUCER_ALIASES.iter().any(|(alias, _)| alias == name));
+    let is_set = |key| fields.has(key) || translated.iter().any(|(other, _)| other.value == key);
+    if let Some((_, span)) = librdkafka_name
+        && !["idempotent", "transactional", "transactional-id"].into_iter().any(is_set)
+    {
+        let key = Located { value: "idempotent", span: span.clone() };
+        translated.push((key, Translated::Flag(false)));
+    }
+    if let Some(first) = ignored.first() {
+        let properties = ignored.iter().map(|name| name.value.clone()).collect();
+        cx.approximate(NotSimulated::IgnoredClientProperties { properties }, &first.span);
+    }
+    let mut table: DeTable<'_> = fields.entries().clone();
+    table.remove("config");
+    for (key, value) in &translated {
+        let value = match value {
+            Translated::Text(text) => DeValue::String(text.into()),
+            Translated::Flag(flag) => DeValue::Boolean(*flag),
+            // The TOML crate has no other constructor for integers.
+            Translated::Digits(digits) => {
+                DeValue::parse(digits).expect("the digits were formatted from an i64").into_inner()
+            }
+        };
+        table.insert(
+            Spanned::new(key.span.clone(), key.value.into()),
+            Spanned::new(key.span.clone(), value),
+        );
+    }
+    let protocol =
+        table.get("protocol").and_then(|value| value.get_ref().as_str()).unwrap_or("classic");
+    let foreign = if protocol == "consumer" {
+        "partition.assignment.strategy"
+    } else {
+        "group.remote.assignor"
+    };
+    if let Some((_, span)) = names.iter().find(|(name, _)| name == foreign) {
+        let message = format!("{foreign} cannot be set with group.protocol={protocol}");
+        cx.error("E0114", span, message)
+            .label("the consumer would not start")
+            .help("remove this property, or change `group.protocol`");
+    }
+    fields.ignore_others();
+    TableReader::new(cx, &table, fields.span.clone(), &fields.name)
+        .read_all(|fields| read(fields, for_java))
+}
+
+fn report_unknown(name: &str, span: &Span, properties: &PropertyNames, cx: &FileContext) {
+    cx.error("E0101", span, format!("`{name}` is not a Kafka client property"))
+        .label("unknown property")
+        .suggest(name, properties.all().chain(IGNORED.split_whitespace()));
+}
+
+/// A value of the scenario language.
+enum Translated {
+    Text(String),
+    Flag(bool),
+    Digits(String),
+}
+
+/// Translates the value of the property `name` to a value for the scenario key `key`.
+fn translate(name: &str, key: &str, text: &str) -> Translated {
+    let word = text.trim().to_lowercase();
+    let number = word.parse::<i64>().ok();
+    Translated::Text(match (key, word.as_str()) {
+        ("group-id" | "instance-id" | "rack" | "transactional-id", _) => text.to_owned(),
+        ("assignor", _) => assignor(&word).to_owned(),
+        ("from", "smallest" | "beginning") => "earliest".to_owned(),
+        ("from", "largest" | "end") => "latest".to_owned(),
+        // In librdkafka, 0 disables the timeout.
+        (_, "0") if name == "message.timeout.ms" => format!("{FOREVER_MS}ms"),
+        (_, "true" | "false") => return Translated::Flag(word == "true"),
+        _ => match number {
+            Some(number) if name.ends_with(".ms") => format!("{}ms", number.min(FOREVER_MS)),
+            // librdkafka's default of a million means "unlimited".
+            Some(number) if key == "in-flight" => {
+                return Translated::Digits(number.min(*limits::IN_FLIGHT.end() as i64).to_string());
+            }
+            Some(number) => return Translated::Digits(number.to_string()),
+            None if name.ends_with(".ms") && word.parse::<f64>().is_ok() => format!("{word}ms"),
+            None => word.replace('-', "_"),
+        },
+    })
+}
+
+/// For a value that real clients accept but the simulated ones lack, returns what to use instead.
+fn closest_simulated_value(key: &str, value: &Translated) -> Option<&'static str> {
+    let Translated::Text(text) = value else { return None };
+    match (key, text.trim_end_matches("assignor")) {
+        ("from", "none" | "error") => Some("`earliest` or `latest`"),
+        ("assignor", "roundrobin" | "sticky") => Some("`range`, which also rebalances eagerly"),
+        _ => None,
+    }
+}
+
+/// Translates a list of assignors, given by Java class name or librdkafka name. The first assignor
+/// in the list is used. If a later name is unknown, returns that name instead so that it is
+/// rejected.
+fn assignor(list: &str) -> &str {
+    let known = ["range", "roundrobin", "sticky", "cooperativesticky", "cooperative-sticky"];
+    let mut names = list
+        .split(',')
+        .map(|name| name.trim().trim_start_matches("org.apache.kafka.clients.consumer."));
+    let first = names.next().unwrap_or_default();
+    let unknown = names.find(|name| !known.contains(&name.trim_end_matches("assignor")));
+    match unknown.unwrap_or(first) {
+        "rangeassignor" => "range",
+        // One eager assignor in the list makes the whole group eager.
+        "cooperativestickyassignor" | "cooperative-sticky" if list.contains(',') => "range",
+        "cooperativestickyassignor" => "cooperative-sticky",
+        other => other,
+    }
+}
