@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use explore::chaos::ChaosSource;
-use scenario::action::VERBS;
+use scenario::VERBS;
 use scenario::chaos::ChaosFault;
 use scenario::kafka_variant::KafkaVariant;
 use serde_json::Value;
@@ -42,7 +42,7 @@ fn written_keys(table: &toml::Value, path: &str, keys: &mut BTreeSet<String>) {
 /// All actions (`do = kill`), step keys (`step.for`) and client keys in the scenario language.
 fn language() -> BTreeSet<String> {
     let schema = scenario::schema::schema();
-    let mut keys: BTreeSet<_> = VERBS.iter().map(|verb| format!("do = {verb}")).collect();
+    let mut keys: BTreeSet<_> = VERBS.iter().map(|verb| format!("do = {}", verb.name)).collect();
     schema_keys(&schema["properties"]["clients"], "", &mut keys);
     schema_keys(&schema["properties"]["timeline"]["properties"]["steps"], "step.", &mut keys);
     // A consumer's `output` is a producer and takes the same options.

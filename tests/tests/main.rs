@@ -20,6 +20,7 @@ mod invariant_list;
 mod invariant_results;
 mod kafka_variants;
 mod known_issues;
+mod language_reference;
 mod locales;
 mod lying_peers;
 mod measured;

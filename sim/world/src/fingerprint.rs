@@ -4,8 +4,6 @@
 use machine::{CloseReason, DiskError, Input, Peer};
 use twox_hash::XxHash3_64;
 
-use crate::fault::{ClockFault, ConnectionFilter, DiskFault, Fault};
-
 /// Longer byte strings are hashed separately first, which avoids copying them.
 const INLINE_BYTES_MAX: usize = 512;
 /// The buffer is folded into the hash when it exceeds this size. Hashing many steps together is
@@ -169,88 +167,6 @@ impl Fingerprint {
             DiskError::Corrupt => self.tag(4),
             DiskError::NotFound => self.tag(5),
         }
-    }
-
-    /// Adds a fault. Each fault has a fixed code, so renaming one does not change any fingerprint.
-    pub(crate) fn fault(&mut self, fault: &Fault) {
-        let (code, values) = match fault {
-            Fault::Boot { node } => (1, [node.0.into(), 0, 0, 0]),
-            Fault::Kill { node } => (2, [node.0.into(), 0, 0, 0]),
-            Fault::Stop { node } => (3, [node.0.into(), 0, 0, 0]),
-            Fault::Pause { node } => (4, [node.0.into(), 0, 0, 0]),
-            Fault::Resume { node } => (5, [node.0.into(), 0, 0, 0]),
-            Fault::PowerLoss { host } => (6, [host.0.into(), 0, 0, 0]),
-            Fault::Restart { node } => (7, [node.0.into(), 0, 0, 0]),
-            Fault::Wipe { node } => (8, [node.0.into(), 0, 0, 0]),
-            Fault::Cut { from, to } => (9, [from.0.into(), to.0.into(), 0, 0]),
-            Fault::Heal { from, to } => (10, [from.0.into(), to.0.into(), 0, 0]),
-            Fault::HealAll => (11, [0; 4]),
-            Fault::Latency { from, to, low, high } => {
-                (12, [from.0.into(), to.0.into(), low.as_micros(), high.as_micros()])
-            }
-            Fault::Loss { from, to, per_million } => {
-                (13, [from.0.into(), to.0.into(), (*per_million).into(), 0])
-            }
-            Fault::Bandwidth { from, to, bytes_per_second } => {
-                (14, [from.0.into(), to.0.into(), *bytes_per_second, 0])
-            }
-            Fault::Disk { node, fault } => {
-                self.disk_fault(fault);
-                (15, [node.0.into(), 0, 0, 0])
-            }
-            Fault::Clock { node, change: ClockFault::Step { micros } } => {
-                (16, [node.0.into(), *micros as u64, 0, 0])
-            }
-            Fault::Clock { node, change: ClockFault::Drift { ppm } } => {
-                (17, [node.0.into(), *ppm as u64, 0, 0])
-            }
-            Fault::ServiceTime { node, per_input, per_byte_nanos } => {
-                (18, [node.0.into(), per_input.as_micros(), *per_byte_nanos, 0])
-            }
-            Fault::CorruptPacket { from, to } => (19, [from.0.into(), to.0.into(), 0, 0]),
-            Fault::Filter { from, to, filter, is_on } => {
-                let (code, value) = match filter {
-                    ConnectionFilter::Port(port) => (21, (*port).into()),
-                    ConnectionFilter::Idle(limit) => (22, limit.as_micros()),
-                    ConnectionFilter::Name => (23, 0),
-                };
-                (code, [from.0.into(), to.0.into(), value, (*is_on).into()])
-            }
-            Fault::NewAddress { host, cached_for } => {
-                (20, [host.0.into(), cached_for.as_micros(), 0, 0])
-            }
-        };
-        self.numbers(code, values);
-    }
-
-    fn disk_fault(&mut self, fault: &DiskFault) {
-        let (code, values) = match fault {
-            DiskFault::SyncLatency { low, high } => (1, [low.as_micros(), high.as_micros(), 0, 0]),
-            DiskFault::Stall => (2, [0; 4]),
-            DiskFault::Resume => (3, [0; 4]),
-            DiskFault::Full { free_bytes } => (4, [*free_bytes, 0, 0, 0]),
-            DiskFault::FreeSpace => (5, [0; 4]),
-            DiskFault::FailWrites => (6, [0; 4]),
-            DiskFault::FailSyncs => (7, [0; 4]),
-            DiskFault::Repair => (8, [0; 4]),
-            DiskFault::BitRot { path_contains } => {
-                self.text(path_contains);
-                (9, [0; 4])
-            }
-            DiskFault::LyingSync(on) => (10, [(*on).into(), 0, 0, 0]),
-            DiskFault::LoseRenames(on) => (11, [(*on).into(), 0, 0, 0]),
-            DiskFault::TornTail(on) => (12, [(*on).into(), 0, 0, 0]),
-            DiskFault::Slow { reads, writes, latency } => {
-                (13, [(*reads).into(), (*writes).into(), latency.as_micros(), 0])
-            }
-            DiskFault::Resize { size } => (14, [*size, 0, 0, 0]),
-        };
-        self.numbers(code, values);
-    }
-
-    fn numbers(&mut self, code: u8, values: [u64; 4]) {
-        self.tag(code);
-        values.into_iter().for_each(|value| self.number(value));
     }
 }
 

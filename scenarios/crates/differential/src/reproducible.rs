@@ -265,10 +265,11 @@ fn action_problem(
         }
         Disk(_) => Some("disk faults cannot be injected into real nodes"),
         ClockJump { .. } | ClockDrift { .. } => Some("real nodes use this machine's clock"),
-        ServiceTime { .. } => Some("real nodes cannot be slowed down"),
+
         SetRate { .. } => Some("real producers keep their initial rate"),
         ForceStandalone => Some("voter changes are not supported"),
         Admin(admin) => admin_problem(admin, cluster, version),
+        _ => Some("this fault cannot be injected into real nodes"),
     }
 }
 

@@ -199,9 +199,7 @@ pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]
     let nodes = match action {
         _ if targets.is_empty() => message!("no-node", "no node"),
         _ if peers.is_empty() => Message::Verbatim(targets.join(", ")),
-        ActionKind::Partition { one_way: true }
-        | ActionKind::CorruptPacket
-        | ActionKind::Filter { filter: Filter::Port(_) | Filter::Name, .. } => {
+        _ if action.is_one_way() => {
             message!("link-one-way", "{from} to {to}", to = side(peers))
         }
         _ => {

@@ -105,7 +105,7 @@ impl StepEffects {
             // A proxy or an admin tool executes the action.
         } else if faults.is_empty() || faults.iter().any(|fault| node_of(fault).is_none()) {
             if !faults.iter().any(|fault| world.would_change(fault)) {
-                let why = why_links_are_unchanged(&action.kind, !faults.is_empty());
+                let why = why_links_are_unchanged(action, !faults.is_empty());
                 outcome.effect = StepEffect::None(why.to_owned());
             } else if action.kind == ActionKind::CorruptPacket {
                 outcome.corruptions.clone_from(faults);
@@ -403,20 +403,12 @@ fn node_of(fault: &Fault) -> Option<NodeId> {
     }
 }
 
-fn why_links_are_unchanged(kind: &ActionKind, has_faults: bool) -> &'static str {
-    match kind {
+fn why_links_are_unchanged(action: &Action, has_faults: bool) -> &'static str {
+    match action.kind {
         ActionKind::Heal | ActionKind::HealAll | ActionKind::Reconnect => {
             "there is no network partition to heal"
         }
-        ActionKind::Partition { .. }
-        | ActionKind::Latency { .. }
-        | ActionKind::PacketLoss { .. }
-        | ActionKind::CorruptPacket
-        | ActionKind::Filter { .. }
-            if !has_faults =>
-        {
-            "both sides are on the same host"
-        }
+        _ if !has_faults && action.peers.is_some() => "both sides are on the same host",
         _ if !has_faults => "there is nothing to apply it to",
         ActionKind::PowerLoss => "the power is already off",
         ActionKind::Partition { .. } | ActionKind::Isolate => "these links are already partitioned",

@@ -35,6 +35,7 @@ use crate::limits;
 use crate::node_change::{check_release, read_release};
 use crate::selector::partition_named;
 use crate::table_reader::{TableReader, list, text};
+use crate::table_writer::{Table, Value};
 use crate::topic::{self, SettingsOf};
 
 /// One execution of an admin tool.
@@ -138,7 +139,7 @@ impl AdminAction {
 }
 
 impl AdminToolCommand {
-    /// One of [`VERBS`].
+    /// The verb of the step that runs this command.
     pub fn verb(&self) -> &'static str {
         match self {
             Self::CreateTopic(_) => "create-topic",
@@ -337,26 +338,7 @@ impl AdminToolCommand {
     }
 }
 
-/// The verbs of steps that use an admin tool.
-pub const VERBS: [&str; 15] = [
-    "create-topic",
-    "delete-topic",
-    "describe-topic",
-    "add-partitions",
-    "reassign-partitions",
-    "alter-config",
-    "elect-leaders",
-    "list-topics",
-    "delete-group",
-    "read-back",
-    "describe-quorum",
-    "add-voter",
-    "remove-voter",
-    "upgrade-features",
-    "unregister-broker",
-];
-
-/// Reads the admin command of a step with one of these verbs.
+/// Reads the admin command of a step with this verb.
 pub fn read(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminAction> {
     let bootstrap = read_bootstrap(fields).unwrap_or_default();
     let timeout =
@@ -563,4 +545,52 @@ fn read_reassignment(topic: String, fields: &mut TableReader<'_>) -> Option<Admi
         fields.cx.mention(&format!("{topic}-{last}"), &fields.span);
     }
     Some(AdminToolCommand::ReassignPartitions { topic, replicas, is_admin_client, throttle })
+}
+
+pub(crate) fn write(admin: &AdminAction, table: &mut Table) {
+    table.optional("topic", admin.command.topic());
+    match &admin.command {
+        AdminToolCommand::CreateTopic(topic) => topic::write_options(topic, table),
+        AdminToolCommand::AddPartitions { partitions, .. } => table.set("partitions", *partitions),
+        AdminToolCommand::ReassignPartitions {
+            replicas: targets,
+            is_admin_client,
+            throttle,
+            ..
+        } => {
+            let first = targets.keys().next().copied();
+            if targets.values().all(Option::is_none) {
+                table.optional("partition", first);
+                table.set("cancel", true);
+            } else {
+                table.optional("partition", first.filter(|first| *first != 0));
+                table.set("replicas", topic::write_replicas(targets.values().flatten()));
+            }
+            table.flag("admin-client", *is_admin_client);
+            table.optional("throttle", *throttle);
+        }
+        AdminToolCommand::VerifyReassignment { .. } => table.set("verify", true),
+        AdminToolCommand::AlterConfig { config, .. } => {
+            table.set("config", topic::write_config(config))
+        }
+        AdminToolCommand::AlterBrokerConfig { config, is_cluster_wide } => {
+            table.flag("cluster-wide", *is_cluster_wide);
+            table.set("config", topic::write_config(config));
+        }
+        AdminToolCommand::ElectLeaders { topic, partitions, unclean } => {
+            table.optional("topic", topic.as_ref());
+            table.optional("partitions", partitions.as_ref().map(Value::texts));
+            table.flag("unclean", *unclean);
+        }
+        AdminToolCommand::DeleteGroup { group } => table.set("group", group),
+        AdminToolCommand::UpgradeFeatures { release, all } => {
+            table.set("release", release);
+            table.flag("all", *all);
+        }
+        _ => {}
+    }
+    table.unless_empty("bootstrap", Value::texts(&admin.bootstrap));
+    table.optional("timeout", admin.timeout);
+    table.optional("expect-exit", admin.expect_exit);
+    table.unless_empty("expect-output", Value::texts(&admin.expected_output));
 }

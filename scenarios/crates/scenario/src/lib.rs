@@ -85,10 +85,11 @@ pub mod time;
 mod time_checks;
 mod topic;
 mod validation;
+pub mod verbs;
 pub mod versions;
 mod zoo_cfg;
 
-pub use action::VERBS;
+pub use verbs::VERBS;
 
 pub use cluster::diagnostic::Diagnostic;
 pub use file_context::{Located, Source, Span, render};

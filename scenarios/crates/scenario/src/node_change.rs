@@ -14,6 +14,7 @@ use serde_json::json;
 use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::set_property;
 use crate::table_reader::{TableReader, look_up};
+use crate::table_writer::{Table, Value};
 use crate::topic::SettingsOf;
 use crate::{versions, zoo_cfg};
 
@@ -242,4 +243,21 @@ fn check_setting(key: &str, value: Option<&str>, span: &Span, cx: &FileContext) 
         cx.error("E0108", span, message)
             .help("simulated nodes ignore this property; remove it to test only the restart");
     }
+}
+
+pub(crate) fn write(change: &NodeChange, table: &mut Table) {
+    table.optional("kafka-version", change.kafka_version.as_ref());
+    table.optional("mode", change.mode.map(|mode| mode.name()));
+    let mut removed = Vec::new();
+    for (name, lines, is_kafka) in [
+        ("kafka-config", &change.kafka_config, true),
+        ("zookeeper-config", &change.zookeeper_config, false),
+    ] {
+        let set = lines.iter().filter_map(|(key, value)| Some((key, value.as_ref()?)));
+        let set = set.map(|(key, value)| (key, Value::setting(value, is_kafka)));
+        table.unless_empty(name, set.collect::<Table>());
+        removed.extend(lines.iter().filter(|(_, value)| value.is_none()).map(|(key, _)| key));
+    }
+    table.unless_empty("remove-config", Value::texts(removed));
+    table.flag("new-address", change.has_new_address);
 }

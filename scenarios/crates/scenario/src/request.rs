@@ -9,8 +9,7 @@ use machine::{Duration, Instant};
 use crate::file_context::Located;
 use crate::limits;
 use crate::table_reader::TableReader;
-
-pub const VERBS: [&str; 4] = ["drop-request", "drop-response", "delay-response", "return-error"];
+use crate::table_writer::Table;
 
 /// The APIs that brokers send to other servers, and that clients never use.
 pub const SERVER_APIS: [Api; 11] = [
@@ -77,7 +76,7 @@ pub fn check(request: &RequestEntry, fields: &TableReader<'_>) {
     }
 }
 
-/// Reads the keys of one of [`VERBS`]. Returns the fault and its duration.
+/// Reads the keys of a request fault. Returns the fault and its duration.
 pub fn read_fault(
     verb: &str,
     api: Option<Api>,
@@ -136,4 +135,23 @@ pub fn error_code(name: &Located<String>, api: Api, fields: &TableReader<'_>) ->
         fields.cx.error("E0106", &name.span, message).help(help);
     }
     found
+}
+
+/// The verb of a request fault.
+pub fn verb_of(fault: RequestFault) -> &'static str {
+    match fault {
+        RequestFault::DropRequest => "drop-request",
+        RequestFault::DropResponse => "drop-response",
+        RequestFault::DelayResponse(_) => "delay-response",
+        RequestFault::ReturnError(_) => "return-error",
+    }
+}
+
+pub fn write_fault(fault: RequestFault, lasts: Duration, table: &mut Table) {
+    match fault {
+        RequestFault::DelayResponse(delay) => table.set("by", delay),
+        RequestFault::ReturnError(code) => table.set("error", &*kafka_wire::error::name(code)),
+        RequestFault::DropRequest | RequestFault::DropResponse => {}
+    }
+    table.unless_default("for", lasts, Duration::ZERO);
 }

@@ -5,6 +5,7 @@ use machine::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::table_reader::{TableReader, keyword_of, look_up};
+use crate::table_writer::Table;
 
 /// A condition that a tool waits for before stopping a node or after starting it. A ready node is
 /// not necessarily in sync.
@@ -180,4 +181,20 @@ pub(crate) fn check(roll: &Roll, fields: &TableReader<'_>) {
     look_up(&fields.locate("by", roll.tool.clone()), "by", "E0106", &tools, fields.cx);
     let wait_for = fields.locate("wait-for", keyword_of(&GATES, &roll.wait_for).to_owned());
     look_up(&wait_for, "wait-for", "E0106", WAITS, fields.cx);
+}
+
+pub(crate) fn write(roll: &Roll, table: &mut Table) {
+    let tool = Roll::by(&roll.tool);
+    let gate = |gate| keyword_of(&GATES, gate);
+    table.unless_default("by", roll.tool.as_str(), TOOLS[0]);
+    let order = |roll: &Roll| keyword_of(&ORDERS, &roll.order);
+    table.unless_default("order", order(roll), order(&tool));
+    table.unless_default("gate", gate(&roll.gate), gate(&tool.gate));
+    table.optional("grace-period", roll.grace_period.filter(|own| Some(*own) != tool.grace_period));
+    table.flag("wipe", roll.wipes);
+    table.unless_default("sleep", roll.sleep, tool.sleep);
+    table.unless_default("wait-for", gate(&roll.wait_for), gate(&tool.wait_for));
+    table.unless_default("interval", roll.interval, tool.interval);
+    table.optional("timeout", roll.timeout.filter(|own| Some(*own) != tool.timeout));
+    table.flag("ignore-errors", roll.ignores_errors);
 }

@@ -7,13 +7,14 @@ use kafka_wire::error;
 use machine::{Duration, Instant};
 use serde_json::Value as Json;
 
-use crate::action::{self, Action, ActionKind, VERBS};
+use crate::action::{Action, ActionKind};
 use crate::condition::{self, StatedCondition};
 use crate::expect::COVERAGE_POINTS;
 use crate::file_context::{Located, Span};
 use crate::request::{self, RequestEntry};
 use crate::table_reader::{TableReader, describe};
 use crate::time::{self, Anchor, TimePoint, Window};
+use crate::verbs::{self, VERBS};
 
 /// A step as written in the scenario. Comparisons ignore its location.
 #[derive(Clone, Debug, Eq)]
@@ -100,7 +101,7 @@ impl StepTime {
 /// The schema of a step: one alternative for each group of verbs with the same keys.
 pub fn schema() -> Json {
     let mut groups: Vec<Json> = Vec::new();
-    for verb in VERBS {
+    for verb in VERBS.iter().map(|verb| verb.name) {
         let mut step = describe(&format!("do = \"{verb}\""), |fields| read(fields, 0));
         step["properties"]["do"]["enum"] = Json::Null;
         let verbs = |group: &mut Json| group["properties"]["do"]["enum"].take();
@@ -133,7 +134,7 @@ pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
         _ => None,
     };
     // The other keys depend on the verb, so nothing else can be checked without it.
-    let action = action::read(fields, api);
+    let action = verbs::read(fields, api);
     if action.is_none() && !fields.has("do") {
         return None;
     }
@@ -161,7 +162,7 @@ pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
 
 /// Checks a step that was not read from a file.
 pub(crate) fn check(step: &StepEntry, fields: &TableReader<'_>) {
-    action::check(&step.action, fields);
+    verbs::check(&step.action, fields);
     if step.undo_after.is_some() && step.action.kind.undo().is_none() {
         report_no_undo(fields);
     }

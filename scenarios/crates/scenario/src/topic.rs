@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 use crate::file_context::{FileContext, Located, Span};
 use crate::limits;
 use crate::table_reader::{self, TableReader, Value};
+use crate::table_writer::{self, Table};
 
 /// The minimum ISR size for acks=all.
 pub const MIN_INSYNC: &str = "min.insync.replicas";
@@ -240,4 +241,43 @@ pub fn settings_schema<'k>(keys: impl Iterator<Item = &'k str>) -> Json {
     let properties: serde_json::Map<_, _> =
         keys.map(|key| (key.to_string(), value.clone())).collect();
     json!({ "type": "object", "properties": properties, "additionalProperties": { "type": "object" } })
+}
+
+/// Adds the keys that a topic has in `[cluster]` and in a `create-topic` step.
+pub fn write_options(topic: &Topic, table: &mut Table) {
+    if topic.assignment.is_empty() {
+        table.set("partitions", topic.partitions);
+        table.set("replication-factor", topic.replication_factor);
+    } else {
+        table.set("replicas", write_replicas(topic.assignment.values()));
+    }
+    let mut config = topic.config.clone();
+    let min_insync = config.get(MIN_INSYNC).and_then(|text| {
+        let number: u64 = text.parse().ok()?;
+        (limits::REPLICAS.contains(&number) && number.to_string() == *text).then_some(number)
+    });
+    if let Some(number) = min_insync {
+        config.remove(MIN_INSYNC);
+        table.set("min-insync-replicas", number);
+    }
+    table.unless_empty("config", write_config(&config));
+}
+
+pub fn write_config(config: &SortedMap<String, String>) -> Table {
+    config.iter().map(|(key, value)| (key, table_writer::Value::setting(value, true))).collect()
+}
+
+pub fn write_replicas<'a>(partitions: impl Iterator<Item = &'a Vec<i32>>) -> table_writer::Value {
+    table_writer::Value::list(partitions.map(|ids| table_writer::Value::list(ids.iter().copied())))
+}
+
+/// Formats a size in bytes, using the largest unit that divides it evenly.
+pub fn write_size(mut count: u64) -> table_writer::Value {
+    const SIZE_UNITS: [&str; 5] = ["B", "KB", "MB", "GB", "TB"];
+    let mut unit = 0;
+    while count.is_multiple_of(1_000) && unit + 1 < SIZE_UNITS.len() {
+        count /= 1_000;
+        unit += 1;
+    }
+    table_writer::Value::text(format!("{count}{}", SIZE_UNITS[unit]))
 }

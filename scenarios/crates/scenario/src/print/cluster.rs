@@ -1,6 +1,5 @@
 //! Writes `[cluster]` and topics.
 
-use cluster::Topic;
 use machine::SortedMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -8,10 +7,9 @@ use serde_json::Value as Json;
 
 use crate::cluster_section::{ClusterSection, MechanismOverrides, SERVER_LISTS, ServerSource};
 use crate::file_context::Located;
-use crate::limits;
 use crate::table_reader::keyword_of;
 use crate::table_writer::{Table, Value};
-use crate::topic::MIN_INSYNC;
+use crate::topic;
 
 pub fn table(section: &ClusterSection) -> Table {
     let mut table = Table::default();
@@ -54,7 +52,7 @@ pub fn table(section: &ClusterSection) -> Table {
     table.optional("host-speed", section.host_speed);
     table.optional("disk-speed", section.disk_speed);
     table.optional("dns-cache", section.dns_cache);
-    table.optional("disk-size", section.disk_size.map(size));
+    table.optional("disk-size", section.disk_size.map(topic::write_size));
     if let Some(probe) = section.liveness_probe {
         let mut limits = Table::from_iter([("fails-after", probe.fails_after)]);
         limits.optional("startup-timeout", probe.startup_timeout);
@@ -72,8 +70,8 @@ pub fn table(section: &ClusterSection) -> Table {
     table.flag("only-these-topics", section.has_only_own_topics);
     let topics = section.topics.iter().map(|topic| {
         let mut entry = Table::from_iter([("name", topic.name.as_str())]);
-        add_topic_options(topic, &mut entry);
-        entry.optional("size", topic.sizes.values().next().map(|bytes| size(*bytes)));
+        topic::write_options(topic, &mut entry);
+        entry.optional("size", topic.sizes.values().next().map(|bytes| topic::write_size(*bytes)));
         entry
             .flag("best-effort", section.best_effort_topics.iter().any(|name| topic.name == *name));
         entry
@@ -99,43 +97,4 @@ fn mechanisms<M: Serialize + DeserializeOwned + Default>(
         word => Value::text(word.as_str().unwrap_or_default()),
     };
     overrides.keywords().map(|(key, keywords)| (key, value(keywords))).collect()
-}
-
-/// Adds the keys that a topic has in `[cluster]` and in a `create-topic` step.
-pub fn add_topic_options(topic: &Topic, table: &mut Table) {
-    if topic.assignment.is_empty() {
-        table.set("partitions", topic.partitions);
-        table.set("replication-factor", topic.replication_factor);
-    } else {
-        table.set("replicas", replicas(topic.assignment.values()));
-    }
-    let mut config = topic.config.clone();
-    let min_insync = config.get(MIN_INSYNC).and_then(|text| {
-        let number: u64 = text.parse().ok()?;
-        (limits::REPLICAS.contains(&number) && number.to_string() == *text).then_some(number)
-    });
-    if let Some(number) = min_insync {
-        config.remove(MIN_INSYNC);
-        table.set("min-insync-replicas", number);
-    }
-    table.unless_empty("config", topic_config(&config));
-}
-
-pub fn topic_config(config: &SortedMap<String, String>) -> Table {
-    config.iter().map(|(key, value)| (key, Value::setting(value, true))).collect()
-}
-
-pub fn replicas<'a>(partitions: impl Iterator<Item = &'a Vec<i32>>) -> Value {
-    Value::list(partitions.map(|ids| Value::list(ids.iter().copied())))
-}
-
-/// Formats a size in bytes, using the largest unit that divides it evenly.
-pub fn size(mut count: u64) -> Value {
-    const SIZE_UNITS: [&str; 5] = ["B", "KB", "MB", "GB", "TB"];
-    let mut unit = 0;
-    while count.is_multiple_of(1_000) && unit + 1 < SIZE_UNITS.len() {
-        count /= 1_000;
-        unit += 1;
-    }
-    Value::text(format!("{count}{}", SIZE_UNITS[unit]))
 }

@@ -408,8 +408,9 @@ fn every_verb_is_built_and_saved() {
         }
     }
     // `power-on` is an alias for `start`.
-    let missing: Vec<_> = scenario::VERBS.iter().filter(|verb| !verbs.contains(verb)).collect();
-    assert_eq!(missing, [&"power-on"]);
+    let missing: Vec<_> =
+        scenario::VERBS.iter().map(|verb| verb.name).filter(|verb| !verbs.contains(verb)).collect();
+    assert_eq!(missing, ["power-on"]);
 }
 
 proptest! {
