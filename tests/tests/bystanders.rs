@@ -8,7 +8,7 @@
 use cluster::Cluster;
 use runner::RunObserver;
 use scenario::Scenario;
-use scenario::plan::{self, Step};
+use scenario::plan::{self, PlannedStep};
 use tests::defects::FailingScenario;
 use tests::{invariant_named, is_thorough, problems, run_source, sample};
 
@@ -48,7 +48,7 @@ steps = [
 
 /// Returns the scenario's cluster with two extra brokers, and the steps that start those brokers
 /// and inject faults into them.
-fn bystanders(source: &str, original: &Cluster) -> Option<(Cluster, Vec<Step>)> {
+fn bystanders(source: &str, original: &Cluster) -> Option<(Cluster, Vec<PlannedStep>)> {
     let count = original.brokers.len();
     let line = source.lines().find(|line| line.starts_with("brokers ") && line.contains(" = "))?;
     let larger = source.replacen(line, &format!("brokers = {}", count + 2), 1);
@@ -64,7 +64,7 @@ fn bystanders(source: &str, original: &Cluster) -> Option<(Cluster, Vec<Step>)> 
     let head = format!("name = 'x'\nduration = '{seconds}s'\n[cluster]\nzookeeper = 1\n");
     let scenario = parse(&format!("{head}brokers = {second}\n{faults}"));
     let steps = plan::make_plan(&scenario, &cluster, 1).steps.into_iter();
-    Some((cluster, steps.map(|step| Step { is_best_effort: true, ..step }).collect()))
+    Some((cluster, steps.map(|step| PlannedStep { is_best_effort: true, ..step }).collect()))
 }
 
 fn parse(source: &str) -> Scenario {
@@ -87,7 +87,7 @@ fn faults_on_spare_brokers_and_unused_topics_do_not_mask_violations() {
         else {
             continue;
         };
-        let fails_with = |steps: &[Step], seeds: u64| {
+        let fails_with = |steps: &[PlannedStep], seeds: u64| {
             scenario.seed.into_iter().chain(1..=seeds).any(|seed| {
                 // Selectors and expectations of this plan do not include the spare brokers.
                 let mut plan = plan::make_plan(&scenario, &original, seed);

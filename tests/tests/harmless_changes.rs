@@ -8,7 +8,7 @@ use std::fs;
 use machine::{Duration, Instant};
 use runner::RunObserver;
 use scenario::action::{Action, ActionKind, DiskAction};
-use scenario::plan::{self, Plan, Step, Trigger};
+use scenario::plan::{self, Plan, PlannedStep, Trigger};
 use scenario::selector::Selector;
 use tests::{invariant_named, sample, sample_number, scenarios, stem};
 
@@ -51,7 +51,7 @@ fn add_fault(plan: &mut Plan, kind: &ActionKind, undo: Option<&ActionKind>, numb
         targets: Selector::Nodes(vec![nodes[number % nodes.len()].clone()]),
         peers: has_peers.then(|| Selector::Nodes(nodes.clone())),
     };
-    let step = Step {
+    let step = PlannedStep {
         id: "negligible".to_owned(),
         repetition: 1,
         trigger: Trigger::At(Instant::ZERO + Duration::from_millis(900)),

@@ -5,6 +5,7 @@
 
 use serde::Serialize;
 
+use crate::finding_code::FindingCode;
 use crate::origin::{Location, Origin};
 use crate::style::Paint;
 
@@ -209,7 +210,7 @@ impl Severity {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
     /// The code of the rule (`Z01`), explained by `rehearsal explain`.
-    pub rule: &'static str,
+    pub rule: FindingCode,
     pub severity: Severity,
     pub location: Location,
     /// A description of the problem, in one sentence.

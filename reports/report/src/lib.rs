@@ -17,6 +17,7 @@ pub mod change;
 pub mod diagnosis;
 #[warn(missing_docs)]
 pub mod failure_id;
+pub mod finding_code;
 pub mod impact;
 pub mod inspect;
 #[warn(missing_docs)]

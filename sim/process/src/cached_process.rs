@@ -44,7 +44,7 @@ pub enum ProcessInput {
 
 /// One call of [`Process::run`]. Times are relative to the start of the process.
 #[derive(PartialEq, Eq)]
-struct Step {
+struct CachedStep {
     inputs: Vec<ProcessInput>,
     now: Instant,
     wall_us: u64,
@@ -53,7 +53,7 @@ struct Step {
 type SharedSnapshot = Mutex<Box<dyn Snapshot>>;
 
 struct Node {
-    step: Step,
+    step: CachedStep,
     effects: Vec<Effect>,
     wake_at: Option<Instant>,
     files: FileUse,
@@ -240,7 +240,7 @@ impl CachedProcess {
         if self.wake_at().is_none_or(|at| now < at) {
             return Vec::new();
         }
-        let step = Step {
+        let step = CachedStep {
             inputs: std::mem::take(&mut self.inputs),
             now: Instant::ZERO + now.duration_since(self.started_at),
             wall_us: wall.as_micros().wrapping_sub(self.caller_wall.as_micros()),
@@ -290,7 +290,7 @@ impl CachedProcess {
     }
 
     /// Moves to the recorded step, if there is one and the process does not exist yet.
-    fn follow(&mut self, step: &Step) -> Option<Arc<Node>> {
+    fn follow(&mut self, step: &CachedStep) -> Option<Arc<Node>> {
         let cursor = self.cursor.as_mut().filter(|_| self.launch.is_some())?;
         let trees = lock(&cursor.cache.trees);
         let node = trees.children[cursor.id()].iter().find(|node| node.step == *step)?;
@@ -361,7 +361,7 @@ impl CachedProcess {
 /// Also returns the real time that the step took.
 fn execute(
     process: &mut Process,
-    step: &Step,
+    step: &CachedStep,
     start: WallTime,
 ) -> (Vec<Effect>, FileUse, time::Duration) {
     let started = time::Instant::now();

@@ -19,7 +19,7 @@ const CLUSTER: &str = "[cluster]\ncontrollers = 1\nbrokers = 3";
 const ROUNDS: usize = 3;
 
 /// A running cluster to benchmark.
-struct Subject {
+struct MeasuredCluster {
     start_time: Duration,
     bootstrap: String,
     /// The hosts file that clients need to resolve broker names, if any.
@@ -59,7 +59,7 @@ fn measure_real_kafka(tools: &Tools, records: &str) -> Figures {
     let kafka = kafka.expect("Kafka starts");
     let brokers: Vec<_> =
         cluster.brokers.iter().map(|broker| kafka.client_address(&broker.name)).collect();
-    let subject = Subject {
+    let subject = MeasuredCluster {
         start_time: started.elapsed(),
         bootstrap: brokers.join(","),
         hosts_file: Some(kafka.scratch_dir().join("hosts")),
@@ -87,7 +87,7 @@ fn measure_up(rehearsal: &Path, tools: &Tools, records: &str) -> Figures {
         .read_line(&mut line)
         .expect("the output is UTF-8");
     let ready: serde_json::Value = serde_json::from_str(&line).expect("the readiness line is JSON");
-    let subject = Subject {
+    let subject = MeasuredCluster {
         start_time: started.elapsed(),
         bootstrap: ready["bootstrap"].as_str().expect("a bootstrap address").to_owned(),
         hosts_file: None,
@@ -98,7 +98,7 @@ fn measure_up(rehearsal: &Path, tools: &Tools, records: &str) -> Figures {
     figures
 }
 
-fn measure(subject: &Subject, tools: &Tools, records: &str) -> Figures {
+fn measure(subject: &MeasuredCluster, tools: &Tools, records: &str) -> Figures {
     let idle = subject.resident_megabytes();
     tools.run(subject, "TopicCommand", "--create --partitions 3 --replication-factor 3");
     let rate = |_| format!("{:.0}", figure(&tools.produce(subject, records, "-1"), "records/sec"));
@@ -114,7 +114,7 @@ fn measure(subject: &Subject, tools: &Tools, records: &str) -> Figures {
     ]
 }
 
-impl Subject {
+impl MeasuredCluster {
     fn resident_megabytes(&self) -> u64 {
         let ids: Vec<_> = self.process_ids.iter().map(u32::to_string).collect();
         let sizes = output_of(Command::new("ps").args(["-o", "rss=", "-p", &ids.join(",")]));
@@ -124,7 +124,7 @@ impl Subject {
 }
 
 impl Tools {
-    fn run(&self, subject: &Subject, class: &str, arguments: &str) -> String {
+    fn run(&self, subject: &MeasuredCluster, class: &str, arguments: &str) -> String {
         let mut java = self.jars.java(&self.sandbox);
         if let Some(file) = &subject.hosts_file {
             java.arg(format!("-Djdk.net.hosts.file={}", file.display()));
@@ -135,7 +135,7 @@ impl Tools {
     }
 
     /// Sends records with acks=all at `rate` records per second. Returns the tool's summary line.
-    fn produce(&self, subject: &Subject, records: &str, rate: &str) -> String {
+    fn produce(&self, subject: &MeasuredCluster, records: &str, rate: &str) -> String {
         let arguments = format!("--num-records {records} --record-size 100 --throughput {rate}");
         let output = self.run(subject, "ProducerPerformance", &arguments);
         let summary = output.lines().last().unwrap_or_default();

@@ -397,7 +397,8 @@ impl TargetArgs {
     /// Warns if the cluster files have errors that fail every run. The hint refers to `scenario` if
     /// the files were not given on the command line.
     pub fn print_cluster_errors(&self, cluster: &Cluster, scenario: &str) {
-        let rules: SortedSet<_> = cluster.simulated_errors().map(|finding| finding.rule).collect();
+        let rules: SortedSet<_> =
+            cluster.simulated_errors().map(|finding| finding.rule.as_str()).collect();
         if rules.is_empty() {
             return;
         }

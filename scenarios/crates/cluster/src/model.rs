@@ -13,6 +13,7 @@ use kafka_wire::id::BrokerId;
 use kafka_wire::topic_names::TRANSACTION_STATE;
 use kraft::raft::StorageFormat;
 use machine::{Duration, SortedMap, SortedSet, WorkTime};
+use report::finding_code::FindingCode;
 use report::inspect::{Finding, IgnoredSetting, Severity};
 use report::origin::Origin;
 use serde::{Deserialize, Serialize};
@@ -359,7 +360,16 @@ impl Cluster {
     /// The findings that record assumptions on which the results for this cluster depend.
     pub fn assumptions(&self) -> impl Iterator<Item = &Finding> {
         let findings = self.findings.iter().filter(|finding| finding.severity != Severity::Error);
-        findings.filter(|finding| matches!(finding.rule, "F04" | "F05" | "F08" | "F09" | "F10"))
+        findings.filter(|finding| {
+            matches!(
+                finding.rule,
+                FindingCode::MixedModes
+                    | FindingCode::IncompleteFiles
+                    | FindingCode::Assumption
+                    | FindingCode::GuessedZones
+                    | FindingCode::SkippedInput
+            )
+        })
     }
 
     /// All errors in the files.

@@ -3,7 +3,7 @@
 
 use report::run::Verdict;
 use scenario::action::ActionKind;
-use scenario::plan::{Plan, Step};
+use scenario::plan::{Plan, PlannedStep};
 use serde::{Deserialize, Serialize};
 
 use crate::observation::{Observation, ObservedStep};
@@ -75,7 +75,7 @@ impl RealRecording {
 
 /// Whether `done` records the execution of `step` (same id and action verb) or the end of its `for`
 /// period.
-fn is_of_step(done: &ObservedStep, step: &Step) -> bool {
+fn is_of_step(done: &ObservedStep, step: &PlannedStep) -> bool {
     let planned = step.action.kind.to_string();
     let verb = planned.split([' ', ',']).next().expect("there is a first word");
     let is_tool = matches!(step.action.kind, ActionKind::Admin(_) | ActionKind::Roll(_));

@@ -10,7 +10,7 @@ use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::cluster_query::{GroupMetric, NodeState, ProducerMetric};
 use scenario::condition::{ClientMetric, Condition, NumericExpr, PartitionMetric, Predicate};
 use scenario::node_change::NodeChange;
-use scenario::plan::{Plan, PlannedCondition, Step, Trigger};
+use scenario::plan::{Plan, PlannedCondition, PlannedStep, Trigger};
 use scenario::selector::Selector;
 use serde::{Deserialize, Serialize};
 
@@ -124,7 +124,7 @@ pub fn remove_unreproducible(
     let mut never_fire: Vec<String> = Vec::new();
     // A step may refer to one that comes later in the file.
     loop {
-        let is_unreproducible = |step: &Step| trigger_problem(&step.trigger, &never_fire);
+        let is_unreproducible = |step: &PlannedStep| trigger_problem(&step.trigger, &never_fire);
         let Some((step, why)) =
             plan.steps.iter().find_map(|step| Some((step, is_unreproducible(step)?)))
         else {

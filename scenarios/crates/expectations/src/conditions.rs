@@ -7,7 +7,7 @@ use report::run::ExpectationStatus::{Held, NotEvaluated, Violated};
 use report::time::duration;
 use scenario::action::ActionKind;
 use scenario::condition::StatedCondition;
-use scenario::plan::{Plan, Step};
+use scenario::plan::{Plan, PlannedStep};
 use scenario::time::{Anchor, TimePoint, Window};
 
 use crate::obligation::{self, Decision, Obligation, Reading, Requirement};
@@ -98,7 +98,7 @@ impl ConditionTracker {
     /// time and its victims.
     pub fn before_step(
         &mut self,
-        step: &Step,
+        step: &PlannedStep,
         now: Instant,
         firings: &FiringTimes,
         plan: &Plan,

@@ -32,7 +32,7 @@ pub enum Guarantee {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Subject {
+pub enum FindingSubject {
     Topic(Arc<str>),
     /// A topic and one of its config keys.
     Config(Arc<str>, String),
@@ -44,7 +44,7 @@ pub enum Subject {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     pub guarantee: Guarantee,
-    pub subject: Subject,
+    pub subject: FindingSubject,
     pub message: Message,
     /// The source location that detected the finding. It distinguishes different violations of the
     /// same guarantee.
@@ -71,7 +71,7 @@ pub struct Finding {
 
 impl Finding {
     #[track_caller]
-    pub(crate) fn new(guarantee: Guarantee, subject: Subject, message: Message) -> Self {
+    pub(crate) fn new(guarantee: Guarantee, subject: FindingSubject, message: Message) -> Self {
         Self {
             guarantee,
             subject,

@@ -9,7 +9,7 @@ use kafka_wire::id::{Offset, TopicPartition};
 use locales::{Phrase, message, phrase};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 
-use crate::finding::{Finding, Guarantee, Subject};
+use crate::finding::{Finding, FindingSubject, Guarantee};
 use crate::operations::{OperationId, Operations, Read, Register};
 use crate::topics::Topics;
 
@@ -92,7 +92,7 @@ impl Groups {
                 "wrong-group-offset",
                 "group {group} has the offset {partition}:{offset}, {@what}"
             );
-            Some(Finding::new(guarantee, Subject::Group(group.clone()), message))
+            Some(Finding::new(guarantee, FindingSubject::Group(group.clone()), message))
         };
         let register = self.register(group, partition);
         let mut commits = register.into_iter().flat_map(Register::writes).rev();
@@ -169,7 +169,7 @@ impl Groups {
              committed offset {latest}",
             latest = possible.last()?
         );
-        Some(Finding::new(Guarantee::GroupOffsets, Subject::Group(group.clone()), message))
+        Some(Finding::new(Guarantee::GroupOffsets, FindingSubject::Group(group.clone()), message))
     }
 
     /// Detects a missing offset. Offsets may only be removed along with their group or topic, or
@@ -198,7 +198,8 @@ impl Groups {
             "group-offset-lost",
             "group {group} has no offset for {partition}, but has committed {offset}"
         );
-        let finding = Finding::new(Guarantee::GroupOffsets, Subject::Group(group.clone()), message);
+        let finding =
+            Finding::new(Guarantee::GroupOffsets, FindingSubject::Group(group.clone()), message);
         Some(finding.early_by(expires_at.duration_since(read.started_at)))
     }
 }

@@ -9,7 +9,7 @@ use kafka_wire::id::{Offset, TopicPartition};
 use locales::{Message, message};
 use machine::Duration;
 
-use crate::finding::{Finding, Guarantee, Subject, time_left};
+use crate::finding::{Finding, FindingSubject, Guarantee, time_left};
 use crate::topics::LogRules;
 
 /// A record from its producer's point of view.
@@ -77,7 +77,7 @@ impl KeyComparison<'_> {
             partition = self.partition,
             key = self.name
         );
-        Finding::new(guarantee, Subject::Record(self.partition.clone(), offset), message)
+        Finding::new(guarantee, FindingSubject::Record(self.partition.clone(), offset), message)
     }
 
     fn found_at(&self, offset: Offset) -> Option<&KeyedRecord> {

@@ -26,7 +26,7 @@ use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{BrokerId, TopicPartition, TransactionResult};
 use machine::{Duration, Instant, SortedMap};
 
-pub use finding::{Finding, Guarantee, Subject};
+pub use finding::{Finding, FindingSubject, Guarantee};
 use groups::Groups;
 use logs::Logs;
 use members::Members;

@@ -11,7 +11,7 @@ use locales::{Message, message, phrase};
 use machine::{Instant, SortedMap};
 
 use crate::ClientId;
-use crate::finding::{Finding, Guarantee, Subject, time_left};
+use crate::finding::{Finding, FindingSubject, Guarantee, time_left};
 use crate::keys::{self, SentRecord};
 use crate::operations::{OperationId, Read};
 use crate::topics::LogRules;
@@ -153,7 +153,7 @@ impl LogComparison<'_> {
             "{partition}:{offset} {@what}",
             partition = self.partition
         );
-        Finding::new(guarantee, Subject::Record(self.partition.clone(), offset), message)
+        Finding::new(guarantee, FindingSubject::Record(self.partition.clone(), offset), message)
     }
 
     fn fetched_at(&self, base: Offset) -> Option<&FetchedBatch> {

@@ -11,7 +11,7 @@ use locales::{Message, Phrase, message, phrase};
 use machine::{Instant, SortedMap};
 
 use crate::ClientId;
-use crate::finding::{Finding, Guarantee, Subject};
+use crate::finding::{Finding, FindingSubject, Guarantee};
 
 #[derive(Debug, Default)]
 pub struct Members(SortedMap<ClientId, Member>);
@@ -180,5 +180,5 @@ impl Members {
 
 #[track_caller]
 fn finding(group: &Arc<str>, message: Message) -> Finding {
-    Finding::new(Guarantee::Membership, Subject::Group(group.clone()), message)
+    Finding::new(Guarantee::Membership, FindingSubject::Group(group.clone()), message)
 }

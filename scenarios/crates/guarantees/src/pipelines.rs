@@ -12,7 +12,7 @@ use locales::message;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 
 use crate::ClientId;
-use crate::finding::{Finding, Guarantee, Subject};
+use crate::finding::{Finding, FindingSubject, Guarantee};
 use crate::groups::Groups;
 use crate::operations::{OperationId, Read};
 use crate::topics::Topics;
@@ -183,8 +183,11 @@ impl Pipelines {
                     "input-violation",
                     "in group {group}, the input {partition}:{offset} {@what}"
                 );
-                let finding =
-                    Finding::new(Guarantee::ExactlyOnce, Subject::Group(group.clone()), message);
+                let finding = Finding::new(
+                    Guarantee::ExactlyOnce,
+                    FindingSubject::Group(group.clone()),
+                    message,
+                );
                 let outputs =
                     outputs.iter().map(|output| (output.partition.clone(), output.offset));
                 let records = outputs.chain([(partition.clone(), *offset)]).collect();

@@ -11,7 +11,7 @@ use kafka_wire::topic_names::is_internal;
 use locales::{Message, message};
 use machine::{Instant, SortedMap, SortedSet};
 
-use crate::finding::{Finding, Guarantee, Subject};
+use crate::finding::{Finding, FindingSubject, Guarantee};
 use crate::operations::{OperationId, Operations, Read, Register};
 use crate::settings::ServerProperties;
 
@@ -258,7 +258,7 @@ struct ExpectedTopic<'a> {
 impl ExpectedTopic<'_> {
     #[track_caller]
     fn finding(&self, message: Message) -> Finding {
-        Finding::new(Guarantee::Topics, Subject::Topic(self.name.clone()), message)
+        Finding::new(Guarantee::Topics, FindingSubject::Topic(self.name.clone()), message)
     }
 
     fn partition(&self, number: i32) -> TopicPartition {
@@ -393,7 +393,7 @@ impl ExpectedTopic<'_> {
                  replicas are {replicas}",
             replicas = list(replicas)
         );
-        Finding::new(Guarantee::ReplicationFactor, Subject::Partition(partition), message)
+        Finding::new(Guarantee::ReplicationFactor, FindingSubject::Partition(partition), message)
     }
 
     /// Verifies that a manually assigned partition stays on its assigned brokers.
@@ -451,7 +451,8 @@ impl ExpectedTopic<'_> {
             replicas = list(replicas),
             target = list(targets[0])
         );
-        let mut finding = Finding::new(Guarantee::Reassignment, Subject::Partition(name), message);
+        let mut finding =
+            Finding::new(Guarantee::Reassignment, FindingSubject::Partition(name), message);
         if targets.iter().all(|target| replicas.len() < target.len()) {
             finding = self.replication_factor_finding(*number, replicas, targets[0].len());
         }
@@ -540,7 +541,7 @@ impl ExpectedTopic<'_> {
                 topic = self.name,
                 expected = possible.first()?
             );
-            let subject = Subject::Config(self.name.clone(), key.clone());
+            let subject = FindingSubject::Config(self.name.clone(), key.clone());
             Some(Finding::new(Guarantee::Topics, subject, message).unless_outdated())
         })
     }

@@ -4,6 +4,7 @@ use broker::config::MIGRATION_ENABLE;
 use cluster::migration::FilesPhase;
 use cluster::{Broker, Cluster, DOCKER_HOST, Host, Platform, PlatformKind, PublishedPort};
 use machine::SortedSet;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::brokers::{self, CheckedBrokers};
@@ -106,7 +107,7 @@ pub(super) fn build_cluster(
         let message = format!("the migration to KRaft is {}", phase.describe());
         let help = "`rehearsal plan migrate` simulates the remaining steps, except for ACLs, \
              quotas and SCRAM";
-        importer.report(Warning, "F04", &location, "", message, help);
+        importer.report(Warning, FindingCode::MixedModes, &location, "", message, help);
     }
     cluster
 }
@@ -124,7 +125,14 @@ fn leave_out_migration(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
         format!("the migration to KRaft is not simulated; the simulation includes only {what}");
     let help =
         "to simulate it, pass the files for ZooKeeper, the dedicated controllers and the brokers";
-    importer.report(Warning, "F04", first.location_of(&[MIGRATION_ENABLE]), "", message, help);
+    importer.report(
+        Warning,
+        FindingCode::MixedModes,
+        first.location_of(&[MIGRATION_ENABLE]),
+        "",
+        message,
+        help,
+    );
     for node in &mut nodes.brokers {
         node.broker.properties.retain(|line| line.key != MIGRATION_ENABLE);
     }

@@ -4,6 +4,7 @@
 
 use cluster::{Broker, MYID, Property, PropertyValue, ZooKeeper};
 use machine::SortedSet;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Information, Warning};
 use report::origin::Origin;
 use zookeeper::config::ZooCfgSyntax;
@@ -56,7 +57,7 @@ pub(super) fn assume_ensemble(
     );
     importer.is_incomplete = true;
     let help = "pass the ZooKeeper configuration files too, to simulate the real settings";
-    importer.report(Warning, "F05", location, "", message, help);
+    importer.report(Warning, FindingCode::IncompleteFiles, location, "", message, help);
     let same_host = |host: &str, before: usize| {
         servers[..before].iter().filter(|(other, _)| *other == host).count()
     };
@@ -156,7 +157,7 @@ pub(super) fn assume_members(
             names.join(", "),
             template.name
         );
-        importer.remark(Information, "F05", &location, "", message);
+        importer.remark(Information, FindingCode::IncompleteFiles, &location, "", message);
     }
 }
 
@@ -210,7 +211,7 @@ pub(super) fn assume_controllers(
             "to run in dedicated controller mode with the settings of"
         };
         let message = format!("no file for {}: assumed {like} {}", names.join(", "), given.name());
-        importer.remark(Information, "F05", location, "", message);
+        importer.remark(Information, FindingCode::IncompleteFiles, location, "", message);
     }
     nodes.extend(added);
 }
@@ -271,7 +272,7 @@ pub(super) fn assume_brokers(
              broker count with `--brokers N`",
             given.name()
         );
-        importer.remark(Information, "F05", &given.location, "", message);
+        importer.remark(Information, FindingCode::IncompleteFiles, &given.location, "", message);
     }
     nodes.extend(added);
 }

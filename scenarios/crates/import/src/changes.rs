@@ -2,6 +2,7 @@
 //! `kafka-configs --alter`. The imported cluster reflects the state after these changes.
 
 use cluster::Cluster;
+use report::finding_code::FindingCode;
 
 use super::Source;
 use super::declared::{read_ids, read_number};
@@ -39,7 +40,13 @@ pub(super) fn apply_reassignment(
                 ("has an invalid replica list", "list only existing brokers, without duplicates")
             }
         };
-        return importer.refuse("F05", &entry.span, format!("{name}-{number} {message}"), "", help);
+        return importer.refuse(
+            FindingCode::IncompleteFiles,
+            &entry.span,
+            format!("{name}-{number} {message}"),
+            "",
+            help,
+        );
     }
 }
 
@@ -66,7 +73,7 @@ pub(super) fn apply_config_commands(
         let Some(topic) = cluster.topics.iter_mut().find(|topic| Some(&*topic.name) == name) else {
             let message = "this command does not refer to a topic described in the files";
             return importer.refuse(
-                "F05",
+                FindingCode::IncompleteFiles,
                 &span,
                 message,
                 "",

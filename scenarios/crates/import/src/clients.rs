@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use cluster::{Cluster, Property};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::importer::Importer;
@@ -181,6 +182,13 @@ fn check_bootstrap_servers(
              is down cannot connect",
             only.name
         );
-        importer.report(Warning, "K37", span, "", message, "list brokers from several zones");
+        importer.report(
+            Warning,
+            FindingCode::OneBootstrapServer,
+            span,
+            "",
+            message,
+            "list brokers from several zones",
+        );
     }
 }

@@ -3,6 +3,7 @@
 
 use cluster::{Cluster, DOCKER_HOST, Host, Network, PublishedPort};
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Information;
 use report::origin::Location;
 
@@ -39,7 +40,7 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
         && let Some((name, reason, span)) = importer.unknown_broker.take()
     {
         let message = format!("cannot simulate broker {name}: {reason}");
-        importer.refuse("F07", &span, message, "", UNKNOWN_BROKER_HELP);
+        importer.refuse(FindingCode::UnsimulatedBroker, &span, message, "", UNKNOWN_BROKER_HELP);
     }
     // Report a broker that has neither `process.roles` nor a connect string.
     if nodes.lacks_zookeeper()
@@ -69,7 +70,13 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
             reasons => format!("not simulated: {}", reasons.join("; ")),
         };
         let what = if nodes.brokers.is_empty() { "Kafka or ZooKeeper" } else { "ZooKeeper" };
-        importer.refuse("F03", &span, format!("no {what} service found in this file"), "", help);
+        importer.refuse(
+            FindingCode::NoCluster,
+            &span,
+            format!("no {what} service found in this file"),
+            "",
+            help,
+        );
     }
     add_servers_elsewhere(importer, &mut nodes);
     add_docker_host(importer, &mut nodes);
@@ -180,7 +187,10 @@ fn add_service(importer: &mut Importer<'_>, nodes: &mut ImportedNodes, service: 
     let ContainerServers { zookeeper, broker } = match start_container(importer, service) {
         Ok(servers) => servers,
         Err(reason) => {
-            importer.withdraw_findings(&service.name, &["F06", "N07"]);
+            importer.withdraw_findings(
+                &service.name,
+                &[FindingCode::OverlookedInput, FindingCode::NoRestartPolicy],
+            );
             if service.inactive.is_none() {
                 importer
                     .ports_of_others
@@ -239,7 +249,13 @@ pub(super) fn host_of_service(importer: &mut Importer<'_>, service: &Service) ->
             "`hostname: {}` is only guaranteed to resolve inside its own container",
             hostname.value
         );
-        importer.remark(Information, "N03", &hostname.span, &service.name, message);
+        importer.remark(
+            Information,
+            FindingCode::UnknownHost,
+            &hostname.span,
+            &service.name,
+            message,
+        );
         names.push(hostname.value.clone());
     }
     let network = |attached: &NetworkAttachment| {
@@ -293,7 +309,7 @@ fn add_docker_host(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     let is_number = |name: &str| !name.chars().any(|letter| letter.is_ascii_alphabetic());
     for (name, location) in addresses.iter().filter(|(name, _)| is_number(name)) {
         let message = format!("`{name}` is assumed to be the Docker host");
-        importer.remark(Information, "N03", location, "", message);
+        importer.remark(Information, FindingCode::UnknownHost, location, "", message);
     }
     let networks = nodes.hosts.iter().flat_map(|host| &host.networks);
     let names: SortedSet<String> = networks.map(|network| network.name.clone()).collect();

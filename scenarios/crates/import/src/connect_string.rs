@@ -2,6 +2,7 @@
 
 use cluster::Host;
 use machine::SortedSet;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Error;
 use report::origin::Location;
 
@@ -54,7 +55,7 @@ pub(super) fn check_connect_string(
              `{chroot}`"
         );
         let help = "write the chroot once, after the last server: `a:2181,b:2181/kafka`";
-        importer.report(Error, "K16", at, "", message, help);
+        importer.report(Error, FindingCode::SeveralKafkaClusters, at, "", message, help);
     }
     let mut ensembles: SortedSet<usize> = SortedSet::new();
     let mut used = Vec::new();
@@ -74,14 +75,14 @@ pub(super) fn check_connect_string(
                          run ZooKeeper"
                     );
                     let help = "use the ZooKeeper service name: `zookeeper:2181`";
-                    importer.report(Error, "N03", at, broker, message, help);
+                    importer.report(Error, FindingCode::UnknownHost, at, broker, message, help);
                 }
             }
             continue;
         }
         let Some(place) = names.destination_anywhere(name, number) else {
             let message = format!("unknown host `{name}` in the connect string");
-            importer.report(Error, "N03", at, "", message, names.help);
+            importer.report(Error, FindingCode::UnknownHost, at, "", message, names.help);
             continue;
         };
         for (broker, broker_host) in &connect.brokers {
@@ -90,7 +91,7 @@ pub(super) fn check_connect_string(
                     format!("no shared network with `{name}`, which is in the connect string");
                 importer.report(
                     Error,
-                    "N02",
+                    FindingCode::NoSharedNetwork,
                     at,
                     broker,
                     message,
@@ -108,12 +109,12 @@ pub(super) fn check_connect_string(
             let message = format!("nothing listens on {name}:{port}; the client port is {actual}");
             let help =
                 format!("use {name}:{actual} between containers; `ports` does not apply to them");
-            importer.report(Error, "N04", at, "", message, help);
+            importer.report(Error, FindingCode::PublishedPortUsed, at, "", message, help);
         } else if names.hosts.iter().any(carries) {
             let message =
                 format!("nothing listens on {name}:{port}, because no container publishes {port}");
             let help = "publish the ZooKeeper client port: `\"2181:2181\"`";
-            importer.report(Error, "N04", at, "", message, help);
+            importer.report(Error, FindingCode::PublishedPortUsed, at, "", message, help);
         }
     }
     if ensembles.len() > 1 {
@@ -122,7 +123,14 @@ pub(super) fn check_connect_string(
              to one of them at random",
             ensembles.len()
         );
-        importer.report(Error, "Z02", at, "", message, "give all servers the same server list");
+        importer.report(
+            Error,
+            FindingCode::SeparateEnsembles,
+            at,
+            "",
+            message,
+            "give all servers the same server list",
+        );
     }
     format!("{}{chroot}", used.join(","))
 }

@@ -9,6 +9,7 @@ use broker::config::is_broker_key;
 use cluster::{
     Broker, Cluster, Container, Host, MYID, Network, Platform, Property, Volume, ZooKeeper,
 };
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Information;
 use report::origin::{Location, Origin};
 
@@ -186,13 +187,25 @@ impl DeclaredCluster {
         if !is_kraft && self.version.is_at_least(4, 0) {
             let message = format!("Kafka {} does not support ZooKeeper mode", self.version);
             let help = "use Kafka 3.9, which is simulated instead";
-            importer.report_unsimulated("V04", &self.location, "", message, help);
+            importer.report_unsimulated(
+                FindingCode::NoZooKeeperSupport,
+                &self.location,
+                "",
+                message,
+                help,
+            );
             self.version = Version::assumed(3, 9, 1);
         }
         let release =
             if is_kraft { self.version.kraft_release() } else { self.version.kafka_release() };
         if let Some(difference) = self.version.difference("Kafka", release.name()) {
-            importer.remark(Information, "V01", &self.location, "", difference);
+            importer.remark(
+                Information,
+                FindingCode::ApproximatedVersion,
+                &self.location,
+                "",
+                difference,
+            );
         }
         let mut nodes = ImportedNodes::default();
         for node in &self.nodes {
@@ -337,7 +350,13 @@ pub(super) fn read_number<T: FromStr>(
     let number = value.text().and_then(|text| text.trim().parse().ok());
     if number.is_none() {
         let message = format!("`{path}` is not a number");
-        importer.refuse("Y06", &value.span, message, "here", "use a literal number");
+        importer.refuse(
+            FindingCode::UnsetVariable,
+            &value.span,
+            message,
+            "here",
+            "use a literal number",
+        );
     }
     number
 }
@@ -352,7 +371,7 @@ pub(super) fn read_count(
     if count > NODES_MAX {
         let message = format!("`{path}`: cannot simulate more than {NODES_MAX} nodes");
         importer.refuse(
-            "F05",
+            FindingCode::IncompleteFiles,
             &node.at(path)?.span,
             message,
             "too many",

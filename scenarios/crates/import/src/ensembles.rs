@@ -7,6 +7,7 @@
 use cluster::keys::ZOOKEEPER_KEYS;
 use cluster::{Property, ZooKeeper, misspelt_key};
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Warning};
 use report::origin::Origin;
 use zookeeper::config::{
@@ -57,7 +58,14 @@ pub(super) fn check_ensembles(
             let message = "with forceSync=no, a power failure can lose acknowledged writes";
             let help = "remove it, and give the transaction log its own disk if fsync is slow";
             let location = member.server.location_of("forceSync");
-            importer.report(Warning, "Z15", location, member.name(), message, help);
+            importer.report(
+                Warning,
+                FindingCode::NoForceSync,
+                location,
+                member.name(),
+                message,
+                help,
+            );
         }
     }
     let ensembles = group_into_ensembles(&all, names);
@@ -127,19 +135,20 @@ fn report_config_error(
     let mentions = |words: &[&str]| words.iter().any(|word| error.message.contains(word));
     let (rule, help) = match key {
         Some(key) if key.starts_with("server.") => (
-            "Z07",
+            FindingCode::InvalidServerList,
             "use one entry per server: cp-zookeeper separates entries with `;` and the official \
              image with spaces; a client port after `;` requires 3.5 or later",
         ),
-        None if mentions(&["myid", "serverid", "My id"]) => {
-            ("Z05", "give each server a unique id that matches the N in its `server.N` line")
-        }
-        _ if mentions(&["clientPort"]) => ("Z06", "set the client port"),
+        None if mentions(&["myid", "serverid", "My id"]) => (
+            FindingCode::WrongServerId,
+            "give each server a unique id that matches the N in its `server.N` line",
+        ),
+        _ if mentions(&["clientPort"]) => (FindingCode::NoClientPort, "set the client port"),
         _ if mentions(&["initLimit", "syncLimit"]) => (
-            "Z11",
+            FindingCode::MissingQuorumLimits,
             "an ensemble requires initLimit and syncLimit; ZooKeeper's sample file uses 10 and 5",
         ),
-        _ => ("Z11", "fix the setting so that the server can start"),
+        _ => (FindingCode::MissingQuorumLimits, "fix the setting so that the server can start"),
     };
     let problem = match error.kind {
         ConfigErrorKind::Refused => "startup fails",
@@ -159,23 +168,27 @@ fn report_config_warning(
 ) {
     let is_entry = warning.key.starts_with("server.");
     let (rule, severity, help) = match warning.kind {
-        ConfigWarningKind::Logged if warning.key == "clientPort" => {
-            ("Z06", Error, "append `;2181` to the server's own `server.N` entry, or set clientPort")
-        }
+        ConfigWarningKind::Logged if warning.key == "clientPort" => (
+            FindingCode::NoClientPort,
+            Error,
+            "append `;2181` to the server's own `server.N` entry, or set clientPort",
+        ),
         ConfigWarningKind::Logged if !is_entry => {
-            ("Z08", Warning, "use a value that ZooKeeper accepts")
+            (FindingCode::IgnoredZooKeeperKey, Warning, "use a value that ZooKeeper accepts")
         }
         // A single server is presumably meant to run standalone.
         ConfigWarningKind::Logged if warning.message.contains("only one server") && is_only => {
             return;
         }
-        ConfigWarningKind::Logged if warning.message.contains("only one server") => {
-            ("Z03", Warning, "the server runs standalone: list all servers, or none")
-        }
+        ConfigWarningKind::Logged if warning.message.contains("only one server") => (
+            FindingCode::OneServerEntry,
+            Warning,
+            "the server runs standalone: list all servers, or none",
+        ),
         ConfigWarningKind::Logged => {
             let help = "three servers tolerate one failure and five tolerate two; an even number \
                  adds no fault tolerance";
-            ("Z09", Warning, help)
+            (FindingCode::EvenEnsemble, Warning, help)
         }
         // Already shown in the settings table.
         ConfigWarningKind::NotModelled => return,
@@ -187,12 +200,20 @@ fn report_config_warning(
             let location = server.location_of(&warning.key);
             let help = format!("did you mean `{meant}`?");
             let name = &server.zookeeper.name;
-            return importer.report(Warning, "Z08", location, name, message, help);
+            return importer.report(
+                Warning,
+                FindingCode::IgnoredZooKeeperKey,
+                location,
+                name,
+                message,
+                help,
+            );
         }
-        ConfigWarningKind::Repeated => ("Y04", Warning, "remove the duplicate"),
+        ConfigWarningKind::Repeated => (FindingCode::DuplicateKey, Warning, "remove the duplicate"),
     };
     // Do not report the default server list of an image.
-    let is_logged = warning.kind == ConfigWarningKind::Logged && rule != "Z03";
+    let is_logged =
+        warning.kind == ConfigWarningKind::Logged && rule != FindingCode::OneServerEntry;
     if is_logged || server.written_location(&warning.key).is_some() {
         let location = server.location_of(&warning.key);
         importer.report(severity, rule, location, &server.zookeeper.name, &*warning.message, help);
@@ -219,7 +240,14 @@ fn check_server_list(
                 let message = "localhost in the server list refers to a server's own container, \
                      so no other server is reachable";
                 let help = "use the service names, or `network_mode: host`";
-                importer.report(Error, "Z04", location, member.name(), message, help);
+                importer.report(
+                    Error,
+                    FindingCode::UnusableServerAddress,
+                    location,
+                    member.name(),
+                    message,
+                    help,
+                );
             }
         } else if resolved.is_none() {
             let message = match names.resolve_anywhere(&server.host) {
@@ -228,7 +256,14 @@ fn check_server_list(
                 }
                 None => format!("unknown host `{}` in the server list", server.host),
             };
-            importer.report(Error, "N03", location, member.name(), message, names.help);
+            importer.report(
+                Error,
+                FindingCode::UnknownHost,
+                location,
+                member.name(),
+                message,
+                names.help,
+            );
         } else if *id == member.config.id
             && is_container
             && resolved == Some(names.docker_host_of(member.host()))
@@ -239,11 +274,25 @@ fn check_server_list(
                 server.host
             );
             let help = "use 0.0.0.0 in the server's own entry, or `network_mode: host`";
-            importer.report(Error, "Z04", location, member.name(), message, help);
+            importer.report(
+                Error,
+                FindingCode::UnusableServerAddress,
+                location,
+                member.name(),
+                message,
+                help,
+            );
         } else if *id == member.config.id && found != Some(member.host()) {
             let message = format!("myid is {id}, but `server.{id}` is {}", server.host);
             let help = "the id must match the N in the server's own `server.N` entry";
-            importer.report(Error, "Z05", location, member.name(), message, help);
+            importer.report(
+                Error,
+                FindingCode::WrongServerId,
+                location,
+                member.name(),
+                message,
+                help,
+            );
         }
     }
 }
@@ -272,7 +321,14 @@ fn check_duplicate_ids(
         if holder != member.name() {
             let message = format!("server id {} is already used by {holder}", member.config.id);
             let help = "give each server a unique id (ZOO_MY_ID, ZOOKEEPER_SERVER_ID or myid)";
-            importer.report(Error, "Z05", &member.server.location, member.name(), message, help);
+            importer.report(
+                Error,
+                FindingCode::WrongServerId,
+                &member.server.location,
+                member.name(),
+                message,
+                help,
+            );
         }
     }
 }
@@ -299,7 +355,14 @@ fn check_equal_lists(importer: &mut Importer<'_>, all: &[StartingServer<'_>], en
             ids(other)
         );
         let help = "give all servers the same list, then restart them one at a time, leader last";
-        importer.report(Warning, "Z14", &member.server.location, member.name(), message, help);
+        importer.report(
+            Warning,
+            FindingCode::DifferentServerLists,
+            &member.server.location,
+            member.name(),
+            message,
+            help,
+        );
     }
 }
 

@@ -14,6 +14,7 @@ use cluster::diagnostic::Diagnostic;
 use cluster::secrets::{mask_text, mask_value};
 use cluster::{InvalidValue, Topic};
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::inspect::{Finding, IgnoredSetting, Severity};
 use report::origin::{Location, Origin};
 
@@ -210,7 +211,7 @@ impl<'a> Importer<'a> {
     /// Reports an error that aborts the import.
     pub fn refuse(
         &mut self,
-        code: &'static str,
+        code: FindingCode,
         span: &Range<usize>,
         message: impl Into<String>,
         label: &str,
@@ -220,7 +221,8 @@ impl<'a> Importer<'a> {
         let start = span.start - file.base;
         let end = (span.end - file.base).min(file.text.len()).max(start);
         let message = mask_text(&message.into());
-        let error = Diagnostic::error(code, (&file.name, file.text.clone()), start..end, message);
+        let error =
+            Diagnostic::error(code.as_str(), (&file.name, file.text.clone()), start..end, message);
         let label = label.to_owned();
         let help = Some(mask_text(&help.into()));
         self.errors.push(Diagnostic { label, help, ..error });
@@ -236,7 +238,7 @@ impl<'a> Importer<'a> {
             Ok(value) => Some(value),
             Err(error) => {
                 let help = format!("{}. If the file is a template, render it first", error.help());
-                self.refuse("F05", span, error.to_string(), "here", help);
+                self.refuse(FindingCode::IncompleteFiles, span, error.to_string(), "here", help);
                 None
             }
         }
@@ -246,7 +248,7 @@ impl<'a> Importer<'a> {
     pub fn report(
         &mut self,
         severity: Severity,
-        rule: &'static str,
+        rule: FindingCode,
         place: &impl Place,
         node: &str,
         message: impl Into<String>,
@@ -261,7 +263,7 @@ impl<'a> Importer<'a> {
     /// Adds an error finding whose effect the simulation does not reproduce.
     pub fn report_unsimulated(
         &mut self,
-        rule: &'static str,
+        rule: FindingCode,
         place: &impl Place,
         node: &str,
         message: impl Into<String>,
@@ -277,7 +279,7 @@ impl<'a> Importer<'a> {
     pub fn remark(
         &mut self,
         severity: Severity,
-        rule: &'static str,
+        rule: FindingCode,
         place: &impl Place,
         node: &str,
         message: impl Into<String>,
@@ -287,19 +289,19 @@ impl<'a> Importer<'a> {
 
     /// F08: records an assumption that the results depend on.
     pub fn assume(&mut self, place: &impl Place, message: impl Into<String>) {
-        self.remark(Severity::Information, "F08", place, "", message);
+        self.remark(Severity::Information, FindingCode::Assumption, place, "", message);
     }
 
     /// F09: records that zone placement is a guess, which makes any `what-if` requirement about
     /// zones fail.
     pub fn guess_zones(&mut self, place: &impl Place, message: impl Into<String>) {
-        self.remark(Severity::Warning, "F09", place, "", message);
+        self.remark(Severity::Warning, FindingCode::GuessedZones, place, "", message);
     }
 
     /// F10: records that skipped input may affect fault tolerance, which makes every `what-if`
     /// requirement fail.
     pub fn leave_out(&mut self, place: &impl Place, message: impl Into<String>) {
-        self.remark(Severity::Warning, "F10", place, "", message);
+        self.remark(Severity::Warning, FindingCode::SkippedInput, place, "", message);
     }
 
     /// Reports a setting with an unknown value: F10 if it may affect fault tolerance, and F05
@@ -309,7 +311,14 @@ impl<'a> Importer<'a> {
         if words.iter().any(|word| key.contains(word)) {
             self.leave_out(place, message);
         } else {
-            self.report(Severity::Warning, "F05", place, "", message, "use a literal value");
+            self.report(
+                Severity::Warning,
+                FindingCode::IncompleteFiles,
+                place,
+                "",
+                message,
+                "use a literal value",
+            );
         }
     }
 
@@ -334,7 +343,7 @@ impl<'a> Importer<'a> {
 
     /// Withdraws the findings for these rules about a node, for example when a service turns out
     /// not to be a server.
-    pub fn withdraw_findings(&mut self, node: &str, rules: &[&str]) {
+    pub fn withdraw_findings(&mut self, node: &str, rules: &[FindingCode]) {
         let node = self.full_name(node);
         self.findings.retain(|(of, finding)| *of != node || !rules.contains(&finding.rule));
     }

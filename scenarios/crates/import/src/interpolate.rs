@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use machine::SortedMap;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::expansion::Expansion;
@@ -39,7 +40,14 @@ pub(super) fn text_of(importer: &mut Importer<'_>, node: &YamlNode) -> Option<St
                     let message =
                         "the `$` in this secret is parsed as a variable, which is not set";
                     let help = "set the variable, or use `$$` for a literal dollar sign";
-                    importer.report(Warning, "Y06", &node.span, "", message, help);
+                    importer.report(
+                        Warning,
+                        FindingCode::UnsetVariable,
+                        &node.span,
+                        "",
+                        message,
+                        help,
+                    );
                     continue;
                 }
                 let message = format!(
@@ -48,14 +56,14 @@ pub(super) fn text_of(importer: &mut Importer<'_>, node: &YamlNode) -> Option<St
                 );
                 let help =
                     format!("set it with `export {name}=…`, with `--env {name}=…`, or in `.env`");
-                importer.report(Warning, "Y06", &node.span, "", message, help);
+                importer.report(Warning, FindingCode::UnsetVariable, &node.span, "", message, help);
                 importer.unset_variables.insert(name);
             }
             Some(resolved)
         }
         Err(message) => {
             let help = "use Compose's interpolation syntax: ${NAME}, ${NAME:-default} or $$";
-            importer.refuse("Y06", &node.span, message, "here", help);
+            importer.refuse(FindingCode::UnsetVariable, &node.span, message, "here", help);
             None
         }
     }

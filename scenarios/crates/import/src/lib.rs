@@ -56,6 +56,7 @@ use cluster::diagnostic::Diagnostic;
 use cluster::secrets::mask_environment_value;
 use cluster::{Cluster, HostName, did_you_mean, shell};
 use machine::SortedSet;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Information, Warning};
 use report::origin::Location;
 
@@ -118,13 +119,21 @@ pub fn import_files_with(
         match read_limited(file) {
             Ok(text) => sources.push(Source { name, text }),
             Err(_) if file.is_dir() => {
-                let error = file_error("F01", &name, format!("`{name}` is a directory"));
+                let error = file_error(
+                    FindingCode::UnusableFile,
+                    &name,
+                    format!("`{name}` is a directory"),
+                );
                 let help = "pass the configuration files in it, such as `docker-compose.yml`, or \
                      each node's `server.properties` or `zoo.cfg`";
                 errors.push(Diagnostic { help: Some(help.to_owned()), ..error });
             }
             Err(error) => {
-                errors.push(file_error("F01", &name, format!("cannot read `{name}`: {error}")));
+                errors.push(file_error(
+                    FindingCode::UnusableFile,
+                    &name,
+                    format!("cannot read `{name}`: {error}"),
+                ));
             }
         }
     }
@@ -171,7 +180,7 @@ pub fn import_files_with(
         let help = "if reports may show its value, pass it with `--env NAME=VALUE`".to_owned();
         return Err(vec![Diagnostic {
             help: Some(help),
-            ..file_error("F01", &sources[0].name, message)
+            ..file_error(FindingCode::UnusableFile, &sources[0].name, message)
         }]);
     }
     Ok(Cluster { source_files: source_files.take().into_iter().collect(), ..cluster? })
@@ -189,7 +198,10 @@ fn outside_error(input: &Path, outside: &Path) -> Diagnostic {
     let message = format!("the input refers to `{}`, outside its project", outside.display());
     let directory = shell::quote(&outside.parent().unwrap_or(outside).to_string_lossy());
     let help = format!("if reports may show that file's content, add `--allow-read {directory}`");
-    Diagnostic { help: Some(help), ..file_error("F01", &input.to_string_lossy(), message) }
+    Diagnostic {
+        help: Some(help),
+        ..file_error(FindingCode::UnusableFile, &input.to_string_lossy(), message)
+    }
 }
 
 /// Imports files from memory, without reading other files or environment variables.
@@ -236,8 +248,8 @@ fn too_long() -> String {
 }
 
 /// An error about a whole file.
-fn file_error(code: &'static str, name: &str, message: impl Into<String>) -> Diagnostic {
-    Diagnostic::error(code, (name, "".into()), 0..0, message)
+fn file_error(code: FindingCode, name: &str, message: impl Into<String>) -> Diagnostic {
+    Diagnostic::error(code.as_str(), (name, "".into()), 0..0, message)
 }
 
 /// Imports the cluster and records the options in it, including the environment variables that were
@@ -286,7 +298,12 @@ fn import_chosen_cluster(
     if names.iter().any(|name| name == only || name.starts_with(&format!("{only}-"))) {
         return Ok(cluster);
     }
-    let error = file_error("E0301", &sources[0].name, format!("unknown node `{only}`"));
+    let error = Diagnostic::error(
+        "E0301",
+        (&sources[0].name, "".into()),
+        0..0,
+        format!("unknown node `{only}`"),
+    );
     let help = did_you_mean(only, names.iter().copied());
     let help = help.unwrap_or_else(|| format!("the nodes are {}", join_names(&names)));
     Err(vec![Diagnostic { help: Some(help), ..error }])
@@ -304,7 +321,11 @@ impl<'s> Files<'s> {
         for (source, kind) in sources.iter().zip(kinds) {
             let name = &source.name;
             if source.text.len() > yaml::BYTES_MAX {
-                errors.push(file_error("F01", name, format!("`{name}`: {}", too_long())));
+                errors.push(file_error(
+                    FindingCode::UnusableFile,
+                    name,
+                    format!("`{name}`: {}", too_long()),
+                ));
                 continue;
             }
             let (message, help) = match kind {
@@ -339,7 +360,7 @@ impl<'s> Files<'s> {
             };
             errors.push(Diagnostic {
                 help: Some(help.to_owned()),
-                ..file_error("F02", name, message)
+                ..file_error(FindingCode::UnknownFileType, name, message)
             });
         }
         if errors.is_empty() { Ok(Self(files)) } else { Err(errors) }
@@ -365,7 +386,11 @@ fn import_nodes(
     selection: Option<SortedSet<String>>,
 ) -> Result<Cluster, Vec<Diagnostic>> {
     let Some(first) = sources.first() else {
-        return Err(vec![file_error("F01", "", "no files to import a cluster from")]);
+        return Err(vec![file_error(
+            FindingCode::UnusableFile,
+            "",
+            "no files to import a cluster from",
+        )]);
     };
     let files = Files::sort(sources)?;
     let mut importer = Importer::new(surroundings);
@@ -399,7 +424,7 @@ fn import_nodes(
     if importer.expansion.is_exceeded() {
         let message = format!("the files expand to more than {} MiB", EXPANSION_BYTES_MAX >> 20);
         let help = "look for variables, templates or included files that repeat each other";
-        let error = file_error("F01", &first.name, message);
+        let error = file_error(FindingCode::UnusableFile, &first.name, message);
         return Err(vec![Diagnostic { help: Some(help.to_owned()), ..error }]);
     }
     if !importer.errors.is_empty() {
@@ -409,7 +434,11 @@ fn import_nodes(
     // Runbooks use these names as shell words, whichever importer has chosen them.
     for name in cluster.nodes().flat_map(|(node, host)| [node, host]) {
         if let Err(invalid) = name.parse::<HostName>() {
-            let error = file_error("F05", &first.name, format!("a node has the {invalid}"));
+            let error = file_error(
+                FindingCode::IncompleteFiles,
+                &first.name,
+                format!("a node has the {invalid}"),
+            );
             return Err(vec![Diagnostic { help: Some(invalid.help().to_owned()), ..error }]);
         }
     }
@@ -467,7 +496,11 @@ fn import_servers(
         None => tools.import(importer),
     };
     if cluster.is_none() && importer.errors.is_empty() {
-        let error = file_error("F03", &files.0[0].1.name, "these files do not describe any broker");
+        let error = file_error(
+            FindingCode::NoCluster,
+            &files.0[0].1.name,
+            "these files do not describe any broker",
+        );
         let help =
             format!("pass the broker configuration files too, or {}", declared::SNAPSHOT_HELP);
         importer.errors.push(Diagnostic { help: Some(help), ..error });
@@ -493,7 +526,14 @@ fn import_servers(
                 Some(Compose) => "mount it into a service, or import it without the compose file",
                 _ => "pass only one description of the nodes",
             };
-            importer.report(Warning, "F02", &Location::line(&source.name, 1), "", message, help);
+            importer.report(
+                Warning,
+                FindingCode::UnknownFileType,
+                &Location::line(&source.name, 1),
+                "",
+                message,
+                help,
+            );
         }
     }
     cluster.unwrap_or_default()
@@ -507,7 +547,14 @@ fn import_compose_files(importer: &mut Importer<'_>, files: Vec<&Source>) -> Clu
     if let [_, .., last] = files.as_slice() {
         let message = "several compose files are merged, as with `docker compose -f … -f …`";
         let help = "check separate projects one at a time";
-        importer.report(Information, "F06", &Location::line(&last.name, 1), "", message, help);
+        importer.report(
+            Information,
+            FindingCode::OverlookedInput,
+            &Location::line(&last.name, 1),
+            "",
+            message,
+            help,
+        );
     }
     compose_import::import_compose(importer, &files)
 }

@@ -4,6 +4,7 @@
 
 use cluster::{Cluster, DOCKER_HOST, Host, Network, PropertyValue};
 use machine::SortedMap;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information};
 use report::origin::Location;
 
@@ -93,7 +94,7 @@ pub(super) fn import_machines(importer: &mut Importer<'_>, files: &[&Source]) ->
     let location = Location::line(&files[0].name, 1);
     let message =
         format!("{} files with different ids: each is treated as a separate machine", files.len());
-    importer.remark(Information, "F06", &location, "", message);
+    importer.remark(Information, FindingCode::OverlookedInput, &location, "", message);
     if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         let hosts = &mut nodes.hosts;
         nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
@@ -104,7 +105,13 @@ pub(super) fn import_machines(importer: &mut Importer<'_>, files: &[&Source]) ->
     add_servers_elsewhere(importer, &mut nodes);
     if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         let message = "no ZooKeeper server found in these files";
-        importer.refuse("F03", &(0..0), message, "", "pass the files for all machines");
+        importer.refuse(
+            FindingCode::NoCluster,
+            &(0..0),
+            message,
+            "",
+            "pass the files for all machines",
+        );
     }
     build_cluster(importer, nodes, None, NAME_HELP)
 }
@@ -239,7 +246,14 @@ fn check_peer_ports(
             let message =
                 format!("port {port} is not published, so the other servers cannot connect to it");
             let help = format!("publish it: `\"{port}:{port}\"`");
-            importer.report(Error, "N04", &service.span, &service.name, message, help);
+            importer.report(
+                Error,
+                FindingCode::PublishedPortUsed,
+                &service.span,
+                &service.name,
+                message,
+                help,
+            );
         }
     }
 }

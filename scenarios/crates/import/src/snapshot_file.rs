@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use cluster::{Cluster, ClusterState, PartitionState, Property, Volume, did_you_mean};
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::origin::Location;
 
 use super::Source;
@@ -23,7 +24,7 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
     let (Some("1"), Some(mut version)) = (root.text_at("rehearsal-snapshot"), version) else {
         let message = "this snapshot does not use format version 1, or has no `kafka-version`";
         importer.refuse(
-            "F01",
+            FindingCode::UnusableFile,
             &(base..base),
             message,
             "",
@@ -71,7 +72,7 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
     if !declared.has_quorum() || root.items_of("brokers").is_empty() {
         let message =
             "this snapshot has no brokers, or has neither controllers nor ZooKeeper servers";
-        importer.refuse("F03", &(base..base), message, "", "take a new snapshot");
+        importer.refuse(FindingCode::NoCluster, &(base..base), message, "", "take a new snapshot");
         return None;
     }
     let mut cluster = Cluster { state, ..declared.build(importer) };
@@ -112,12 +113,24 @@ fn check_mapping(importer: &mut Importer<'_>, mapping: &YamlNode, keys: &str) ->
         if keys.split(' ').all(|known| known != &*key.text) {
             let help = did_you_mean(&key.text, keys.split(' '))
                 .unwrap_or_else(|| format!("the keys here are {}", keys.replace(' ', ", ")));
-            importer.refuse("F01", &key.span, "this snapshot has an unknown key", "", help);
+            importer.refuse(
+                FindingCode::UnusableFile,
+                &key.span,
+                "this snapshot has an unknown key",
+                "",
+                help,
+            );
             return None;
         }
         if &*key.text == "settings" && !is_mapping {
             let help = "write them as `{ min.insync.replicas: 2 }`";
-            importer.refuse("F01", &key.span, "these settings are not a mapping", "", help);
+            importer.refuse(
+                FindingCode::UnusableFile,
+                &key.span,
+                "these settings are not a mapping",
+                "",
+                help,
+            );
             return None;
         }
     }
@@ -180,7 +193,13 @@ fn add_node(
     common: &[Property],
 ) -> Option<String> {
     let Some(id) = read_number(importer, entry, "id") else {
-        importer.refuse("F05", &entry.span, "this node has no `id`", "here", "add an `id`");
+        importer.refuse(
+            FindingCode::IncompleteFiles,
+            &entry.span,
+            "this node has no `id`",
+            "here",
+            "add an `id`",
+        );
         return None;
     };
     let location: Location = importer.location(&entry.span);
@@ -214,7 +233,13 @@ fn read_topic(importer: &mut Importer<'_>, topic: &YamlNode) -> Option<TopicDraf
         let replicas = read_ids(partition.items_of("replicas")).filter(|ids| !ids.is_empty());
         let (Some(replicas), Some(isr)) = (replicas, read_ids(partition.items_of("isr"))) else {
             let help = "expected: `{ leader: 1, replicas: [1, 2, 3], isr: [1, 2, 3] }`";
-            importer.refuse("F05", &partition.span, "cannot parse this partition", "", help);
+            importer.refuse(
+                FindingCode::IncompleteFiles,
+                &partition.span,
+                "cannot parse this partition",
+                "",
+                help,
+            );
             return None;
         };
         let leader = read_number(importer, partition, "leader");

@@ -9,6 +9,7 @@ use hcl_edit::Span;
 use hcl_edit::expr::{Expression, ObjectKey, TraversalOperator};
 use hcl_edit::structure::{Block, Body};
 use hcl_edit::template::Element;
+use report::finding_code::FindingCode;
 use report::origin::{Location, Origin};
 
 use super::declared::{DeclaredCluster, DeclaredNode, NODES_MAX, Role, SNAPSHOT_HELP};
@@ -180,7 +181,7 @@ fn refuse_unknown<T>(importer: &mut Importer<'_>, block: Placed<'_>, key: &str) 
     let help = format!(
         "set its variable with `--env NAME=VALUE` or in a .tfvars file, or {SNAPSHOT_HELP}"
     );
-    importer.refuse("Y06", &block.span(key), message, "", help);
+    importer.refuse(FindingCode::UnsetVariable, &block.span(key), message, "", help);
     None
 }
 
@@ -232,7 +233,7 @@ impl Module {
                     let at = base + text.floor_char_boundary(error.location().offset());
                     let message = format!("not valid HCL: {}", error.message());
                     importer.refuse(
-                        "F01",
+                        FindingCode::UnusableFile,
                         &(at..at),
                         message,
                         "here",
@@ -278,7 +279,7 @@ impl Module {
             ),
             [_, (second, _), ..] => (second.span(""), "these files describe several MSK clusters"),
         };
-        importer.refuse("F03", &span, message, "", SNAPSHOT_HELP);
+        importer.refuse(FindingCode::NoCluster, &span, message, "", SNAPSHOT_HELP);
         None
     }
 

@@ -4,6 +4,7 @@
 use broker::config::is_broker_key;
 use cluster::{Cluster, Property};
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::origin::Location;
 
 use super::Source;
@@ -220,7 +221,10 @@ impl ToolOutput {
         if self.broker_settings.is_empty() {
             // Withdraw the findings that would be based only on assumed settings.
             for node in cluster.kafka_nodes() {
-                importer.withdraw_findings(&node.name, &["K14", "K23"]);
+                importer.withdraw_findings(
+                    &node.name,
+                    &[FindingCode::InternalTopicsImpossible, FindingCode::UnreplicatedTopics],
+                );
             }
         }
         Some(cluster)

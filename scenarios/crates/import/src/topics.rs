@@ -10,6 +10,7 @@ use broker::config::topic_keys;
 use cluster::{Broker, Cluster, PartitionState, Property, Topic, TopicName, did_you_mean};
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Warning};
 
 use super::importer::{Importer, Located, join_names};
@@ -161,7 +162,14 @@ pub(super) fn add_topic_draft(
         if topic.assignment.is_empty() || !cluster.topics[place].assignment.is_empty() {
             let message =
                 format!("topic {} is described twice: using the first description", topic.name);
-            return importer.report(Warning, "F05", &span, "", message, "remove one of them");
+            return importer.report(
+                Warning,
+                FindingCode::IncompleteFiles,
+                &span,
+                "",
+                message,
+                "remove one of them",
+            );
         }
         cluster.topics.remove(place);
     }
@@ -282,7 +290,7 @@ fn read_topic_config(
     let help = did_you_mean(key, topic_keys()).unwrap_or("the setting is ignored".to_owned());
     let message = format!("topic {name}: `{key}` is not a topic setting");
     importer.ignore(name, key, value, span, "not a topic setting");
-    importer.report(Warning, "K18", span, "", message, help);
+    importer.report(Warning, FindingCode::MisspeltSetting, span, "", message, help);
 }
 
 fn read_partition_line(
@@ -298,7 +306,13 @@ fn read_partition_line(
         let message = format!("cannot parse this partition line for `{name}`");
         let help =
             "expected: `Topic: orders  Partition: 0  Leader: 1  Replicas: 1,2,3  Isr: 1,2,3`";
-        return importer.refuse("F05", &line.span, message, "this line", help);
+        return importer.refuse(
+            FindingCode::IncompleteFiles,
+            &line.span,
+            message,
+            "this line",
+            help,
+        );
     };
     // If columns are missing, assume that the partition is healthy. The tool prints `none` or -1 if
     // there is no leader.
@@ -334,13 +348,13 @@ fn finish_topic(
     if partitions < 1 || factor < 1 {
         let message = format!("topic `{name}` has no partitions or no replicas");
         let help = "include both the PartitionCount line and the partition lines";
-        importer.refuse("F05", &span, message, "this topic", help);
+        importer.refuse(FindingCode::IncompleteFiles, &span, message, "this topic", help);
         return None;
     }
     if partitions > PARTITIONS_MAX {
         let message = format!("topic `{name}` has more than {PARTITIONS_MAX} partitions");
         let help = "reduce the partition count: a simulation needs only a few";
-        importer.refuse("F05", &span, message, "too many to simulate", help);
+        importer.refuse(FindingCode::IncompleteFiles, &span, message, "too many to simulate", help);
         return None;
     }
     if let Some(first) = assignment.values().next().cloned()
@@ -389,7 +403,7 @@ fn check_replicas(
         return;
     };
     let help = "pass the files for all brokers, or omit the topic";
-    importer.report(Error, "F05", span, "", message, help);
+    importer.report(Error, FindingCode::IncompleteFiles, span, "", message, help);
 }
 
 /// K20: adds the topics created by commands in the files.
@@ -409,7 +423,7 @@ pub(super) fn add_created_topics(importer: &mut Importer<'_>, cluster: &mut Clus
                  brokers: {count}"
             );
             let help = "use a replication factor no larger than the number of brokers";
-            importer.report(Warning, "K20", &span, "", message, help);
+            importer.report(Warning, FindingCode::TopicCreationFails, &span, "", message, help);
             continue;
         }
         topic.config.retain(|key, value| {

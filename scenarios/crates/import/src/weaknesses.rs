@@ -4,6 +4,7 @@
 use cluster::{Broker, Cluster, Topic, UNCLEAN_ELECTION};
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, is_internal};
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 use report::origin::Location;
 use zookeeper::quorum::majority_of;
@@ -52,7 +53,14 @@ fn check_voters(importer: &mut Importer<'_>, cluster: &Cluster, start: &Location
             let node = cluster.kafka_nodes().find(|node| node.name == there[0]);
             let line = node.and_then(|node| node.property("broker.rack")?.origin.location());
             let help = "spread the voters across three zones";
-            importer.report(Warning, "K33", line.unwrap_or(start), "", message, help);
+            importer.report(
+                Warning,
+                FindingCode::VotersShareDomain,
+                line.unwrap_or(start),
+                "",
+                message,
+                help,
+            );
         }
     }
 }
@@ -81,7 +89,7 @@ fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&
                 format!("every rolling update also interrupts writes with acks=all to {names}");
             let help = "no restart order can avoid this, so a Kubernetes operator ignores these \
                  topics when it restarts brokers";
-            importer.report(Warning, "K15", &location, "", message, help);
+            importer.report(Warning, FindingCode::MinIsrTooHigh, &location, "", message, help);
         }
     }
     if cluster.brokers.len() < 2 {
@@ -97,7 +105,7 @@ fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&
         );
         importer.report(
             Warning,
-            "K24",
+            FindingCode::UnreplicatedOffsets,
             &location,
             "",
             message,
@@ -109,7 +117,14 @@ fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&
             "the replication factor of {names} is 1, so a partition is offline while its broker \
              is down"
         );
-        importer.report(Warning, "K23", &location, "", message, "increase the replication factor");
+        importer.report(
+            Warning,
+            FindingCode::UnreplicatedTopics,
+            &location,
+            "",
+            message,
+            "increase the replication factor",
+        );
     }
 }
 
@@ -136,7 +151,7 @@ fn check_zones(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&Topic]
              min.insync.replicas"
         );
         let help = "run `rehearsal what-if` for a proposed reassignment";
-        importer.report(Warning, "K34", &location, "", message, help);
+        importer.report(Warning, FindingCode::ReplicasShareDomain, &location, "", message, help);
     }
 }
 
@@ -153,7 +168,7 @@ fn check_state(
     if !down.is_empty() {
         importer.report(
             Warning,
-            "K35",
+            FindingCode::DegradedCluster,
             start,
             "",
             format!("nodes that are down: {}", join_names(&down)),
@@ -198,7 +213,7 @@ fn check_state(
         let message = format!(
             "{names}: {subject} {verb} under-replicated (out of sync on {brokers} {ids}){limit}"
         );
-        importer.report(Warning, "K35", &location, "", message, help);
+        importer.report(Warning, FindingCode::DegradedCluster, &location, "", message, help);
     }
 }
 
@@ -220,7 +235,7 @@ fn check_unclean_election(
             format!("`{UNCLEAN_ELECTION}` is true ({}), so {effect}", line.origin.short());
         return importer.report(
             Warning,
-            "K36",
+            FindingCode::UncleanElection,
             line.origin.location().unwrap_or(start),
             "",
             message,
@@ -231,6 +246,13 @@ fn check_unclean_election(
         |topic: &&Topic| cluster.allows_unclean_election(topic) && !is_internal(&topic.name);
     let unclean: Vec<&Topic> = topics.iter().copied().filter(is_unclean).collect();
     if let Some((names, location)) = describe(importer, &unclean) {
-        importer.report(Warning, "K36", &location, "", format!("{names}: {effect}"), help);
+        importer.report(
+            Warning,
+            FindingCode::UncleanElection,
+            &location,
+            "",
+            format!("{names}: {effect}"),
+            help,
+        );
     }
 }

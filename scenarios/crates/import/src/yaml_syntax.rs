@@ -3,6 +3,8 @@
 use std::ops::Range;
 use std::rc::Rc;
 
+use report::finding_code::FindingCode;
+
 use super::importer::Importer;
 use super::yaml::{self, YamlError, YamlNode, YamlValue};
 
@@ -19,7 +21,13 @@ pub(super) fn parse_file(importer: &mut Importer<'_>, base: usize) -> Option<Vec
         }
     };
     if documents.is_empty() {
-        importer.refuse("Y03", &(base..base), "this file is empty", "", "add `services:`");
+        importer.refuse(
+            FindingCode::MisplacedKey,
+            &(base..base),
+            "this file is empty",
+            "",
+            "add `services:`",
+        );
         return None;
     }
     let mut starts = Vec::new();
@@ -65,7 +73,13 @@ fn report_malformed(importer: &mut Importer<'_>, base: usize, text: &str, error:
     let word = base + offset..base + offset + word;
     if let Some(first) = &error.duplicate_of {
         let help = format!("first defined at {}: remove the duplicate", importer.location(first));
-        return importer.refuse("Y04", &word, error.message.clone(), "duplicate", help);
+        return importer.refuse(
+            FindingCode::DuplicateKey,
+            &word,
+            error.message.clone(),
+            "duplicate",
+            help,
+        );
     }
     if let Some(tab) = first_tab(&text[..line_end]) {
         return report_tab(importer, base, tab);
@@ -75,14 +89,14 @@ fn report_malformed(importer: &mut Importer<'_>, base: usize, text: &str, error:
     }
     let message = format!("not valid YAML: {}", error.message);
     let help = "check the indentation and quotes on this line and the previous one";
-    importer.refuse("Y00", &word, message, "here", help);
+    importer.refuse(FindingCode::InvalidYaml, &word, message, "here", help);
 }
 
 /// Y02: reports a placeholder that was not replaced with a path.
 pub(super) fn report_placeholder(importer: &mut Importer<'_>, span: &Range<usize>) {
     let message = "expected a path, found a placeholder";
     let help = "use a path (`./data`) or a volume name (`data`, declared under `volumes:`)";
-    importer.refuse("Y02", span, message, "not filled in", help);
+    importer.refuse(FindingCode::Placeholder, span, message, "not filled in", help);
 }
 
 /// Y01: reports a tab in the indentation. The tab is not replaced, because its intended width is
@@ -94,7 +108,13 @@ fn report_tab(importer: &mut Importer<'_>, base: usize, tab: usize) {
          `expand -t 2 {name}`, check the output and save it under a different name"
     );
     let span = base + tab..base + tab + 1;
-    importer.refuse("Y01", &span, "tab character in indentation", "this tab", help);
+    importer.refuse(
+        FindingCode::TabIndentation,
+        &span,
+        "tab character in indentation",
+        "this tab",
+        help,
+    );
 }
 
 /// The first tab in the indentation of a line that is neither blank nor a comment.

@@ -49,7 +49,7 @@ pub fn render(inspection: &Inspection, detail: SettingsDetail, style: &Style) ->
 /// Formats a finding: severity, rule and location, then the message and hint.
 pub fn render_finding(finding: &Finding, style: &Style) -> String {
     let severity = finding.severity.as_str();
-    let rule = finding.rule;
+    let rule = finding.rule.as_str();
     let location = finding.location.to_string();
     let is_long = severity.len() + rule.len() + location.chars().count() + 5 > style.width;
     let gap = if is_long { "\n    " } else { "  " };

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use broker::event::GroupEvent;
-use guarantees::{Finding, Guarantee, Subject};
+use guarantees::{Finding, FindingSubject, Guarantee};
 use history::kafka::{BatchInfo, BrokerKey, ClientKey, KafkaState, ReplicaRole, StateChange};
 use kafka_client::Command;
 use kafka_client::cluster_contents::{ClusterContents, Visibility};
@@ -20,7 +20,7 @@ use crate::kafka::groups::durable_partition;
 
 /// Returns the finding's consumer group, if the group's state is stored durably.
 fn durable_group<'a>(finding: &'a Finding, cx: &InvariantContext<'_>) -> Option<&'a Arc<str>> {
-    let Subject::Group(group) = &finding.subject else { return None };
+    let FindingSubject::Group(group) = &finding.subject else { return None };
     durable_partition(group, cx).map(|_| group)
 }
 
@@ -31,15 +31,15 @@ fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<detection::Subject> {
     let mut subjects = Vec::new();
     // True if a client that the model does not observe could have caused the finding.
     let needs_all_requests = match &finding.subject {
-        Subject::Record(name, offset) if finding.guarantee == Guarantee::Records => {
+        FindingSubject::Record(name, offset) if finding.guarantee == Guarantee::Records => {
             subjects.extend(key(name).map(|key| Needed::record(key, *offset)));
             finding.is_about_unknown_records
         }
-        Subject::Record(name, offset) => {
+        FindingSubject::Record(name, offset) => {
             subjects.extend(key(name).map(|key| Needed::records_from(key, *offset)));
             finding.guarantee != Guarantee::Transactions
         }
-        Subject::Group(group) => {
+        FindingSubject::Group(group) => {
             let state = Needed::group(group, kafka);
             // A lost offset commit has lasting effects on the output, so exactly-once findings
             // depend on the whole log.
@@ -56,12 +56,12 @@ fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<detection::Subject> {
             });
             !kafka.readers.iter().any(|reader| reader.is_group && reader.name == *group)
         }
-        Subject::Topic(topic) => {
+        FindingSubject::Topic(topic) => {
             let numbers = finding.absent_partitions.clone();
             let absent = Needed::AbsentPartitions { topic: topic.clone(), numbers };
             return vec![absent, Needed::Requests];
         }
-        Subject::Config(..) | Subject::Partition(_) => return vec![Needed::Requests],
+        FindingSubject::Config(..) | FindingSubject::Partition(_) => return vec![Needed::Requests],
     };
     subjects.extend(needs_all_requests.then_some(Needed::Requests));
     for (name, offset) in &finding.records {
@@ -76,7 +76,7 @@ fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<detection::Subject> {
 fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut InvariantContext<'_>) {
     let kafka = &cx.state.kafka;
     // acks=1 guarantees nothing across a leader change. `acks-one-record-lost` covers that case.
-    if let Subject::Record(name, _) = &finding.subject
+    if let FindingSubject::Record(name, _) = &finding.subject
         && finding.is_about_acks_one
         && let epoch = kafka.leader_epoch(&name.topic, name.partition)
         && cx.skips(
@@ -140,7 +140,9 @@ impl Invariant for ReplicationFactor {
     fn on_finding(&mut self, finding: &Finding, cx: &mut InvariantContext<'_>) {
         if finding.guarantee == Guarantee::ReplicationFactor {
             let anomaly = match &finding.subject {
-                Subject::Partition(name) => Some(Anomaly::ReplicationFactorDiffers(name.clone())),
+                FindingSubject::Partition(name) => {
+                    Some(Anomaly::ReplicationFactorDiffers(name.clone()))
+                }
                 _ => None,
             };
             report(finding, anomaly, cx);
@@ -174,11 +176,11 @@ impl Invariant for TopicsAsRequested {
 
     fn on_finding(&mut self, finding: &Finding, cx: &mut InvariantContext<'_>) {
         match (finding.guarantee, &finding.subject) {
-            (Guarantee::Topics, Subject::Config(topic, key)) => {
+            (Guarantee::Topics, FindingSubject::Config(topic, key)) => {
                 report(finding, Some(Anomaly::ConfigDiffers(topic.clone(), key.clone())), cx);
             }
             (Guarantee::Topics, _) => report(finding, None, cx),
-            (Guarantee::Reassignment, Subject::Partition(name)) => {
+            (Guarantee::Reassignment, FindingSubject::Partition(name)) => {
                 report(finding, Some(Anomaly::ReassignmentUnfinished(name.clone())), cx);
             }
             _ => {}
@@ -251,7 +253,7 @@ impl Invariant for CompactionKeepsLatest {
     fn on_finding(&mut self, finding: &Finding, cx: &mut InvariantContext<'_>) {
         let anomaly = match (finding.guarantee, &finding.subject) {
             (Guarantee::LatestValues, _) => None,
-            (Guarantee::DeletedKeys, Subject::Record(name, tombstone)) => {
+            (Guarantee::DeletedKeys, FindingSubject::Record(name, tombstone)) => {
                 Some(Anomaly::TombstoneMissing(name.clone(), *tombstone))
             }
             _ => return,

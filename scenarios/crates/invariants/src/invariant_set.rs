@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::mem::{Discriminant, discriminant};
 
 use broker::event::BrokerEvent;
-use guarantees::{ClientId, KafkaModel, Subject};
+use guarantees::{ClientId, FindingSubject, KafkaModel};
 use history::kafka::ObservedPartition;
 use history::kafka::StateChange::{self, Appended, HighWatermarkMoved};
 use history::{History, KafkaState, NodeEvent, WorldQuery};
@@ -40,7 +40,7 @@ const TICK_INTERVAL: Duration = Duration::from_millis(500);
 /// lagging.
 pub struct StaleResponse {
     pub failure: InvariantFailure,
-    subject: Subject,
+    subject: FindingSubject,
 }
 
 impl StaleResponse {

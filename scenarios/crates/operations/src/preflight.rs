@@ -4,6 +4,7 @@ use broker::config::{PROTOCOL_VERSION, ProtocolVersion};
 use cluster::{Broker, Cluster, KafkaVersion, PlatformKind, Topic, ZooKeeper};
 use kafka_wire::topic_names::CONSUMER_OFFSETS;
 use machine::SortedSet;
+use report::finding_code::FindingCode;
 use report::style::{first_names, pluralize};
 
 use crate::findings::Findings;
@@ -103,7 +104,7 @@ pub fn check(request: &Request, cluster: &Cluster, tool: Tool, findings: &mut Fi
     }
     if let Some(version) = running_version(cluster).map(KafkaVersion::without_patch)
         && version.to_string() != cluster.brokers[0].release.name()
-        && cluster.findings.iter().all(|finding| finding.rule != "V01")
+        && cluster.findings.iter().all(|finding| finding.rule != FindingCode::ApproximatedVersion)
     {
         let release = cluster.brokers[0].release;
         findings.notes.push(format!("Kafka {version} is simulated as {release}"));
@@ -170,10 +171,13 @@ fn storage_problems(request: &Request, cluster: &Cluster) -> Vec<Problem> {
     let ephemeral = nodes_with(cluster, |node| pod_of(node).is_some_and(|pod| !pod.keeps_data));
     let is_recreated =
         *request != Request::Restart && cluster.platform.kind == PlatformKind::Compose;
-    let findings = cluster
-        .findings
-        .iter()
-        .filter(|finding| is_recreated && matches!(finding.rule, "K13" | "Z12"));
+    let findings = cluster.findings.iter().filter(|finding| {
+        is_recreated
+            && matches!(
+                finding.rule,
+                FindingCode::EphemeralBrokerData | FindingCode::EphemeralZooKeeperData
+            )
+    });
     vec![
         ("these pods have no persistent volume and lose their data on restart", ephemeral),
         (

@@ -4,6 +4,7 @@
 use broker::config::{self, PROTOCOL_VERSION};
 use cluster::{Broker, Cluster, MIN_IN_SYNC, Origin, PlatformKind, Property, UNCLEAN_ELECTION};
 use kraft::mechanism::{EligibleLeaderReplicas, Mechanisms};
+use report::finding_code::FindingCode;
 use report::style::{first_names, group_digits, pluralize};
 use scenario::{ScenarioError, node_change};
 
@@ -213,7 +214,8 @@ fn is_accepted_by_msk(key: &str, value: &str) -> bool {
 fn unknown_current_value(key: &str, cluster: &Cluster) -> Option<String> {
     let is_retention_time = RETENTION_KEYS.iter().any(|(own, _)| *own == key);
     let wanted = if is_retention_time { "log.retention." } else { key };
-    let mut skipped = cluster.findings.iter().filter(|finding| finding.rule == "F05");
+    let mut skipped =
+        cluster.findings.iter().filter(|finding| finding.rule == FindingCode::IncompleteFiles);
     let found = skipped
         .find(|finding| finding.message.to_lowercase().replace('_', ".").contains(wanted))?;
     Some(format!("the change cannot be compared with the current value: {}", found.message))

@@ -14,7 +14,7 @@ pub fn add_cluster_errors(run: &mut Run, cluster: &Cluster) {
         let rule = "The configuration files describe a working cluster.".to_owned();
         let message = format!("{} ({})", finding.message, finding.location);
         Violation::new(
-            finding.rule.to_owned(),
+            finding.rule.to_string(),
             rule,
             Duration::ZERO,
             message,

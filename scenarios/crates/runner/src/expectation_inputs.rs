@@ -11,7 +11,7 @@ use machine::Instant;
 use report::failure_id::FailureReason;
 use report::impact::Impact;
 use report::run::{ClientSummary, Expectation, ExpectationKind};
-use scenario::plan::{Plan, Step};
+use scenario::plan::{Plan, PlannedStep};
 
 use crate::cluster_view::ClusterView;
 use crate::goal_state::{self, CHECK_INTERVAL, GoalPart};
@@ -50,7 +50,12 @@ impl ExpectationTracker {
     }
 
     /// Must be called before a step takes effect, with a view that already has its firing.
-    pub fn before_step(&mut self, step: &Step, view: &ClusterView<'_>, partitions: &PartitionLog) {
+    pub fn before_step(
+        &mut self,
+        step: &PlannedStep,
+        view: &ClusterView<'_>,
+        partitions: &PartitionLog,
+    ) {
         let now = view.deployment.world.now();
         self.firings.add(&step.id, now);
         let state = ClusterState { believed: view, actual: &view.actual(partitions) };

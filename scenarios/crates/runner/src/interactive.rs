@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cluster::Cluster;
 use machine::Instant;
 use report::run::Run;
-use scenario::plan::{Plan, Step};
+use scenario::plan::{Plan, PlannedStep};
 
 use crate::cluster_view::ClusterView;
 use crate::engine::Engine;
@@ -72,7 +72,7 @@ impl InteractiveRun {
     }
 
     /// Executes a step now. Returns the nodes to which it was applied.
-    pub fn run_step(&mut self, step: Step) -> Vec<String> {
+    pub fn run_step(&mut self, step: PlannedStep) -> Vec<String> {
         let runner = &mut self.runner;
         let id = step.id.clone();
         let plan = Arc::make_mut(&mut runner.plan);

@@ -8,7 +8,7 @@ use machine::Instant;
 use report::run::InconclusiveKind::StepIncomplete;
 use report::run::InconclusiveReason;
 use scenario::action::ActionKind;
-use scenario::plan::Step;
+use scenario::plan::PlannedStep;
 use world::Fault;
 
 #[derive(Default)]
@@ -28,7 +28,7 @@ impl OverlappingFaults {
     /// would apply to the same targets.
     pub fn step_applied(
         &mut self,
-        step: &Step,
+        step: &PlannedStep,
         faults: &[Fault],
         now: Instant,
         faults_of: impl FnOnce(&ActionKind) -> Vec<Fault>,
@@ -53,7 +53,7 @@ impl OverlappingFaults {
     /// are still isolated.
     pub fn step_undone(
         &mut self,
-        step: &Step,
+        step: &PlannedStep,
         recoveries: &[Fault],
         applied: &[Fault],
         now: Instant,

@@ -14,7 +14,7 @@ use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap};
 use report::timeline::{Aspect, TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
-use scenario::plan::Step;
+use scenario::plan::PlannedStep;
 use scenario::roll::{Gate, Roll, RollOrder};
 use scenario::selector::Selector;
 use world::{Fault, NodeId};
@@ -35,7 +35,7 @@ pub(crate) struct Rollers(SortedMap<usize, Roller>);
 /// An action that a rolling restart applies to the cluster.
 pub(crate) enum RollEffect {
     /// Stops, kills, wipes or restarts a node.
-    Execute(Box<Step>),
+    Execute(Box<PlannedStep>),
     /// Starts the rolling restart's admin client.
     Apply(Fault),
     /// Ends the rolling restart, for the given reason.
@@ -48,7 +48,7 @@ impl Rollers {
     pub fn start(
         &mut self,
         index: usize,
-        step: &Step,
+        step: &PlannedStep,
         roll: &Roll,
         tool: NodeId,
         nodes: Vec<NodeId>,
@@ -80,7 +80,7 @@ impl Rollers {
     pub fn poll(
         &mut self,
         index: usize,
-        step: &Step,
+        step: &PlannedStep,
         deployment: &mut Deployment,
         schedule: &mut Schedule,
         log: &mut RunLog,
@@ -110,7 +110,7 @@ impl Rollers {
                 let change =
                     if kind == ActionKind::Start { step.action.change.clone() } else { None };
                 let action = Action { kind, targets, peers: None, change };
-                let step = Step { action, is_best_effort: true, ..step.clone() };
+                let step = PlannedStep { action, is_best_effort: true, ..step.clone() };
                 Some(RollEffect::Execute(Box::new(step)))
             }
             RollAction::RunCommand(command) => {

@@ -25,7 +25,7 @@ use report::run_data;
 use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
-use scenario::plan::{Plan, Step};
+use scenario::plan::{Plan, PlannedStep};
 use world::{Fault, NodeId, Output};
 use zookeeper::event::QuorumPeerEvent;
 
@@ -711,7 +711,7 @@ impl<'w> Runner<'w> {
     }
 
     /// Applies a step's action, or the action that undoes it.
-    fn execute(&mut self, step: &Step, undo: Option<&Action>, now: Instant) -> StepFiring {
+    fn execute(&mut self, step: &PlannedStep, undo: Option<&Action>, now: Instant) -> StepFiring {
         let Self { plan, deployment, schedule, steps, restart_manager, .. } = self;
         let PreparedStep { id, firing, faults, text } =
             steps.prepare(step, undo, plan, deployment, schedule, restart_manager);

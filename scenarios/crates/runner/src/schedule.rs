@@ -3,7 +3,7 @@
 
 use machine::{Instant, SortedMap};
 use scenario::action::Action;
-use scenario::plan::{Plan, Step, Trigger};
+use scenario::plan::{Plan, PlannedStep, Trigger};
 use world::NodeId;
 
 use crate::cluster_view::ClusterView;
@@ -85,7 +85,7 @@ impl Schedule {
         coverage_point: &str,
         now: Instant,
         plan: &'p Plan,
-    ) -> Vec<&'p Step> {
+    ) -> Vec<&'p PlannedStep> {
         let mut triggered = Vec::new();
         for index in std::mem::take(&mut self.awaiting_point) {
             let step = &plan.steps[index];

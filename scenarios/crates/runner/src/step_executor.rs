@@ -7,7 +7,7 @@ use locales::Message;
 use machine::{Duration, Instant, SortedMap};
 use report::run::InconclusiveReason;
 use scenario::action::{Action, ActionKind};
-use scenario::plan::{Plan, Step, Trigger};
+use scenario::plan::{Plan, PlannedStep, Trigger};
 use world::{Fault, NodeId};
 
 use crate::cluster_view::{ClusterView, StepFiring, StepFirings};
@@ -47,7 +47,7 @@ impl StepExecutor {
     /// Calls `inspect` with a view in which a step has fired, but has had no effect yet.
     pub fn preview(
         &mut self,
-        step: &Step,
+        step: &PlannedStep,
         plan: &Plan,
         deployment: &Deployment,
         inspect: impl FnOnce(&ClusterView<'_>),
@@ -69,7 +69,7 @@ impl StepExecutor {
         deployment: &mut Deployment,
         schedule: &mut Schedule,
     ) {
-        let Step { id, trigger, .. } = &plan.steps[fired.step];
+        let PlannedStep { id, trigger, .. } = &plan.steps[fired.step];
         let Trigger::OnRequest { after, .. } = trigger else {
             unreachable!("only request triggers have proxy rules")
         };
@@ -84,7 +84,7 @@ impl StepExecutor {
     /// Prepares a step's action, or the action that undoes it.
     pub fn prepare(
         &mut self,
-        step: &Step,
+        step: &PlannedStep,
         undo: Option<&Action>,
         plan: &Plan,
         deployment: &mut Deployment,

@@ -63,7 +63,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub application: Option<Application>,
     /// All steps. The repetitions of a step share its id.
-    pub steps: Vec<Step>,
+    pub steps: Vec<PlannedStep>,
     /// The ids of disabled steps, which fire but have no effect. They are used to compare the run
     /// with and without a step. Other steps can still refer to their times and nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -113,7 +113,7 @@ impl Client {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Step {
+pub struct PlannedStep {
     /// The id of the step in the scenario.
     pub id: String,
     /// The repetition number, starting at 1.
@@ -389,13 +389,13 @@ impl<'n> Planner<'n> {
     }
 
     /// The planned repetitions of a step.
-    fn step(&self, step: &StepEntry) -> Vec<Step> {
+    fn step(&self, step: &StepEntry) -> Vec<PlannedStep> {
         let id = &step.id.value;
         let planned = |repetition: u64, trigger: Trigger| {
             let action = self.action(&step.action, &format!("{id}#{repetition}"));
             let undo = step.undo_after.and_then(|after| Some((after, action.undo(id)?)));
             let is_best_effort = step.is_best_effort;
-            Step { id: id.clone(), repetition, trigger, undo, action, is_best_effort }
+            PlannedStep { id: id.clone(), repetition, trigger, undo, action, is_best_effort }
         };
         match &step.when {
             StepTime::At(window) => {

@@ -36,7 +36,7 @@ pub type Progress<'a> = &'a (dyn Fn(f64) + Sync);
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 enum Request {
     Run {
-        subject: Subject,
+        subject: PageSubject,
         seed: Option<String>,
         fork: Fork,
         traffic_from: u64,
@@ -63,7 +63,7 @@ enum Request {
 /// The source of a run's base scenario.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-enum Subject {
+enum PageSubject {
     /// The scenario that `rehearsal ui` loaded, if it depends on local files.
     Served,
     Scenario(String),
@@ -198,13 +198,13 @@ impl Backend {
 
     fn run(
         &self,
-        subject: Subject,
+        subject: PageSubject,
         seed: Option<u64>,
         fork: &Fork,
         traffic: TrafficWindow,
         progress: Progress<'_>,
     ) -> Result<Value, ScenarioError> {
-        let is_served = matches!(subject, Subject::Served);
+        let is_served = matches!(subject, PageSubject::Served);
         let playground = self.playground(subject)?;
         let seed = seed.or(playground.scenario.seed).or(self.seed).unwrap_or(1);
         let minutes = fork.extra_minutes as f64;
@@ -232,13 +232,13 @@ impl Backend {
         }))
     }
 
-    fn playground(&self, subject: Subject) -> Result<Playground, ScenarioError> {
+    fn playground(&self, subject: PageSubject) -> Result<Playground, ScenarioError> {
         match subject {
-            Subject::Served => {
+            PageSubject::Served => {
                 self.served.clone().ok_or_else(|| invalid("this link needs `rehearsal ui`"))
             }
-            Subject::Scenario(source) => Playground::of_scenario(&source, "scenario.toml"),
-            Subject::Files(files) => match &files[..] {
+            PageSubject::Scenario(source) => Playground::of_scenario(&source, "scenario.toml"),
+            PageSubject::Files(files) => match &files[..] {
                 [Source { name, text }] if name.ends_with(".toml") => {
                     Playground::of_scenario(text, name)
                 }
@@ -248,7 +248,7 @@ impl Backend {
                     Playground::of_cluster(&names, Some(import_sources(&files)?))
                 }
             },
-            Subject::Challenge { lesson, options } => {
+            PageSubject::Challenge { lesson, options } => {
                 Lesson::parse(&lesson)?.challenge_with(&options)
             }
         }

@@ -3,6 +3,7 @@
 
 use cluster::{Cluster, MIN_IN_SYNC, Origin, UNCLEAN_ELECTION};
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::not_simulated::NotSimulated;
 use report::run::{Verdict, Violation};
 use scenario::Scenario;
@@ -230,7 +231,8 @@ impl Answer {
 
 /// The assumptions that were made when importing the cluster.
 pub(super) fn assumptions(cluster: &Cluster) -> Vec<String> {
-    let releases = cluster.findings.iter().filter(|finding| finding.rule == "V01");
+    let releases =
+        cluster.findings.iter().filter(|finding| finding.rule == FindingCode::ApproximatedVersion);
     cluster.assumptions().chain(releases).map(|finding| finding.message.clone()).collect()
 }
 
@@ -408,7 +410,7 @@ impl FinalState {
 
 /// Returns a warning if the cluster's configuration files have errors.
 pub(super) fn file_errors(cluster: &Cluster) -> Option<String> {
-    let rules: SortedSet<&str> = cluster.errors().map(|finding| finding.rule).collect();
+    let rules: SortedSet<&str> = cluster.errors().map(|finding| finding.rule.as_str()).collect();
     let rules = rules.into_iter().collect::<Vec<_>>().join(", ");
     (!rules.is_empty())
         .then(|| format!("the configuration files have errors ({rules}); fix them first"))
@@ -421,7 +423,8 @@ fn find_warnings(
     cluster: &Cluster,
 ) -> Vec<String> {
     let mut warnings = Vec::from_iter(file_errors(cluster));
-    let about_clients = cluster.findings.iter().filter(|finding| finding.rule == "K37");
+    let about_clients =
+        cluster.findings.iter().filter(|finding| finding.rule == FindingCode::OneBootstrapServer);
     warnings.extend(about_clients.map(|finding| finding.message.clone()));
     if let Some(Violation { invariant, message, .. }) =
         runs.iter().flat_map(|run| &run.violations).next()
@@ -430,7 +433,10 @@ fn find_warnings(
     }
     warnings.extend(runs.iter().find_map(|run| run.unknown_loss.clone()));
     if experiment.returns_after.is_some() || experiment.is_restart() {
-        let starts_once = cluster.findings.iter().filter(|finding| finding.rule == "K32");
+        let starts_once = cluster
+            .findings
+            .iter()
+            .filter(|finding| finding.rule == FindingCode::ContainerCannotRestart);
         warnings.extend(starts_once.map(|finding| finding.message.clone()));
     }
     if let Some((node, why)) = runs.iter().flat_map(|run| &run.refused_starts).next() {

@@ -30,7 +30,7 @@ const STARTED_BEFORE_LOSS: Duration = Duration::from_secs(2);
 
 /// A period after the first failure during which a client was blocked.
 #[derive(Clone, Debug)]
-pub struct Wait {
+pub struct MeasuredWait {
     pub from: Instant,
     /// The end of the wait; `None` if it lasted to the end of the run.
     pub to: Option<Instant>,
@@ -59,11 +59,11 @@ pub struct Measurement {
     /// Clients that worked before the first failure.
     pub started_clients: SortedSet<String>,
     /// Producer waits after the first failure, by partition.
-    pub produce_waits: SortedMap<TopicPartition, Vec<Wait>>,
+    pub produce_waits: SortedMap<TopicPartition, Vec<MeasuredWait>>,
     /// Consumer waits after the first failure, by partition.
-    pub consume_waits: SortedMap<TopicPartition, Vec<Wait>>,
+    pub consume_waits: SortedMap<TopicPartition, Vec<MeasuredWait>>,
     /// The ZooKeeper client's waits after the first failure.
-    pub session_waits: Vec<Wait>,
+    pub session_waits: Vec<MeasuredWait>,
     /// Whether the quorum has ever elected a controller.
     pub had_controller: bool,
     /// The number of acknowledged records.
@@ -76,7 +76,7 @@ pub struct Measurement {
     pub commits: SortedMap<String, Vec<Instant>>,
     pub outages: Vec<Outage>,
     /// The admin commands by step id, each with its result if it finished.
-    pub admins: SortedMap<String, (Wait, Option<AdminCommandResult>)>,
+    pub admins: SortedMap<String, (MeasuredWait, Option<AdminCommandResult>)>,
     /// The number of lost records by topic and by the rule that allows the loss (`acks=1`,
     /// `disk-loss`); the rule is empty if there is none.
     pub lost: SortedMap<(String, &'static str), u64>,
@@ -209,7 +209,7 @@ impl Measurement {
                 .waits(node, Service::Operations)
                 .last()
                 .map_or(Some(*from), |wait| wait.to.map(|to| to.at));
-            let wait = Wait { from: *from, to, is_outage: true, cannot_read: false };
+            let wait = MeasuredWait { from: *from, to, is_outage: true, cannot_read: false };
             self.admins.insert(admin.id.clone(), (wait, result));
         }
     }
@@ -223,7 +223,7 @@ struct WaitReader<'a> {
 impl WaitReader<'_> {
     /// A client's waits for each partition of its topic. A blocked `send` is ignored, because it
     /// only waits for the partitions that filled the buffer.
-    fn by_partition(&self, client: NodeId) -> SortedMap<TopicPartition, Vec<Wait>> {
+    fn by_partition(&self, client: NodeId) -> SortedMap<TopicPartition, Vec<MeasuredWait>> {
         let history = &self.deployment.history;
         let mut by_partition: SortedMap<usize, Vec<waits::Wait>> = SortedMap::new();
         for wait in history.waits(client, Service::Operations) {
@@ -238,22 +238,23 @@ impl WaitReader<'_> {
     }
 
     /// Merges the waits into outages, and also returns the waits too short to count as outages.
-    fn waits(&self, mut all: Vec<waits::Wait>) -> Vec<Wait> {
+    fn waits(&self, mut all: Vec<waits::Wait>) -> Vec<MeasuredWait> {
         let history = &self.deployment.history;
         all.retain(|wait| wait.to.is_none_or(|to| to.at > self.since));
-        let short = all.iter().filter(|wait| !wait.is_overdue(history.now)).map(|wait| Wait {
-            from: wait.from.max(self.since),
-            to: wait.to.map(|to| to.at),
-            is_outage: false,
-            cannot_read: false,
-        });
+        let short =
+            all.iter().filter(|wait| !wait.is_overdue(history.now)).map(|wait| MeasuredWait {
+                from: wait.from.max(self.since),
+                to: wait.to.map(|to| to.at),
+                is_outage: false,
+                cannot_read: false,
+            });
         let mut found: Vec<_> = short.collect();
         for outage in waits::outages(all, &history.faults, history.now) {
             let to = outage.to.map(|to| to.at);
             let from = outage.from.max(self.since);
             let mut open = outage.waits.iter().filter(|wait| wait.to.is_none());
             let cannot_read = open.any(|wait| wait.symptom == Symptom::CannotRead);
-            found.push(Wait { from, to, is_outage: true, cannot_read });
+            found.push(MeasuredWait { from, to, is_outage: true, cannot_read });
         }
         found
     }

@@ -9,7 +9,7 @@ use scenario::client::Acks;
 use serde::Serialize;
 
 use super::experiment::Experiment;
-use super::measurement::{Measurement, Wait};
+use super::measurement::{MeasuredWait, Measurement};
 
 /// An outage that starts later than this after its step is reported with its start time.
 const IMMEDIATE_MAX: Duration = Duration::from_secs(3);
@@ -282,7 +282,7 @@ fn waits_for<'r>(
     topic: usize,
     experiment: &Experiment,
     run: &'r Measurement,
-) -> impl Iterator<Item = (&'r TopicPartition, &'r Wait)> {
+) -> impl Iterator<Item = (&'r TopicPartition, &'r MeasuredWait)> {
     let waits = match work {
         ClientWork::Produce => &run.produce_waits,
         _ => &run.consume_waits,
@@ -296,8 +296,8 @@ fn waits_for<'r>(
 fn outages_of_run(experiment: &Experiment, runs: &[Measurement], index: usize) -> Vec<RunOutage> {
     let run = &runs[index];
     let mut all = Vec::new();
-    let mut add = |operation: Operation, partition, wait: &Wait, error| {
-        let Wait { from, to, .. } = *wait;
+    let mut add = |operation: Operation, partition, wait: &MeasuredWait, error| {
+        let MeasuredWait { from, to, .. } = *wait;
         let (step, since) = step_before(experiment, run, from);
         let is_late = from.duration_since(since) > IMMEDIATE_MAX && !experiment.is_restart();
         let kind = OutageKind { step, work: operation.work, is_late, is_open: to.is_none() };
@@ -305,7 +305,7 @@ fn outages_of_run(experiment: &Experiment, runs: &[Measurement], index: usize) -
         all.push(RunOutage { run, operation, partition, from, to, error, kind });
     };
     // A ZooKeeper client that switches servers loses one operation but continues immediately.
-    let is_long = |wait: &Wait| {
+    let is_long = |wait: &MeasuredWait| {
         wait.is_outage && wait.to.is_none_or(|to| to.duration_since(wait.from) > OUTAGE_MIN)
     };
     let operations = Operation::all(experiment);
@@ -337,7 +337,7 @@ fn outages_of_run(experiment: &Experiment, runs: &[Measurement], index: usize) -
 pub fn waits_of_admin_commands(
     experiment: &Experiment,
     run: &Measurement,
-) -> Vec<(Wait, Option<String>)> {
+) -> Vec<(MeasuredWait, Option<String>)> {
     let mut waits = Vec::new();
     // There is a controller as long as there is a quorum.
     let works_at_end = run.final_state.quorum && !run.final_state.brokers_up.is_empty();
@@ -347,7 +347,7 @@ pub fn waits_of_admin_commands(
         let to = if works_at_end || has_succeeded { wait.to } else { None };
         let error = (!has_succeeded)
             .then(|| result.as_ref().map_or("no response", AdminCommandResult::error).to_owned());
-        waits.push((Wait { to, ..wait.clone() }, error));
+        waits.push((MeasuredWait { to, ..wait.clone() }, error));
         if to.is_none() {
             break;
         }

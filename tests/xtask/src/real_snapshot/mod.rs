@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use apache::{Distribution, EventKind, LaunchOptions, RealCluster, Sandbox, SecureListener};
 use cluster::Cluster;
 use import::{Source, import_sources};
+use report::finding_code::FindingCode;
 
 const TOPICS: &[&str] = &["org.apache.kafka.tools.TopicCommand", "kafka.admin.TopicCommand"];
 const CONFIGS: &[&str] = &["org.apache.kafka.tools.ConfigCommand", "kafka.admin.ConfigCommand"];
@@ -281,8 +282,9 @@ impl Test {
         for broker in ["kafka-1", "kafka-4"] {
             self.kafka.start_server(broker).expect("the node restarts");
         }
-        let is_healthy =
-            |cluster: &Cluster| cluster.findings.iter().all(|finding| finding.rule != "K35");
+        let is_healthy = |cluster: &Cluster| {
+            cluster.findings.iter().all(|finding| finding.rule != FindingCode::DegradedCluster)
+        };
         self.await_partitions(is_healthy);
         let gate = ["what-if", "cluster.yaml", "--must-survive=any broker"];
         assert!(self.snapshot("PLAIN", "jks", PASSWORD).status.success());

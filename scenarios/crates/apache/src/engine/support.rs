@@ -8,7 +8,7 @@ use report::not_simulated::NotSimulated;
 use scenario::action::ActionKind;
 use scenario::cluster_query::NodeState;
 use scenario::condition::{Condition, NumericExpr, Predicate};
-use scenario::plan::{Plan, Step, Trigger};
+use scenario::plan::{Plan, PlannedStep, Trigger};
 use scenario::selector::Selector;
 
 use crate::clients;
@@ -106,7 +106,7 @@ pub fn needs_small_segments(plan: &Plan, cluster: &Cluster) -> bool {
     settings.any(|(key, value)| crate::layout::is_small_segment_size(key, value))
 }
 
-fn is_supported(step: &Step) -> bool {
+fn is_supported(step: &PlannedStep) -> bool {
     let action = &step.action;
     !matches!(action.kind, ActionKind::SetRate { .. } | ActionKind::ForceStandalone)
         && !action.peers.iter().chain([&action.targets]).any(selects_frozen)

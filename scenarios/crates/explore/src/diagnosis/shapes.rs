@@ -7,7 +7,7 @@ use report::diagnosis::{Diagnosis, Subject};
 use report::run::{ExecutedStep, Run};
 use report::service::QuorumKind;
 use scenario::action::{Action, ActionKind};
-use scenario::plan::{Plan, Step};
+use scenario::plan::{Plan, PlannedStep};
 use scenario::quorum_changes::{self, client_addresses};
 use scenario::roll::Gate;
 use scenario::selector::Selector;
@@ -206,7 +206,7 @@ fn splits_voters(step: &ExecutedStep, plan: &Plan) -> bool {
 }
 
 /// A step's action, and the action that undoes it.
-fn actions_mut(step: &mut Step) -> impl Iterator<Item = &mut Action> {
+fn actions_mut(step: &mut PlannedStep) -> impl Iterator<Item = &mut Action> {
     step.undo.iter_mut().map(|(_, undo)| undo).chain([&mut step.action])
 }
 

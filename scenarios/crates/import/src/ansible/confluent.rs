@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use cluster::{DeploymentStrategy, Platform, Property};
 use minijinja::Value;
+use report::finding_code::FindingCode;
 use report::origin::Origin;
 
 use super::inventory::{Inventory, entries_of};
@@ -48,7 +49,7 @@ pub fn declare(
         let message = "this inventory lacks cp-ansible's groups: `kafka_broker`, and \
              `kafka_controller` or `zookeeper`";
         let help = format!("pass your role's `server.properties.j2` too, or {SNAPSHOT_HELP}");
-        importer.refuse("F03", file, message, "", help);
+        importer.refuse(FindingCode::NoCluster, file, message, "", help);
         return None;
     }
     // cp-ansible refuses to run with any other hash behaviour.
@@ -62,7 +63,7 @@ pub fn declare(
         {
             let message =
                 format!("an inventory with the variable `{unsupported}` is not supported");
-            importer.refuse("F02", file, message, "", SNAPSHOT_HELP);
+            importer.refuse(FindingCode::UnknownFileType, file, message, "", SNAPSHOT_HELP);
             return None;
         }
     }

@@ -12,6 +12,7 @@ use cluster::diagnostic::Diagnostic;
 use cluster::{Address, Cluster};
 use minijinja::Value;
 use minijinja::value::ValueKind;
+use report::finding_code::FindingCode;
 use report::origin::Location;
 
 use crate::Source;
@@ -90,7 +91,11 @@ fn build(
             Ok(address) => _ = declared.platform.addresses.insert(node.name.clone(), address),
             Err(error) => importer.errors.push(Diagnostic {
                 help: Some(error.help().to_owned()),
-                ..crate::file_error("F05", &node.location.path, error.to_string())
+                ..crate::file_error(
+                    FindingCode::IncompleteFiles,
+                    &node.location.path,
+                    error.to_string(),
+                )
             }),
         }
         declared.nodes.push(node);

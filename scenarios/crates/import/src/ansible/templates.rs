@@ -6,6 +6,7 @@ use std::path::Path;
 use broker::config::is_broker_key;
 use cluster::{Broker, Property};
 use kafka_wire::release::KafkaRelease;
+use report::finding_code::FindingCode;
 use report::origin::Location;
 
 use super::inventory::{Inventory, Variables, read_variables, variables_in};
@@ -85,7 +86,13 @@ pub fn declare(
     let Some(first) = nodes.iter().find(|placed| placed.node.role.is_broker()) else {
         let help = format!("pass the template of `server.properties` too, or {SNAPSHOT_HELP}");
         let base = importer.add_file(&sources[0].name, &sources[0].text);
-        importer.refuse("F03", &(base..base), "these templates describe no broker", "", help);
+        importer.refuse(
+            FindingCode::NoCluster,
+            &(base..base),
+            "these templates describe no broker",
+            "",
+            help,
+        );
         return None;
     };
     let (location, settings) = (first.node.location.clone(), first.node.settings.clone());
@@ -139,7 +146,7 @@ fn add_listed_voters(
     if listed.is_empty() || is_vague {
         let message = "cannot determine the brokers' ZooKeeper servers or controllers";
         let help = format!("pass their template too, or {SNAPSHOT_HELP}");
-        let error = crate::file_error("F03", &location.path, message);
+        let error = crate::file_error(FindingCode::NoCluster, &location.path, message);
         importer.errors.push(cluster::diagnostic::Diagnostic { help: Some(help), ..error });
         return None;
     }
@@ -254,7 +261,7 @@ impl<'s> Template<'s> {
         if hosts.is_empty() || groups.iter().any(|group| inventory.hosts_in(group) != hosts) {
             let message = "cannot determine which hosts this template is for";
             importer.refuse(
-                "F03",
+                FindingCode::NoCluster,
                 &self.start,
                 message,
                 "",
@@ -299,7 +306,7 @@ impl<'s> Template<'s> {
                 let message = format!("cannot determine `{key}` for {host}");
                 let help =
                     format!("pass the playbook that defines its variables, or {SNAPSHOT_HELP}");
-                importer.refuse("Y06", &span, message, "", help);
+                importer.refuse(FindingCode::UnsetVariable, &span, message, "", help);
                 return None;
             } else if !value.contains(UNKNOWN) || is_generated_key(key) {
                 settings.push(Property::new(key, value, importer.origin(&span)));
@@ -340,7 +347,7 @@ impl<'s> Template<'s> {
                 "cannot render this template for {host}: {}",
                 error.detail().map_or(error.kind().to_string(), str::to_owned)
             );
-            importer.refuse("Y06", &(at..at), message, "", SNAPSHOT_HELP);
+            importer.refuse(FindingCode::UnsetVariable, &(at..at), message, "", SNAPSHOT_HELP);
         });
         // An unknown value in a condition or a loop may have changed which lines there are.
         let statements = || template.split("{%").skip(1).filter_map(|rest| rest.split("%}").next());

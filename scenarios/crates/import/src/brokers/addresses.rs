@@ -2,6 +2,7 @@
 //! brokers, from the broker itself, and from clients on the Docker host.
 
 use broker::config::Endpoint;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
 
 use super::{BrokerSet, StartingBroker};
@@ -79,11 +80,25 @@ fn check_bound_address(
         {
             let message =
                 format!("{bound} is bound to the loopback interface, so no other host can connect");
-            importer.report(Warning, "K07", location, node.name(), message, help);
+            importer.report(
+                Warning,
+                FindingCode::ContainerOnlyListener,
+                location,
+                node.name(),
+                message,
+                help,
+            );
         }
     } else if all.names.resolve_from(node.host(), &bound.host) != Some(node.host()) {
         let message = format!("{bound} is not a local address, so the broker exits on startup");
-        return importer.report(Error, "K09", location, node.name(), message, help);
+        return importer.report(
+            Error,
+            FindingCode::InvalidListeners,
+            location,
+            node.name(),
+            message,
+            help,
+        );
     }
     let earlier = all.nodes().take_while(|other| other.name() != node.name());
     let owner = earlier.into_iter().find(|other| {
@@ -97,7 +112,14 @@ fn check_bound_address(
         let message = format!(
             "port {port} on {host} is also used by {owner}, so whichever node starts second exits"
         );
-        importer.report(Error, "N05", location, node.name(), message, "use a different port");
+        importer.report(
+            Error,
+            FindingCode::SharedPublishedPort,
+            location,
+            node.name(),
+            message,
+            "use a different port",
+        );
     }
 }
 
@@ -124,7 +146,14 @@ fn check_inter_broker_address(
         );
         let help = "advertise the service name on the inter-broker listener \
              (`INTERNAL://NAME:29092`) and set KAFKA_INTER_BROKER_LISTENER_NAME";
-        importer.report(Error, "K06", location, node.name(), message, help);
+        importer.report(
+            Error,
+            FindingCode::AdvertisedLocalhost,
+            location,
+            node.name(),
+            message,
+            help,
+        );
         return false;
     }
     if all.peers(node).any(|other| other.advertises(endpoint)) {
@@ -165,14 +194,18 @@ fn explain_unreachable(
     all: &BrokerSet<'_>,
     node: &StartingBroker<'_>,
     endpoint: &Endpoint,
-) -> (&'static str, String, String) {
+) -> (FindingCode, String, String) {
     let host = &endpoint.host;
     let port = endpoint.port;
     let is_machine =
         all.names.resolve_anywhere(host) == Some(all.names.docker_host_of(node.host()));
     if is_docker_host(host) || is_machine {
         let reason = format!("the Docker host does not publish port {port} for this broker");
-        return ("N04", reason, format!("publish it: `\"{port}:{port}\"`"));
+        return (
+            FindingCode::PublishedPortUsed,
+            reason,
+            format!("publish it: `\"{port}:{port}\"`"),
+        );
     }
     let mapping = node.broker.ports.iter().find(|mapping| mapping.host_port == Some(port));
     if let Some(inner) =
@@ -180,13 +213,25 @@ fn explain_unreachable(
     {
         let reason =
             format!("{port} is the port on the Docker host; the container port is {inner}");
-        return ("N04", reason, format!("advertise {host}:{inner} on the inter-broker listener"));
+        return (
+            FindingCode::PublishedPortUsed,
+            reason,
+            format!("advertise {host}:{inner} on the inter-broker listener"),
+        );
     }
     if all.names.resolve_anywhere(host).is_none() && !is_loopback(host) {
-        return ("N03", format!("unknown host `{host}`"), all.names.help.to_owned());
+        return (
+            FindingCode::UnknownHost,
+            format!("unknown host `{host}`"),
+            all.names.help.to_owned(),
+        );
     }
     let reason = "either nothing or a different broker is listening on that address".to_owned();
-    ("N04", reason, "advertise the broker's own host name and a port that it binds".to_owned())
+    (
+        FindingCode::PublishedPortUsed,
+        reason,
+        "advertise the broker's own host name and a port that it binds".to_owned(),
+    )
 }
 
 /// K08: checks that clients on the Docker host reach the right listener at an advertised address.
@@ -226,7 +271,14 @@ fn check_address_for_clients(
         None => "publish a port that the listener binds".to_owned(),
     };
     let location = node.broker.location_of(&ADVERTISED_KEYS);
-    importer.report(Warning, "K08", location, node.name(), message, help);
+    importer.report(
+        Warning,
+        FindingCode::UnreachableFromHost,
+        location,
+        node.name(),
+        message,
+        help,
+    );
 }
 
 /// Returns the bootstrap address of each broker (K08). Scenario clients run on the Docker host, but
@@ -291,5 +343,5 @@ fn report_client_listener(
         return;
     };
     let location = first.broker.location_of(&ADVERTISED_KEYS);
-    importer.report(severity, "K08", location, &names, message, help);
+    importer.report(severity, FindingCode::UnreachableFromHost, location, &names, message, help);
 }

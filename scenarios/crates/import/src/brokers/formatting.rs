@@ -3,6 +3,7 @@
 
 use broker::config::KafkaConfig;
 use kraft::raft::InitialControllers;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Error;
 use report::origin::Location;
 
@@ -36,7 +37,12 @@ pub(super) fn check_formatting(
     if !version.is_at_least(3, 9) {
         if !is_static {
             let reason = format!("Kafka {version} requires controller.quorum.voters");
-            return fail("K25", node.location_of(&QUORUM_KEYS), reason, STATIC_VOTERS_HELP);
+            return fail(
+                FindingCode::WrongVoterList,
+                node.location_of(&QUORUM_KEYS),
+                reason,
+                STATIC_VOTERS_HELP,
+            );
         }
         let name = config.controller_listener_names.iter().find(|name| is_advertised(name));
         if let Some(name) = name
@@ -45,7 +51,12 @@ pub(super) fn check_formatting(
             let reason = format!("Kafka {version} rejects {name} in advertised.listeners");
             let help = "remove it from advertised.listeners: advertising a controller listener \
                  requires 3.9 or later";
-            return fail("K09", node.location_of(&["advertised.listeners"]), reason, help);
+            return fail(
+                FindingCode::InvalidListeners,
+                node.location_of(&["advertised.listeners"]),
+                reason,
+                help,
+            );
         }
     }
     let mut bound =
@@ -58,7 +69,12 @@ pub(super) fn check_formatting(
              (KAFKA-18281)"
         );
         let help = format!("use {}://:{}, or upgrade to a later release", bound.name, bound.port);
-        return fail("K09", node.location_of(&["listeners"]), reason, &help);
+        return fail(
+            FindingCode::InvalidListeners,
+            node.location_of(&["listeners"]),
+            reason,
+            &help,
+        );
     }
     let location = node.format_location();
     // Since 3.7, any string is a valid cluster id (KAFKA-17122).
@@ -69,7 +85,7 @@ pub(super) fn check_formatting(
     {
         let reason = format!("Kafka {version} rejects cluster id `{id}`, which is not a UUID");
         let help = "generate a 22-character id with `kafka-storage random-uuid`";
-        return fail("K27", location, reason, help);
+        return fail(FindingCode::WrongClusterId, location, reason, help);
     }
     let (reason, help) = match &node.format.voters {
         VotersArgument::Given(_) if !version.is_at_least(3, 9) => (
@@ -95,5 +111,5 @@ pub(super) fn check_formatting(
         }
         _ => return None,
     };
-    fail("K30", location, format!("kafka-storage format {reason}"), help)
+    fail(FindingCode::UnformattedStorage, location, format!("kafka-storage format {reason}"), help)
 }

@@ -3,6 +3,7 @@
 
 use broker::config::KafkaConfig;
 use machine::SortedMap;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Warning};
 
 use super::namespaces::Namespace;
@@ -61,7 +62,14 @@ pub(super) fn check_log_dirs(
                 None => broker.location_of(&["log.dirs"]).clone(),
             };
             let help = "give each broker its own volume";
-            importer.report(Error, "K12", &location, &name, message, help);
+            importer.report(
+                Error,
+                FindingCode::SharedDataDirectory,
+                &location,
+                &name,
+                message,
+                help,
+            );
             broker.broker.startup_failure = Some(format!(
                 "Failed to acquire lock on file .lock in {directory}. A Kafka instance in \
                  another process or thread is using this directory."
@@ -80,7 +88,7 @@ pub(super) fn check_storage(
     endpoints: &[ZooKeeperEndpoint],
 ) {
     let mut is_reported = vec![false; servers.len()];
-    let mut lost: Vec<(&str, &ImportedBroker)> = Vec::new();
+    let mut lost: Vec<(FindingCode, &ImportedBroker)> = Vec::new();
     for (broker, namespace) in brokers.iter().zip(namespaces) {
         let is_used = |server: &&ImportedZooKeeper| {
             let mut used = endpoints.iter().filter(|endpoint| namespace.contains(endpoint));
@@ -92,7 +100,14 @@ pub(super) fn check_storage(
         if !broker.storage.is_persistent() {
             // If ZooKeeper also loses its data, use the ZooKeeper rule (Z12) so that the findings
             // are merged.
-            lost.push((if is_forgotten { "Z12" } else { "K13" }, broker));
+            lost.push((
+                if is_forgotten {
+                    FindingCode::EphemeralZooKeeperData
+                } else {
+                    FindingCode::EphemeralBrokerData
+                },
+                broker,
+            ));
         } else if is_forgotten
             && broker.version.is_at_least(2, 4) // KAFKA-7335
             && broker.broker.startup_failure.is_none()
@@ -107,7 +122,13 @@ pub(super) fn check_storage(
         if !server.storage.is_persistent() {
             let location = &server.location;
             let name = &server.zookeeper.name;
-            report_lost_data(importer, "Z12", location, name, &server.storage);
+            report_lost_data(
+                importer,
+                FindingCode::EphemeralZooKeeperData,
+                location,
+                name,
+                &server.storage,
+            );
         }
     }
     for (rule, broker) in lost {
@@ -151,7 +172,13 @@ fn check_controller_storage(
                  broker's topics";
             let help =
                 format!("mount named volumes at {} on the controllers", first.storage.lost[0]);
-            importer.report_unsimulated("K21", &first.location, broker.name(), message, help);
+            importer.report_unsimulated(
+                FindingCode::ForeignDisk,
+                &first.location,
+                broker.name(),
+                message,
+                help,
+            );
         }
     }
 }
@@ -189,12 +216,12 @@ fn report_forgotten_cluster(
             ),
         ),
     };
-    importer.report_unsimulated("K21", location, broker.name(), message, help);
+    importer.report_unsimulated(FindingCode::ForeignDisk, location, broker.name(), message, help);
 }
 
 fn report_lost_data(
     importer: &mut Importer<'_>,
-    rule: &'static str,
+    rule: FindingCode,
     location: &report::origin::Location,
     node: &str,
     storage: &Storage,
@@ -216,7 +243,7 @@ fn report_lost_data(
     }
     if directories.contains(HOSTNAME_PLACEHOLDER) {
         let message = "each new container starts with an empty log directory";
-        return importer.remark(Warning, "K13", location, node, message);
+        return importer.remark(Warning, FindingCode::EphemeralBrokerData, location, node, message);
     }
     let message = if storage.is_in_container {
         "all data is lost when the container is removed"

@@ -12,6 +12,7 @@ mod settings;
 use broker::config::{ConfigError, Endpoint, KafkaConfig};
 use broker::mechanism::Mechanisms;
 use cluster::{DOCKER_HOST, PublishedPort, Topic};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Error;
 
 use super::connect_string::{
@@ -202,28 +203,38 @@ fn read_config(importer: &mut Importer<'_>, broker: &mut ImportedBroker) -> Opti
 /// K02, K09, K10, K25: configurations that the broker itself rejects.
 fn report_config_error(importer: &mut Importer<'_>, broker: &ImportedBroker, error: &ConfigError) {
     let (rule, help) = match error.key.as_str() {
-        "zookeeper.connect" => ("K02", "list the ZooKeeper servers: `zookeeper-1:2181`"),
-        "broker.id" => ("K10", "give each broker a unique id"),
-        "process.roles" => ("K02", "use `broker`, `controller` or `broker,controller`"),
-        "node.id" => {
-            ("K10", "give each node a unique `node.id`; if `broker.id` is set, it must match")
+        "zookeeper.connect" => {
+            (FindingCode::MissingVariable, "list the ZooKeeper servers: `zookeeper-1:2181`")
         }
-        "controller.quorum.voters" => {
-            ("K25", "list all controllers, and only controllers, as NODE-ID@HOST:PORT")
+        "broker.id" => (FindingCode::DuplicateBrokerId, "give each broker a unique id"),
+        "process.roles" => {
+            (FindingCode::MissingVariable, "use `broker`, `controller` or `broker,controller`")
         }
+        "node.id" => (
+            FindingCode::DuplicateBrokerId,
+            "give each node a unique `node.id`; if `broker.id` is set, it must match",
+        ),
+        "controller.quorum.voters" => (
+            FindingCode::WrongVoterList,
+            "list all controllers, and only controllers, as NODE-ID@HOST:PORT",
+        ),
         "controller.listener.names" => (
-            "K09",
+            FindingCode::InvalidListeners,
             "every KRaft node must name the controller listener and include it in \
              `listener.security.protocol.map`; only controllers may include it in `listeners`",
         ),
-        "inter.broker.listener.name" => ("K09", "advertise the inter-broker listener"),
-        security::MECHANISM_KEY => ("K09", "set it to one of `sasl.enabled.mechanisms`"),
+        "inter.broker.listener.name" => {
+            (FindingCode::InvalidListeners, "advertise the inter-broker listener")
+        }
+        security::MECHANISM_KEY => {
+            (FindingCode::InvalidListeners, "set it to one of `sasl.enabled.mechanisms`")
+        }
         key if key.contains("listener") || key.contains("host") => (
-            "K09",
+            FindingCode::InvalidListeners,
             "each advertised listener must appear in `listeners` and have a resolvable host, a \
              unique port, and a protocol in `listener.security.protocol.map`",
         ),
-        _ => ("K09", "fix the setting so that the broker can start"),
+        _ => (FindingCode::InvalidListeners, "fix the setting so that the broker can start"),
     };
     let location = broker.location_of(&[&error.key]);
     let message = format!("startup fails: {error}");

@@ -4,6 +4,7 @@
 use broker::config::broker_key_default;
 use kafka_wire::id::{BrokerId, Uuid};
 use kraft::raft::{InitialControllers, StorageFormat};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
 use zookeeper::quorum::majority_of;
 
@@ -145,7 +146,7 @@ impl<'s> KRaftCluster<'s> {
                  different id";
             importer.report(
                 Error,
-                "K27",
+                FindingCode::WrongClusterId,
                 node.broker.format_location(),
                 node.name(),
                 message,
@@ -180,7 +181,14 @@ impl<'s> KRaftCluster<'s> {
                 let message =
                     format!("this node lists voters {own}, but {name} lists {other}, so {effect}");
                 let help = "give all nodes the same voters; only one node may use --standalone";
-                importer.report(severity, "K25", location, node.name(), message, help);
+                importer.report(
+                    severity,
+                    FindingCode::WrongVoterList,
+                    location,
+                    node.name(),
+                    message,
+                    help,
+                );
             }
             for (id, address) in if own.is_empty() { &voters } else { &own } {
                 self.check_voter_address(importer, node, *id, address);
@@ -193,7 +201,14 @@ impl<'s> KRaftCluster<'s> {
                  controller can be elected";
             let help = "format one controller with --standalone, or all of them with \
                  --initial-controllers";
-            importer.report(Error, "K30", node.broker.format_location(), "", message, help);
+            importer.report(
+                Error,
+                FindingCode::UnformattedStorage,
+                node.broker.format_location(),
+                "",
+                message,
+                help,
+            );
         }
     }
 
@@ -249,14 +264,14 @@ impl<'s> KRaftCluster<'s> {
         let (rule, reason) = match self.controller_at(node, address) {
             Ok(found) if found.config.id == id => return,
             Ok(found) => (
-                "K25",
+                FindingCode::WrongVoterList,
                 format!(
                     "that address belongs to {}, which has id {}",
                     found.name(),
                     found.config.id
                 ),
             ),
-            Err(reason) => ("K26", reason),
+            Err(reason) => (FindingCode::UnreachableControllers, reason),
         };
         let help = match self.controllers().find(|node| node.config.id == id) {
             Some(voter) => {
@@ -284,7 +299,14 @@ impl<'s> KRaftCluster<'s> {
             let help = "list each controller with the port of its controller listener";
             let location = node.broker.location_of(&QUORUM_KEYS);
             let severity = if is_lost { Error } else { Warning };
-            importer.report(severity, "K26", location, node.name(), message, help);
+            importer.report(
+                severity,
+                FindingCode::UnreachableControllers,
+                location,
+                node.name(),
+                message,
+                help,
+            );
         }
     }
 
@@ -308,7 +330,14 @@ impl<'s> KRaftCluster<'s> {
                  controller is elected, and brokers exit when their registration times out"
             );
             let help = "start all voters, or list only the controllers that exist";
-            return importer.report(Error, "K26", location, "", message, help);
+            return importer.report(
+                Error,
+                FindingCode::UnreachableControllers,
+                location,
+                "",
+                message,
+                help,
+            );
         }
         if count.is_multiple_of(2) {
             let message = format!(
@@ -316,15 +345,29 @@ impl<'s> KRaftCluster<'s> {
                  tolerates no more failures than it would with {}",
                 count - 1
             );
-            importer.report(Warning, "K28", location, "", message, "use 3 or 5 voters");
+            importer.report(
+                Warning,
+                FindingCode::WeakVoterCount,
+                location,
+                "",
+                message,
+                "use 3 or 5 voters",
+            );
         } else if count == 1 && brokers > 1 {
             let message = "there is only one voter, so no partition leader can be elected while \
                  that voter is down";
-            importer.report(Warning, "K28", location, "", message, "use 3 voters");
+            importer.report(
+                Warning,
+                FindingCode::WeakVoterCount,
+                location,
+                "",
+                message,
+                "use 3 voters",
+            );
         }
         if count > 1 && self.are_voters_assumed() {
             let message = "the quorum is dynamic, and all controllers are assumed to be voters";
-            importer.remark(Information, "F05", location, "", message);
+            importer.remark(Information, FindingCode::IncompleteFiles, location, "", message);
         }
         for node in self.controllers() {
             let location = node.broker.location_of(&["process.roles"]);
@@ -333,12 +376,26 @@ impl<'s> KRaftCluster<'s> {
                 let message =
                     "a controller that starts as an observer remains one in the simulation";
                 let help = "make it a voter with `kafka-metadata-quorum add-controller`";
-                importer.report(Warning, "K30", location, node.name(), message, help);
+                importer.report(
+                    Warning,
+                    FindingCode::UnformattedStorage,
+                    location,
+                    node.name(),
+                    message,
+                    help,
+                );
             } else if node.broker.broker.is_broker() && brokers > 1 {
                 let message =
                     "in combined mode, a single failure takes down both a voter and a broker";
                 let help = "in production, run dedicated controllers: process.roles=controller";
-                importer.report(Warning, "K29", location, node.name(), message, help);
+                importer.report(
+                    Warning,
+                    FindingCode::CombinedMode,
+                    location,
+                    node.name(),
+                    message,
+                    help,
+                );
             }
         }
     }
@@ -373,7 +430,14 @@ impl<'s> KRaftCluster<'s> {
                 );
                 let location = node.broker.location_of(&[key]);
                 let help = "set it on all controllers";
-                importer.report(Warning, "K31", location, node.name(), message, help);
+                importer.report(
+                    Warning,
+                    FindingCode::ControllerSettingMissing,
+                    location,
+                    node.name(),
+                    message,
+                    help,
+                );
             }
         }
     }

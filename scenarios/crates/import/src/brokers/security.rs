@@ -2,6 +2,7 @@
 //! simulated.
 
 use broker::config::{ConfigError, KafkaConfig};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Error;
 
 use super::BrokerSet;
@@ -65,7 +66,7 @@ pub(super) fn check_zookeeper_authorizers(
             let help = "use org.apache.kafka.metadata.authorizer.StandardAuthorizer";
             importer.report(
                 Error,
-                "K38",
+                FindingCode::AuthorizerBlocksStartup,
                 node.location_of(&["authorizer.class.name"]),
                 node.name(),
                 message,
@@ -100,7 +101,14 @@ pub(super) fn check_authorizers(importer: &mut Importer<'_>, all: &BrokerSet<'_>
             );
             let help = "add the principal used on the controller listener to `super.users`";
             let location = node.location_of(&["super.users", "authorizer.class.name"]);
-            importer.report(Error, "K38", location, controller.name(), message, help);
+            importer.report(
+                Error,
+                FindingCode::AuthorizerBlocksStartup,
+                location,
+                controller.name(),
+                message,
+                help,
+            );
             locked_out.push(controller.name().to_owned());
         }
     }

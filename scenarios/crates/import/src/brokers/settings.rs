@@ -5,6 +5,7 @@ use broker::config::{KafkaConfig, is_broker_key};
 use cluster::keys::KAFKA_KEYS;
 use cluster::{Topic, misspelt_key};
 use machine::SortedMap;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
 use report::origin::Location;
 
@@ -44,7 +45,14 @@ fn check_unique_id(importer: &mut Importer<'_>, all: &BrokerSet<'_>, node: &Star
     let (noun, key) = if node.is_kraft() { ("node", "node.id") } else { ("broker", "broker.id") };
     let message = format!("{} also has id {}; {effect}", other.name(), node.config.id);
     let help = format!("give each {noun} a unique `{key}`");
-    importer.report(Error, "K10", node.broker.location_of(&[key]), node.name(), message, help);
+    importer.report(
+        Error,
+        FindingCode::DuplicateBrokerId,
+        node.broker.location_of(&[key]),
+        node.name(),
+        message,
+        help,
+    );
 }
 
 /// K18, Y04: reports misspelt and duplicate keys.
@@ -55,7 +63,14 @@ fn check_keys(importer: &mut Importer<'_>, node: &ImportedBroker) {
         let key = property.key.trim();
         if seen.insert(key, ()).is_some() {
             let message = format!("duplicate key `{key}`: the last value is used");
-            importer.report(Warning, "Y04", location, node.name(), message, "remove the duplicate");
+            importer.report(
+                Warning,
+                FindingCode::DuplicateKey,
+                location,
+                node.name(),
+                message,
+                "remove the duplicate",
+            );
         }
         if key == "zookeeper.connect"
             && node.broker.is_kraft()
@@ -63,7 +78,7 @@ fn check_keys(importer: &mut Importer<'_>, node: &ImportedBroker) {
             && !property.value.is_empty()
         {
             let message = "`process.roles` is set, so metadata is not stored in ZooKeeper";
-            importer.remark(Information, "F04", location, node.name(), message);
+            importer.remark(Information, FindingCode::MixedModes, location, node.name(), message);
         }
         // An unknown key is not an error: authorizers and other plug-ins read their own settings
         // from the same file.
@@ -77,11 +92,25 @@ fn check_keys(importer: &mut Importer<'_>, node: &ImportedBroker) {
         if is_cluster_id {
             let message = format!("unknown Kafka setting `{key}` does not set the cluster id");
             let help = "set CLUSTER_ID instead, or KAFKA_KRAFT_CLUSTER_ID for Bitnami images";
-            importer.report(Warning, "K18", location, node.name(), message, help);
+            importer.report(
+                Warning,
+                FindingCode::MisspeltSetting,
+                location,
+                node.name(),
+                message,
+                help,
+            );
         } else if let Some(meant) = meant_key(key) {
             let message = format!("unknown Kafka setting `{key}` is ignored");
             let help = format!("did you mean `{meant}`?");
-            importer.report(Warning, "K18", location, node.name(), message, help);
+            importer.report(
+                Warning,
+                FindingCode::MisspeltSetting,
+                location,
+                node.name(),
+                message,
+                help,
+            );
         }
     }
 }
@@ -127,7 +156,14 @@ fn check_advertised_addresses(
         let message = format!("{} also advertises {host}:{port}; {effect}", other.name());
         let location = node.broker.location_of(&ADVERTISED_KEYS);
         let help = "give each broker a unique address";
-        importer.report(Error, "K05", location, node.name(), message, help);
+        importer.report(
+            Error,
+            FindingCode::SharedAdvertisedAddress,
+            location,
+            node.name(),
+            message,
+            help,
+        );
     }
 }
 
@@ -173,7 +209,7 @@ fn check_replication_factors(
         };
         importer.report(
             Warning,
-            "K14",
+            FindingCode::InternalTopicsImpossible,
             node.broker.location_of(&[key]),
             node.name(),
             message,
@@ -185,7 +221,14 @@ fn check_replication_factors(
             format!("`{offsets}` is 1, so consumer groups stall while their coordinator is down");
         let help = format!("set it to {} before the cluster first starts", brokers.min(3));
         let location = node.broker.location_of(&[offsets]);
-        importer.report(Warning, "K24", location, node.name(), message, help);
+        importer.report(
+            Warning,
+            FindingCode::UnreplicatedOffsets,
+            location,
+            node.name(),
+            message,
+            help,
+        );
     }
     if brokers > 1 && node.config.replication_factor == 1 {
         let key = "default.replication.factor";
@@ -195,7 +238,7 @@ fn check_replication_factors(
             format!("set `{key}` to {}, or create topics with more replicas", brokers.min(3));
         importer.report(
             Warning,
-            "K23",
+            FindingCode::UnreplicatedTopics,
             node.broker.location_of(&[key]),
             node.name(),
             message,
@@ -259,7 +302,7 @@ pub(crate) fn check_min_insync_replicas(
         "min.insync.replicas is {least} with {factor} {replicas} per partition for {topics}; \
          {effect}"
     );
-    importer.report(Warning, "K15", location, node, message, help);
+    importer.report(Warning, FindingCode::MinIsrTooHigh, location, node, message, help);
 }
 
 /// K20: returns the topics that container start scripts create, and reports those that fail.
@@ -277,7 +320,14 @@ pub(super) fn created_topics(
             let config = starting.map(|node| &node.config);
             if let Some((reason, help)) = creation_failure(broker, config, wanted, count) {
                 let message = format!("topic `{name}` is not created: {reason}");
-                importer.report(Warning, "K20", &wanted.span, "", message, help);
+                importer.report(
+                    Warning,
+                    FindingCode::TopicCreationFails,
+                    &wanted.span,
+                    "",
+                    message,
+                    help,
+                );
             } else if topics.iter().all(|topic| topic.name != *name) {
                 topics.push(wanted.topic.clone());
             }

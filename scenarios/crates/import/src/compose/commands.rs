@@ -6,6 +6,7 @@ use std::ops::Range;
 use cluster::Topic;
 use kraft::raft::InitialControllers;
 use machine::SortedMap;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::{FormatCommand, ScriptStart, Service, Variable};
@@ -325,7 +326,7 @@ fn check_tool_options(
         };
     let message =
         format!("{tool} in Kafka {version} fails with `{option} is not a recognized option`");
-    importer.report(Warning, "V02", span, &service.name, message, help);
+    importer.report(Warning, FindingCode::UnsupportedOption, span, &service.name, message, help);
 }
 
 /// Reads `kafka-topics --create` in a script. Commands that contain variables are ignored.

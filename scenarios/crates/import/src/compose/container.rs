@@ -2,6 +2,7 @@
 
 use cluster::{Container, RestartPolicy};
 use machine::Duration;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use crate::importer::Importer;
@@ -32,7 +33,14 @@ pub(super) fn read_container(
                     "`restart: {text}` is not a valid restart policy, so Docker rejects it"
                 );
                 let help = "use `no`, `always`, `unless-stopped` or `on-failure`";
-                importer.report(Warning, "N07", &value.span, service, message, help);
+                importer.report(
+                    Warning,
+                    FindingCode::NoRestartPolicy,
+                    &value.span,
+                    service,
+                    message,
+                    help,
+                );
                 RestartPolicy::No
             });
     }

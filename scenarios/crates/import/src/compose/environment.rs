@@ -3,6 +3,7 @@
 //! the shell.
 
 use machine::SortedMap;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Information, Warning};
 
 use super::Variable;
@@ -42,7 +43,13 @@ pub(super) fn read_environment(
         } else if value.text().is_none() {
             let message = format!("the value of `{name}` is not a string or a number");
             let help = "use a string, quoted if necessary";
-            importer.refuse("Y05", &value.span, message, "a list or a mapping", help);
+            importer.refuse(
+                FindingCode::UnexpectedYamlType,
+                &value.span,
+                message,
+                "a list or a mapping",
+                help,
+            );
         }
     }
     for item in node.items_of("environment") {
@@ -60,7 +67,14 @@ pub(super) fn read_environment(
         if let Some(bare) = quoted('"').or(quoted('\'')) {
             let message = format!("the quotes in `{text}` are part of the value");
             let help = format!("use `{name}={bare}`");
-            importer.report(Warning, "Y05", &item.span, service, message, help);
+            importer.report(
+                Warning,
+                FindingCode::UnexpectedYamlType,
+                &item.span,
+                service,
+                message,
+                help,
+            );
         }
         let name = name.trim().to_owned();
         let value = value.to_owned();
@@ -80,7 +94,13 @@ fn check_yaml_type(importer: &mut Importer<'_>, service: &str, node: &YamlNode) 
     let is_hex = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_hexdigit());
     if BOOLEANS.contains(&text.to_lowercase().as_str()) {
         let message = format!("unquoted `{text}` is a boolean, which Compose 1.x rejects");
-        return importer.remark(Information, "Y05", &node.span, service, message);
+        return importer.remark(
+            Information,
+            FindingCode::UnexpectedYamlType,
+            &node.span,
+            service,
+            message,
+        );
     }
     let message = if text.len() > 1 && text.starts_with('0') && is_digits {
         format!("unquoted `{text}` is a number in YAML and may lose its leading zeros")
@@ -89,7 +109,14 @@ fn check_yaml_type(importer: &mut Importer<'_>, service: &str, node: &YamlNode) 
     } else {
         return;
     };
-    importer.report(Warning, "Y05", &node.span, service, message, format!("quote it: \"{text}\""));
+    importer.report(
+        Warning,
+        FindingCode::UnexpectedYamlType,
+        &node.span,
+        service,
+        message,
+        format!("quote it: \"{text}\""),
+    );
 }
 
 fn read_env_files(
@@ -113,7 +140,14 @@ fn read_env_files(
                  not start the service"
             );
             let help = "create the file at that path, relative to the compose file";
-            importer.report(Warning, "Y06", &path.span, service, message, help);
+            importer.report(
+                Warning,
+                FindingCode::UnsetVariable,
+                &path.span,
+                service,
+                message,
+                help,
+            );
         }
     }
 }

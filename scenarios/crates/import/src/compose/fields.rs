@@ -2,6 +2,7 @@
 //! not recognise. `fields.txt` lists the known fields.
 
 use cluster::did_you_mean;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Information;
 
 use super::Service;
@@ -39,7 +40,13 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
                 );
                 let help = did_you_mean(name, known_fields().map(|(name, _)| name));
                 let help = help.unwrap_or("fix the name, or prefix it with `x-`".to_owned());
-                importer.refuse("Y03", &key.span, message, "additional property", help);
+                importer.refuse(
+                    FindingCode::MisplacedKey,
+                    &key.span,
+                    message,
+                    "additional property",
+                    help,
+                );
             }
         }
     }
@@ -56,7 +63,13 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
             if let Some((key, _)) = service.node.entry(name).filter(|(_, value)| !value.is_null()) {
                 let message =
                     format!("`{name}` is assumed to behave like the image's start script");
-                importer.remark(Information, "F06", &key.span, &service.name, message);
+                importer.remark(
+                    Information,
+                    FindingCode::OverlookedInput,
+                    &key.span,
+                    &service.name,
+                    message,
+                );
             }
         }
     }
@@ -98,7 +111,13 @@ pub(super) fn check_top_level(importer: &mut Importer<'_>, root: &YamlNode) {
                 };
                 let message =
                     format!("`{name}` is {message} at the top level, which Compose rejects");
-                importer.refuse("Y03", &key.span, message, "additional property", help);
+                importer.refuse(
+                    FindingCode::MisplacedKey,
+                    &key.span,
+                    message,
+                    "additional property",
+                    help,
+                );
                 continue;
             }
         };

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Information;
 
 use crate::Source;
@@ -46,7 +47,13 @@ pub(crate) fn load_compose_files(
     let root = merger.resolve_extends(&ComposeFile { root, ..main });
     if merger.merged_nodes > MERGED_NODES_MAX {
         let message = format!("the files expand to more than {MERGED_NODES_MAX} values");
-        importer.refuse("Y00", &(0..0), message, "", "use fewer `extends` and `include` entries");
+        importer.refuse(
+            FindingCode::InvalidYaml,
+            &(0..0),
+            message,
+            "",
+            "use fewer `extends` and `include` entries",
+        );
         return None;
     }
     Some(root)
@@ -62,7 +69,7 @@ fn add_default_override(importer: &mut Importer<'_>, main: &str) -> Option<usize
     let base = importer.read(&name).map(|text| importer.add_file(&name, &text))?;
     let message = format!("`{name}` is also imported, because Compose loads it automatically");
     let help = "move or rename the file to exclude it";
-    importer.report(Information, "F06", &(base..base), "", message, help);
+    importer.report(Information, FindingCode::OverlookedInput, &(base..base), "", message, help);
     Some(base)
 }
 
@@ -88,7 +95,13 @@ impl Merger<'_, '_> {
         if let [_, second, ..] = documents.as_slice() {
             let message =
                 "`---` starts another document: Compose merges documents like separate files";
-            self.importer.remark(Information, "F06", &second.span, "", message);
+            self.importer.remark(
+                Information,
+                FindingCode::OverlookedInput,
+                &second.span,
+                "",
+                message,
+            );
         }
         documents.into_iter().reduce(|below, above| self.merge("", &below, &above))
     }
@@ -176,7 +189,7 @@ impl Merger<'_, '_> {
         } else {
             let help = "create the file, or pass the output of `docker compose config` instead";
             let message = format!("cannot read `{name}`");
-            self.importer.refuse("F01", span, message, "this file", help);
+            self.importer.refuse(FindingCode::UnusableFile, span, message, "this file", help);
             None
         };
         self.files.insert(place, file.clone());
@@ -192,7 +205,13 @@ impl Merger<'_, '_> {
                 let other = self.load_file(file, &text, &path.span)?;
                 if depth == 0 || other.name == file.name {
                     let message = format!("`{}` includes itself", other.name);
-                    self.importer.refuse("N01", &path.span, message, "here", "remove it");
+                    self.importer.refuse(
+                        FindingCode::UndeclaredResource,
+                        &path.span,
+                        message,
+                        "here",
+                        "remove it",
+                    );
                     return None;
                 }
                 let included = self.resolve_includes(&other, depth - 1)?;
@@ -233,7 +252,7 @@ impl Merger<'_, '_> {
             if let Some((key, _)) = new.entries().iter().find(is_duplicate) {
                 let message = format!("`{}` is defined here and in {name}", key.text);
                 let help = "rename one of them, or merge the files with `-f`";
-                self.importer.refuse("Y04", span, message, "conflicts", help);
+                self.importer.refuse(FindingCode::DuplicateKey, span, message, "conflicts", help);
             }
             entries[place].1 = self.merge_mappings(&old, new);
         }
@@ -264,7 +283,13 @@ impl Merger<'_, '_> {
         if seen.contains(&place) || seen.len() >= DEPTH_MAX || self.merged_nodes > MERGED_NODES_MAX
         {
             let message = format!("service `{wanted}` extends itself");
-            self.importer.refuse("N01", &name.span, message, "here", "remove it");
+            self.importer.refuse(
+                FindingCode::UndeclaredResource,
+                &name.span,
+                message,
+                "here",
+                "remove it",
+            );
             return service.clone();
         }
         seen.push(place);
@@ -273,7 +298,13 @@ impl Merger<'_, '_> {
             let message = format!("{} has no service `{wanted}` to extend", other.name);
             let known: Vec<&str> = services.iter().map(|(key, _)| &*key.text).collect();
             let help = format!("its services are {}", join_names(&known));
-            self.importer.refuse("N01", &name.span, message, "undefined service", help);
+            self.importer.refuse(
+                FindingCode::UndeclaredResource,
+                &name.span,
+                message,
+                "undefined service",
+                help,
+            );
             return service.clone();
         };
         let base = self.resolve_service(&other, base, seen);

@@ -15,6 +15,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use cluster::Container;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::image::{Image, Server, Vendor};
@@ -189,7 +190,13 @@ fn read_service(
     let name = key.text.to_string();
     if !node.is_null() && node.entries().is_empty() {
         let message = format!("service `{name}` is not a mapping");
-        importer.refuse("Y03", &node.span, message, "here", "give it at least an `image:`");
+        importer.refuse(
+            FindingCode::MisplacedKey,
+            &node.span,
+            message,
+            "here",
+            "give it at least an `image:`",
+        );
     }
     let mode = node.get("network_mode").and_then(|mode| text_of(importer, mode));
     let uses_host_network = mode.as_deref() == Some("host");
@@ -197,7 +204,7 @@ fn read_service(
         let message =
             format!("`network_mode: {mode}` is not modelled: the default network is used");
         let help = "use `networks:`, or `network_mode: host`";
-        importer.report(Warning, "N01", &key.span, &name, message, help);
+        importer.report(Warning, FindingCode::UndeclaredResource, &key.span, &name, message, help);
     }
     let mut read = |field: &str| node.get(field).and_then(|node| located_text(importer, node));
     let image = read("image");
@@ -264,11 +271,17 @@ fn check_image(importer: &mut Importer<'_>, service: &Service) {
         let help =
             "a variable in the name is empty: set it with `export`, with `--env`, or in `.env`";
         let span = empty_variable(importer, span).unwrap_or(span.clone());
-        return importer.refuse("Y06", &span, message, "rejected by Docker", help);
+        return importer.refuse(
+            FindingCode::UnsetVariable,
+            &span,
+            message,
+            "rejected by Docker",
+            help,
+        );
     }
     if let Some((message, help)) = image.replacement()
         && service.inactive.is_none()
     {
-        importer.report_unsimulated("V03", span, &service.name, message, help);
+        importer.report_unsimulated(FindingCode::MissingImage, span, &service.name, message, help);
     }
 }

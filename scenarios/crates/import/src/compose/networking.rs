@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::{Mount, NetworkAttachment, PortMapping};
@@ -39,7 +40,13 @@ pub(super) fn read_ports(
             None => {
                 let message = format!("`{text}` is not a valid port mapping");
                 let help = "use `\"HOST:CONTAINER\"`, with port numbers up to 65535";
-                importer.refuse("N05", &item.span, message, "here", help);
+                importer.refuse(
+                    FindingCode::SharedPublishedPort,
+                    &item.span,
+                    message,
+                    "here",
+                    help,
+                );
             }
         }
     }
@@ -87,7 +94,7 @@ fn check_sexagesimal(
         let message = format!("unquoted `{text}` is a base-60 number in YAML 1.1");
         importer.report(
             Warning,
-            "Y05",
+            FindingCode::UnexpectedYamlType,
             &item.span,
             service,
             message,
@@ -192,5 +199,11 @@ fn check_declared(
     let kind = section.trim_end_matches('s');
     let path = if kind == "volume" { format!(", or use `./{name}`") } else { String::new() };
     let help = format!("add `{section}: {{ {name}: }}` at the top level{path}");
-    importer.refuse("N01", span, format!("{kind} `{name}` is not declared"), "undefined", help);
+    importer.refuse(
+        FindingCode::UndeclaredResource,
+        span,
+        format!("{kind} `{name}` is not declared"),
+        "undefined",
+        help,
+    );
 }

@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use cluster::RestartPolicy;
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
 
 use super::Service;
@@ -39,7 +40,14 @@ pub(super) fn check_depends_on(
                  so Compose never starts it"
             );
             let help = format!("give {name} a `healthcheck:`, or wait for `service_started`");
-            importer.report(Error, "N06", span, &service.name, message, help);
+            importer.report(
+                Error,
+                FindingCode::DependsOnDoesNotWait,
+                span,
+                &service.name,
+                message,
+                help,
+            );
             failure = Some(format!("dependency failed to start: {name} has no healthcheck"));
         }
     }
@@ -47,7 +55,13 @@ pub(super) fn check_depends_on(
         && service.is_deployed()
     {
         let message = "`depends_on` does not wait until the other services are ready";
-        importer.remark(Information, "N06", span, &service.name, message);
+        importer.remark(
+            Information,
+            FindingCode::DependsOnDoesNotWait,
+            span,
+            &service.name,
+            message,
+        );
     }
     failure
 }
@@ -65,7 +79,7 @@ fn find_service(
         let message = format!("service `{}` refers to `{name}`, which does not exist", from.name);
         let known: Vec<&str> = services.iter().map(|service| &*service.name).collect();
         let help = format!("defined services: {}", join_names(&known));
-        importer.refuse("N01", span, message, "undefined service", help);
+        importer.refuse(FindingCode::UndeclaredResource, span, message, "undefined service", help);
     }
     found
 }
@@ -83,7 +97,13 @@ pub(super) fn check_restart_policy(importer: &mut Importer<'_>, service: &Servic
     }
     if service.container.restart_policy == RestartPolicy::No {
         let message = "no `restart:` policy, so Docker does not restart containers that exit";
-        importer.remark(Warning, "N07", &service.span, &service.name, message);
+        importer.remark(
+            Warning,
+            FindingCode::NoRestartPolicy,
+            &service.span,
+            &service.name,
+            message,
+        );
     }
 }
 
@@ -110,7 +130,14 @@ pub(super) fn apply_links(importer: &mut Importer<'_>, services: &mut [Service])
                      services can use this alias too"
                 );
                 let help = "use the service name instead of a link";
-                importer.report(Information, "N03", &item.span, &service.name, message, help);
+                importer.report(
+                    Information,
+                    FindingCode::UnknownHost,
+                    &item.span,
+                    &service.name,
+                    message,
+                    help,
+                );
             }
         }
     }
@@ -142,7 +169,13 @@ fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
         Ok(count) => count,
         Err(_) => {
             let message = format!("`{text}` is not a valid replica count");
-            importer.refuse("N08", &scale.span, message, "here", "use a number");
+            importer.refuse(
+                FindingCode::ConflictingReplicas,
+                &scale.span,
+                message,
+                "here",
+                "use a number",
+            );
             return 1;
         }
     };
@@ -171,7 +204,7 @@ fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
         return count;
     };
     let message = format!("{count} replicas of `{}` {problem}", service.name);
-    importer.refuse("N08", &scale.span, message, "more than one", help);
+    importer.refuse(FindingCode::ConflictingReplicas, &scale.span, message, "more than one", help);
     1
 }
 
@@ -199,7 +232,14 @@ pub(super) fn check_conflicts(importer: &mut Importer<'_>, services: &mut [Servi
                 let message = format!("host port {host_port} is already allocated by {first}");
                 let help =
                     format!("publish a different host port: `\"PORT:{}\"`", port.container_port);
-                importer.report(Error, "N05", &port.span, &service.name, message, help);
+                importer.report(
+                    Error,
+                    FindingCode::SharedPublishedPort,
+                    &port.span,
+                    &service.name,
+                    message,
+                    help,
+                );
                 service.startup_failure = Some(format!("port is already allocated: {host_port}"));
             }
         }
@@ -208,7 +248,13 @@ pub(super) fn check_conflicts(importer: &mut Importer<'_>, services: &mut [Servi
         if *first != service.name {
             let message = format!("container name `{}` is already in use by {first}", name.value);
             let help = "give each container a unique name, or remove `container_name`";
-            importer.refuse("N08", &name.span, message, "duplicate", help);
+            importer.refuse(
+                FindingCode::ConflictingReplicas,
+                &name.span,
+                message,
+                "duplicate",
+                help,
+            );
         }
     }
 }

@@ -9,6 +9,7 @@
 
 use cluster::Property;
 use kraft::raft::InitialControllers;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Information, Warning};
 
 use super::start_script::{StartScript, dotted_key, is_yes};
@@ -24,7 +25,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     if !is_allowed("ALLOW_ANONYMOUS_LOGIN") && !is_allowed("ZOO_ENABLE_AUTH") {
         let message = "The ZOO_ENABLE_AUTH environment variable does not configure authentication";
         let help = "set ALLOW_ANONYMOUS_LOGIN: 'yes'";
-        script.fail("K04", &service.image_span, message, help);
+        script.fail(FindingCode::BitnamiSettingRequired, &service.image_span, message, help);
     }
     let directories = ["/opt/bitnami/zookeeper/conf", "/bitnami/zookeeper/conf"];
     if !directories
@@ -64,7 +65,7 @@ fn write_server_list(script: &mut StartScript<'_, '_>, list: &Variable) {
                 format!("Zookeeper server {entry} should follow the next syntax: host:port:port");
             let help =
                 "use `zk-1:2888:3888,zk-2:2888:3888`, or `zk-1:2888:3888::1` to include the id";
-            script.fail("Z07", &list.span, &message, help);
+            script.fail(FindingCode::InvalidServerList, &list.span, &message, help);
         } else if entries.len() > 1 {
             let value = if script.version.is_at_least(3, 5) {
                 format!("{address};{port}")
@@ -78,7 +79,13 @@ fn write_server_list(script: &mut StartScript<'_, '_>, list: &Variable) {
     if let [only] = entries.as_slice() {
         let message = format!("`{only}` is the only server in the list, so it runs standalone");
         let service = &script.service.name;
-        script.importer.remark(Information, "Z03", &list.span, service, message);
+        script.importer.remark(
+            Information,
+            FindingCode::OneServerEntry,
+            &list.span,
+            service,
+            message,
+        );
     }
 }
 
@@ -92,7 +99,13 @@ fn check_data_mount(script: &mut StartScript<'_, '_>) {
     if let Some(mount) = mount.filter(is_directory) {
         let message =
             "the image runs as user 1001 and exits if the mounted directory is owned by root";
-        script.importer.remark(Information, "Z12", &mount.span, &service.name, message);
+        script.importer.remark(
+            Information,
+            FindingCode::EphemeralZooKeeperData,
+            &mount.span,
+            &service.name,
+            message,
+        );
     }
 }
 
@@ -165,7 +178,7 @@ fn check_mode(script: &mut StartScript<'_, '_>) {
     let (rule, message, help) = match (script.has("process.roles"), script.has("zookeeper.connect"))
     {
         (false, false) => (
-            "K02",
+            FindingCode::MissingVariable,
             "neither KRaft nor ZooKeeper is configured",
             "set KAFKA_CFG_PROCESS_ROLES, KAFKA_CFG_NODE_ID, KAFKA_CFG_CONTROLLER_QUORUM_VOTERS, \
              KAFKA_CFG_CONTROLLER_LISTENER_NAMES and the listeners",
@@ -174,10 +187,14 @@ fn check_mode(script: &mut StartScript<'_, '_>) {
             if !script.version.is_at_least(4, 0)
                 && !script.has("zookeeper.metadata.migration.enable") =>
         {
-            ("K04", "both KRaft and ZooKeeper are configured", "remove KAFKA_CFG_ZOOKEEPER_CONNECT")
+            (
+                FindingCode::BitnamiSettingRequired,
+                "both KRaft and ZooKeeper are configured",
+                "remove KAFKA_CFG_ZOOKEEPER_CONNECT",
+            )
         }
         (true, _) if !script.has("node.id") && !script.service.has_own_scripts() => (
-            "K02",
+            FindingCode::MissingVariable,
             "KAFKA_CFG_NODE_ID is required",
             "set KAFKA_CFG_NODE_ID; a broker id is not enough",
         ),
@@ -223,7 +240,7 @@ fn check_plaintext_allowed(script: &mut StartScript<'_, '_>) {
                        listener. Set the environment variable ALLOW_PLAINTEXT_LISTENER=yes to \
                        allow the container to be started with a plaintext listener.";
         let help = "set ALLOW_PLAINTEXT_LISTENER: \"yes\"";
-        script.fail("K04", &script.service.image_span, message, help);
+        script.fail(FindingCode::BitnamiSettingRequired, &script.service.image_span, message, help);
     }
 }
 
@@ -252,7 +269,14 @@ fn read_prefixed_variables(script: &mut StartScript<'_, '_>) {
             let message = format!("bitnami/kafka ignores `{}`", variable.name);
             let help = format!("use KAFKA_CFG_{name}");
             let service = &script.service.name;
-            script.importer.report(Warning, "K04", &variable.span, service, message, help);
+            script.importer.report(
+                Warning,
+                FindingCode::BitnamiSettingRequired,
+                &variable.span,
+                service,
+                message,
+                help,
+            );
             script.ignore(variable, "bitnami/kafka requires the KAFKA_CFG_ prefix");
         }
     }

@@ -6,6 +6,7 @@
 //! binds the advertised ports. `confluent-local` has defaults for a single KRaft node.
 
 use cluster::Property;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Information, Warning};
 
 use super::start_script::{StartScript, dotted_key};
@@ -40,7 +41,12 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     ] {
         if is_needed && script.variable(name).is_none() {
             let message = format!("{name} is required");
-            script.fail("K02", &service.image_span, &message, format!("set {name}"));
+            script.fail(
+                FindingCode::MissingVariable,
+                &service.image_span,
+                &message,
+                format!("set {name}"),
+            );
         }
     }
     if let Some(servers) = servers {
@@ -59,7 +65,13 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     script.set_myid("ZOOKEEPER_SERVER_ID", None);
     if script.line("tickTime").is_none() {
         let message = "tickTime defaults to 3000, so session timeouts range from 6 s to 60 s";
-        script.importer.remark(Information, "Z10", &service.image_span, &service.name, message);
+        script.importer.remark(
+            Information,
+            FindingCode::DefaultTickTime,
+            &service.image_span,
+            &service.name,
+            message,
+        );
     }
     let logs = service.variable("LOG_DIR");
     let is_mounted =
@@ -67,7 +79,14 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     if let Some(logs) = logs.filter(is_mounted) {
         let message = "LOG_DIR is for log4j and GC logs, not for ZooKeeper's data";
         let help = "mount volumes at /var/lib/zookeeper/data and /var/lib/zookeeper/log";
-        script.importer.report(Warning, "Z12", &logs.span, &service.name, message, help);
+        script.importer.report(
+            Warning,
+            FindingCode::EphemeralZooKeeperData,
+            &logs.span,
+            &service.name,
+            message,
+            help,
+        );
     }
     script.report_unused_variables(&["confluentinc/cp-zookeeper"]);
     let directories = &["/var/lib/zookeeper/data", "/var/lib/zookeeper/log"];
@@ -95,7 +114,7 @@ pub(super) fn check_dedicated_controller(script: &mut StartScript<'_, '_>) {
         && let Some(variable) = script.variable("KAFKA_ADVERTISED_LISTENERS")
     {
         let message = "KAFKA_ADVERTISED_LISTENERS is not supported on a KRaft controller.";
-        script.fail("K03", &variable.span, message, "remove it");
+        script.fail(FindingCode::RejectedVariable, &variable.span, message, "remove it");
     }
 }
 
@@ -124,7 +143,12 @@ fn check_required_variables(script: &mut StartScript<'_, '_>) {
     for (name, how) in required {
         if script.variable(name).is_none() {
             let message = format!("{name} is required.");
-            script.fail("K02", &service.image_span, &message, format!("set {name}{how}"));
+            script.fail(
+                FindingCode::MissingVariable,
+                &service.image_span,
+                &message,
+                format!("set {name}{how}"),
+            );
         }
     }
     if !roles.is_empty()
@@ -133,7 +157,12 @@ fn check_required_variables(script: &mut StartScript<'_, '_>) {
         && !service.has_own_scripts()
     {
         let message = "the storage is never formatted, so meta.properties is missing";
-        script.fail("K30", &service.image_span, message, "use 7.4 or later for KRaft");
+        script.fail(
+            FindingCode::UnformattedStorage,
+            &service.image_span,
+            message,
+            "use 7.4 or later for KRaft",
+        );
     }
 }
 
@@ -150,7 +179,12 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         if let Some(variable) = script.variable(&name) {
             let message =
                 format!("{key} is deprecated. Please use KAFKA_ADVERTISED_LISTENERS instead.");
-            script.fail("K03", &variable.span, &message, format!("remove {name}"));
+            script.fail(
+                FindingCode::RejectedVariable,
+                &variable.span,
+                &message,
+                format!("remove {name}"),
+            );
         }
     }
     let is_excluded = |name: &str| {

@@ -9,6 +9,7 @@
 
 use cluster::Property;
 use kraft::raft::InitialControllers;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Warning};
 
 use super::start_script::{StartScript, dotted_key};
@@ -40,7 +41,14 @@ fn add_server_list(script: &mut StartScript<'_, '_>, id: &str, count: &str) {
     let Some(count) = count.parse().ok().filter(|count| *count <= SERVERS_MAX) else {
         let message = format!("SERVER_COUNT is `{count}`, which is not a valid server count");
         let help = "set it to the number of servers in the ensemble";
-        return script.importer.report(Error, "Z07", span, &service.name, message, help);
+        return script.importer.report(
+            Error,
+            FindingCode::InvalidServerList,
+            span,
+            &service.name,
+            message,
+            help,
+        );
     };
     for number in 1..=count {
         let host = if number.to_string() == id {
@@ -62,7 +70,7 @@ fn add_server_list(script: &mut StartScript<'_, '_>, id: &str, count: &str) {
         );
         let help = format!("rename the service to `{name}`, or add that alias");
         let span = &service.image_span;
-        script.importer.report(Error, "N03", span, &service.name, message, help);
+        script.importer.report(Error, FindingCode::UnknownHost, span, &service.name, message, help);
     }
 }
 
@@ -88,7 +96,14 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
                 name => format!("use {name}"),
             };
             let service = &script.service.name;
-            script.importer.report(Warning, "K18", &variable.span, service, message, help);
+            script.importer.report(
+                Warning,
+                FindingCode::MisspeltSetting,
+                &variable.span,
+                service,
+                message,
+                help,
+            );
             script.ignore(variable, "debezium/kafka overwrites it");
         }
     }
@@ -119,7 +134,12 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         // Older scripts require a ZooKeeper address. Newer ones have an empty default.
         let message = "The ZOOKEEPER_CONNECT variable must be set, or the container must be linked \
                        to one that runs Zookeeper.";
-        script.fail("K02", &script.service.image_span, message, "set ZOOKEEPER_CONNECT");
+        script.fail(
+            FindingCode::MissingVariable,
+            &script.service.image_span,
+            message,
+            "set ZOOKEEPER_CONNECT",
+        );
     } else {
         script.set_from_or("zookeeper.connect", connect, "0.0.0.0:2181");
     }

@@ -5,6 +5,7 @@
 //! Environment variables take effect only if the command references them, regardless of how the
 //! image normally uses them.
 
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Warning};
 
 use super::ContainerServers;
@@ -85,7 +86,12 @@ fn start_kraft_node(
         }
         if is_in_kraft_directory && !has_own_directory {
             let message = format!("Kafka {version} has no `{file}`");
-            script.fail("K30", span, &message, format!("since 4.0 the file is config/{name}"));
+            script.fail(
+                FindingCode::UnformattedStorage,
+                span,
+                &message,
+                format!("since 4.0 the file is config/{name}"),
+            );
         }
         script.copy_shipped_kraft_file(name);
     }
@@ -112,18 +118,25 @@ fn start_kraft_node(
         {
             let message =
                 format!("`{key}` is overridden for the server but not for `kafka-storage format`");
-            script.fail("K30", span, &message, help);
+            script.fail(FindingCode::UnformattedStorage, span, &message, help);
         }
         if command.fails_if_formatted {
             let message = "the container cannot restart, because `kafka-storage format` fails on a \
                  formatted disk; the simulation restarts it anyway";
             let help = "add --ignore-formatted and use a fixed cluster id";
-            script.importer.report(Warning, "K32", span, &service.name, message, help);
+            script.importer.report(
+                Warning,
+                FindingCode::ContainerCannotRestart,
+                span,
+                &service.name,
+                message,
+                help,
+            );
         }
     } else if service.mounts.is_empty() && !service.image.text.is_empty() {
         let help = "run `kafka-storage.sh format` before `kafka-server-start.sh`";
         script.fail(
-            "K30",
+            FindingCode::UnformattedStorage,
             span,
             "the storage is never formatted, so meta.properties is missing",
             help,
@@ -143,7 +156,14 @@ fn read_configuration(
         if !file.ends_with(shipped) {
             let message = format!("`{file}` is inside the image, so its settings are unknown");
             let help = "mount the file so that it can be imported";
-            script.importer.report(Error, "F07", &start.span, &service.name, message, help);
+            script.importer.report(
+                Error,
+                FindingCode::UnsimulatedBroker,
+                &start.span,
+                &service.name,
+                message,
+                help,
+            );
         }
         script.copy_shipped_file(shipped);
     }

@@ -3,6 +3,7 @@
 //!
 //! `KAFKA_X_Y` becomes `x.y`, `ZOOKEEPER_key` becomes `key`. A port of 0 disables the server.
 
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Information;
 
 use super::ContainerServers;
@@ -39,7 +40,13 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
     };
     let release = version.zookeeper_release();
     if let Some(message) = version.difference("ZooKeeper", release.name()) {
-        script.importer.remark(Information, "V01", &service.image_span, &service.name, message);
+        script.importer.remark(
+            Information,
+            FindingCode::ApproximatedVersion,
+            &service.image_span,
+            &service.name,
+            message,
+        );
     }
     script.check_storage(&["/data/zookeeper"], &["/data"]);
     ImportedZooKeeper {

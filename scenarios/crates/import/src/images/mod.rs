@@ -13,6 +13,7 @@ mod official;
 mod start_script;
 mod wurstmeister;
 
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Error;
 
 use super::compose::{Mount, Service};
@@ -132,7 +133,14 @@ fn report_unknown_broker(importer: &mut Importer<'_>, service: &Service, reason:
     if (is_broker || is_called_kafka) && service.other_program.is_none() {
         let span = connect.map_or(&service.image_span, |connect| &connect.span);
         let message = format!("cannot simulate this broker: {reason}");
-        importer.report(Error, "F07", span, &service.name, message, UNKNOWN_BROKER_HELP);
+        importer.report(
+            Error,
+            FindingCode::UnsimulatedBroker,
+            span,
+            &service.name,
+            message,
+            UNKNOWN_BROKER_HELP,
+        );
         let unknown = || (service.name.clone(), reason.to_owned(), span.clone());
         importer.unknown_broker.get_or_insert_with(unknown);
     }
@@ -200,7 +208,7 @@ fn start_broker(importer: &mut Importer<'_>, service: &Service) -> Result<Import
             "the last image with ZooKeeper support is `{}`",
             service.image.last_with_zookeeper()
         );
-        script.fail("V04", &service.image_span, &message, help);
+        script.fail(FindingCode::NoZooKeeperSupport, &service.image_span, &message, help);
     }
     run(&mut script);
     Ok(script.into_broker(volumes))

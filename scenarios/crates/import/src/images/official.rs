@@ -8,6 +8,7 @@
 //! static quorum (`KafkaDockerWrapper`), so it cannot run a broker with ZooKeeper.
 
 use cluster::Property;
+use report::finding_code::FindingCode;
 
 use super::confluent::{bind_all_addresses, check_dedicated_controller, variable_to_key};
 use super::start_script::StartScript;
@@ -65,7 +66,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         };
         let help = "set KAFKA_PROCESS_ROLES, KAFKA_NODE_ID, KAFKA_CONTROLLER_QUORUM_VOTERS, \
                     KAFKA_CONTROLLER_LISTENER_NAMES and the listeners";
-        script.fail("K22", &script.service.image_span, message, help);
+        script.fail(FindingCode::DefaultConfigDisabled, &script.service.image_span, message, help);
     }
     if script.variable("KAFKA_LISTENERS").is_none()
         && let Some(advertised) = script.variable("KAFKA_ADVERTISED_LISTENERS")

@@ -5,6 +5,7 @@ use std::ops::Range;
 use broker::config::is_broker_key;
 use cluster::{Broker, ComposeService, MYID, Property, Topic, ZooKeeper, misspelt_key};
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
 use report::origin::{Location, Origin};
 
@@ -281,7 +282,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         let Some(text) = text else {
             let message = format!("cannot read `{name}`, which is mounted at {path}");
             let help = "create the file at the mount's source path";
-            self.importer.refuse("F01", &span, message, "this mount", help);
+            self.importer.refuse(FindingCode::UnusableFile, &span, message, "this mount", help);
             return true;
         };
         let line = |entry: properties::Entry| {
@@ -320,7 +321,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
     /// Exits the script with code 1 and this message. Later calls have no effect.
     pub fn fail(
         &mut self,
-        rule: &'static str,
+        rule: FindingCode,
         span: &Range<usize>,
         message: &str,
         help: impl Into<String>,
@@ -348,7 +349,14 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 );
                 let help = "use name:partitions:replicas, for example `orders:3:2`";
                 let service = &self.service.name;
-                self.importer.report(Warning, "K20", &variable.span, service, message, help);
+                self.importer.report(
+                    Warning,
+                    FindingCode::TopicCreationFails,
+                    &variable.span,
+                    service,
+                    message,
+                    help,
+                );
                 continue;
             };
             let policy = parts.next().filter(|policy| !policy.is_empty());
@@ -399,10 +407,13 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 Server::ZooKeeper if is_for_zookeeper => {
                     let meant = misspelt_key(name, known.iter().copied());
                     let help = meant.map(|meant| format!("did you mean `{meant}`?"));
-                    ("Z08", help.unwrap_or("remove it, or mount a configuration file".to_owned()))
+                    (
+                        FindingCode::IgnoredZooKeeperKey,
+                        help.unwrap_or("remove it, or mount a configuration file".to_owned()),
+                    )
                 }
                 Server::Kafka if is_broker_key(&dotted_key(name)) => {
-                    ("K18", format!("did you mean `KAFKA_{name}`?"))
+                    (FindingCode::MisspeltSetting, format!("did you mean `KAFKA_{name}`?"))
                 }
                 _ => continue,
             };
@@ -425,7 +436,13 @@ impl<'r, 'a> StartScript<'r, 'a> {
     fn report_version(&mut self, software: &str, simulated: &str) {
         if let Some(message) = self.version.difference(software, simulated) {
             let Service { image_span, name, .. } = self.service;
-            self.importer.remark(Information, "V01", image_span, name, message);
+            self.importer.remark(
+                Information,
+                FindingCode::ApproximatedVersion,
+                image_span,
+                name,
+                message,
+            );
         }
     }
 
@@ -509,7 +526,14 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 );
                 let help = "use KAFKA_LISTENERS and KAFKA_ADVERTISED_LISTENERS";
                 let service = &self.service.name;
-                self.importer.report(Error, "K19", &variable.span, service, message, help);
+                self.importer.report(
+                    Error,
+                    FindingCode::RemovedSetting,
+                    &variable.span,
+                    service,
+                    message,
+                    help,
+                );
             }
         }
         self.properties.retain(|line| !outdated.contains(&&*line.key));

@@ -9,6 +9,7 @@
 
 use cluster::DOCKER_HOST;
 use cluster::PropertyValue;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
 
 use super::start_script::{StartScript, dotted_key};
@@ -22,7 +23,14 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             let message =
                 format!("the image does not read {}, so the mount has no effect", mount.target);
             let help = format!("mount it under {home}: the path includes the version");
-            script.importer.report(Error, "Z01", &mount.span, &service.name, message, help);
+            script.importer.report(
+                Error,
+                FindingCode::ImageIgnoresVariables,
+                &mount.span,
+                &service.name,
+                message,
+                help,
+            );
         }
     }
     if !script.read_mounted_config(&format!("{home}/conf/zoo.cfg")) {
@@ -36,13 +44,26 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
              runs standalone";
         let help =
             "use the `zookeeper` image with ZOO_MY_ID and ZOO_SERVERS, or mount zoo.cfg and myid";
-        script.importer.report(Error, "Z01", &first.span, &service.name, message, help);
+        script.importer.report(
+            Error,
+            FindingCode::ImageIgnoresVariables,
+            &first.span,
+            &service.name,
+            message,
+            help,
+        );
     }
     let is_port =
         |variable: &&Variable| variable.name.ends_with("CLIENT_PORT") && variable.value != "2181";
     if let Some(port) = service.environment.iter().find(is_port) {
         let message = format!("`{}` has no effect: the client port stays 2181", port.name);
-        script.importer.remark(Warning, "Z08", &port.span, &service.name, message);
+        script.importer.remark(
+            Warning,
+            FindingCode::IgnoredZooKeeperKey,
+            &port.span,
+            &service.name,
+            message,
+        );
     }
     for variable in &service.environment {
         script.ignore(variable, "wurstmeister/zookeeper ignores all variables");
@@ -65,7 +86,12 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     script.copy_shipped_properties();
     if script.variable("KAFKA_ZOOKEEPER_CONNECT").is_none() {
         let message = "ERROR: missing mandatory config: KAFKA_ZOOKEEPER_CONNECT";
-        script.fail("K02", &service.image_span, message, "set KAFKA_ZOOKEEPER_CONNECT");
+        script.fail(
+            FindingCode::MissingVariable,
+            &service.image_span,
+            message,
+            "set KAFKA_ZOOKEEPER_CONNECT",
+        );
     }
     let port = script.value_or("KAFKA_PORT", "9092");
     script.set_default("port", &port);
@@ -81,7 +107,14 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
             let message = "BROKER_ID_COMMAND is not executed in the simulation, so the cluster \
                  generates the id";
             let help = "set KAFKA_BROKER_ID to simulate with the real id";
-            script.importer.report(Warning, "K11", &command.span, &service.name, message, help);
+            script.importer.report(
+                Warning,
+                FindingCode::GeneratedBrokerId,
+                &command.span,
+                &service.name,
+                message,
+                help,
+            );
         }
         script.set_default("broker.id", "-1");
     }
@@ -121,14 +154,27 @@ fn set_advertised_port(script: &mut StartScript<'_, '_>, port: &str) {
             "the advertised port is the host port that Docker picks for {port} ({chosen} in this \
              simulation)"
         );
-        script.importer.remark(Information, "K08", &mapping.span, &service.name, message);
+        script.importer.remark(
+            Information,
+            FindingCode::UnreachableFromHost,
+            &mapping.span,
+            &service.name,
+            message,
+        );
     }
     let published = published_port(script, port).unwrap_or_else(|| {
         let message = format!(
             "the advertised port is the host port mapped to {port}, but that port is not published"
         );
         let help = format!("publish it: `\"{port}:{port}\"`, or `\"{port}\"`");
-        script.importer.report(Warning, "K08", &socket.span, &service.name, message, help);
+        script.importer.report(
+            Warning,
+            FindingCode::UnreachableFromHost,
+            &socket.span,
+            &service.name,
+            message,
+            help,
+        );
         port.to_owned()
     });
     script.set_default("advertised.port", &published);
@@ -167,7 +213,14 @@ fn substitute_commands(
             ),
         };
         let help = "use a literal value to simulate the real setting";
-        script.importer.report(Warning, "Y06", &command.span, &service.name, message, help);
+        script.importer.report(
+            Warning,
+            FindingCode::UnsetVariable,
+            &command.span,
+            &service.name,
+            message,
+            help,
+        );
         outputs.push((pattern, output.clone()));
     }
     outputs
@@ -192,13 +245,13 @@ fn check_listeners(script: &mut StartScript<'_, '_>) {
         let message = "ERROR: Missing environment variable KAFKA_LISTENERS. Must be specified when \
                        using KAFKA_ADVERTISED_LISTENERS";
         let help = "add KAFKA_LISTENERS, the addresses that the broker binds: `PLAINTEXT://:9092`";
-        script.fail("K01", &advertised.span, message, help);
+        script.fail(FindingCode::ListenersRequired, &advertised.span, message, help);
     } else if script.variable("HOSTNAME_COMMAND").is_some() {
         script.set_default("advertised.host.name", &output_of_hostname_command(service));
     } else {
         let message =
             "ERROR: No listener or advertised hostname configuration provided in environment.";
         let help = "set KAFKA_LISTENERS and KAFKA_ADVERTISED_LISTENERS";
-        script.fail("K02", &service.image_span, message, help);
+        script.fail(FindingCode::MissingVariable, &service.image_span, message, help);
     }
 }

@@ -5,6 +5,7 @@
 use std::rc::Rc;
 
 use cluster::{Cluster, PlatformKind, Property};
+use report::finding_code::FindingCode;
 use report::origin::{Location, Origin};
 
 use super::pods::{ANY_VALUE, PodTemplate, Pods, is_zone_label};
@@ -139,7 +140,13 @@ impl Chart<'_> {
         {
             if let Some(name) = values.at(key).filter(|name| name.text() != Some("")) {
                 let message = "the settings are in a ConfigMap that was not provided";
-                importer.refuse("F07", &name.span, message, "", SNAPSHOT_HELP);
+                importer.refuse(
+                    FindingCode::UnsimulatedBroker,
+                    &name.span,
+                    message,
+                    "",
+                    SNAPSHOT_HELP,
+                );
             }
         }
         let is_kraft =
@@ -186,7 +193,13 @@ impl Chart<'_> {
         }
         if !declared.has_quorum() || !declared.nodes.iter().any(|node| node.role.is_broker()) {
             let message = "with these values, the chart deploys no brokers or no quorum";
-            importer.refuse("F03", &values.span, message, "", "pass the output of `helm template`");
+            importer.refuse(
+                FindingCode::NoCluster,
+                &values.span,
+                message,
+                "",
+                "pass the output of `helm template`",
+            );
         }
         if !importer.errors.is_empty() {
             return None;

@@ -9,6 +9,7 @@ mod workloads;
 use std::rc::Rc;
 
 use cluster::{Cluster, HostName};
+use report::finding_code::FindingCode;
 
 use super::Source;
 use super::declared::SNAPSHOT_HELP;
@@ -69,7 +70,13 @@ impl Resources {
                 OTHER_OPERATORS.iter().find(|operator| group.starts_with(operator.0))
             {
                 let message = format!("resources for {name} are not supported");
-                importer.refuse("F02", &api.span, message, "", SNAPSHOT_HELP);
+                importer.refuse(
+                    FindingCode::UnknownFileType,
+                    &api.span,
+                    message,
+                    "",
+                    SNAPSHOT_HELP,
+                );
                 return Cluster::default();
             }
         }

@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use cluster::{Container, Pod, RestartPolicy};
 use machine::{Duration, SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use crate::declared::{DeclaredCluster, DeclaredNode, Role, read_number};
@@ -222,7 +223,14 @@ impl Pods {
         let message = format!("no scheduling rule separates {names}, so voters may share {place}");
         let help = "add `topologySpreadConstraints` on topology.kubernetes.io/zone, with a \
              selector that matches only these pods";
-        importer.report(Warning, "K33", &voters[0].location, "", message, help);
+        importer.report(
+            Warning,
+            FindingCode::VotersShareDomain,
+            &voters[0].location,
+            "",
+            message,
+            help,
+        );
     }
 
     /// Assigns the pods to zones and adds them to the cluster. With `has_racks`, brokers get zones
@@ -273,7 +281,11 @@ impl Pods {
                     pod: Some(Pod { keeps_data: template.keeps_data, may_share_machine }),
                 });
                 if !template.keeps_data {
-                    let rule = if pod.role == Role::ZooKeeper { "Z12" } else { "K13" };
+                    let rule = if pod.role == Role::ZooKeeper {
+                        FindingCode::EphemeralZooKeeperData
+                    } else {
+                        FindingCode::EphemeralBrokerData
+                    };
                     let message = "the data is not on a persistent volume, so every new pod starts \
                          empty, even in a rolling update";
                     let help = match pod.role {

@@ -2,6 +2,7 @@
 //! the operator does (`KafkaCluster`, `KafkaBrokerConfigurationBuilder`, `NodeIdAssignor`).
 
 use cluster::{Cluster, HostName, PlatformKind, Property};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 use report::origin::Origin;
 
@@ -102,7 +103,13 @@ pub(super) fn import(
     if !declared.has_quorum() || !declared.nodes.iter().any(|node| node.role.is_broker()) {
         let message = format!("no file describes the brokers or the controllers of `{name}`");
         let help = "pass all of its `KafkaNodePool` resources too";
-        importer.refuse("F03", &kafka.at("metadata").unwrap_or(kafka).span, message, "", help);
+        importer.refuse(
+            FindingCode::NoCluster,
+            &kafka.at("metadata").unwrap_or(kafka).span,
+            message,
+            "",
+            help,
+        );
         return None;
     }
     if let Some(rack) = rack {
@@ -128,7 +135,13 @@ fn choose_cluster<'r>(
         let names: Vec<&str> = all.iter().map(|kafka| name_of(kafka)).collect();
         let message = format!("these files describe several clusters: {}", join_names(&names));
         let help = format!("choose one: `--only {}`", names[0]);
-        importer.refuse("F05", &second.span, message, "second cluster", help);
+        importer.refuse(
+            FindingCode::IncompleteFiles,
+            &second.span,
+            message,
+            "second cluster",
+            help,
+        );
     }
     chosen.copied()
 }
@@ -281,7 +294,7 @@ fn add_zookeepers(importer: &mut Importer<'_>, pods: &mut Pods, kafka: &YamlNode
     let message = "Strimzi 0.45 is the last release that supports ZooKeeper mode";
     importer.report(
         Warning,
-        "V04",
+        FindingCode::NoZooKeeperSupport,
         &location,
         "",
         message,

@@ -7,6 +7,7 @@ use std::ops::Range;
 use broker::config::is_broker_key;
 use cluster::{Cluster, PlatformKind, Property};
 use machine::SortedMap;
+use report::finding_code::FindingCode;
 use report::origin::Origin;
 
 use super::pods::{PodTemplate, Pods};
@@ -49,7 +50,7 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
             let message =
                 "no StatefulSet, Deployment or `Kafka` resource in these files runs Kafka";
             importer.refuse(
-                "F03",
+                FindingCode::NoCluster,
                 &resource.at("kind").unwrap_or(resource).span,
                 message,
                 "",
@@ -94,7 +95,13 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
             "the number of controller pods ({controllers}) does not match \
              `controller.quorum.voters`"
         );
-        importer.refuse("F07", &first.image_span(), message, "", SNAPSHOT_HELP);
+        importer.refuse(
+            FindingCode::UnsimulatedBroker,
+            &first.image_span(),
+            message,
+            "",
+            SNAPSHOT_HELP,
+        );
     }
     if !declared.has_quorum() {
         let servers = setting("zookeeper.connect").map(|list| list.split(',').count());
@@ -277,7 +284,13 @@ impl<'r> Workload<'r> {
         let name = sanitize_name(name_of(self.resource));
         let Some(role) = role else {
             let message = format!("cannot determine `process.roles` for `{name}`");
-            importer.refuse("F07", &self.image_span(), message, "", SNAPSHOT_HELP);
+            importer.refuse(
+                FindingCode::UnsimulatedBroker,
+                &self.image_span(),
+                message,
+                "",
+                SNAPSHOT_HELP,
+            );
             return None;
         };
         let voters = ListedController::all(&setting);

@@ -9,6 +9,7 @@ mod zoo_cfg;
 
 use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
+use report::finding_code::FindingCode;
 
 use super::assembly::{ImportedNodes, build_cluster};
 use super::assumed_servers::{
@@ -95,7 +96,11 @@ pub(super) fn import_server_files(
         });
     }
     if nodes.lacks_zookeeper() {
-        let error = file_error("F03", first_name, "no ZooKeeper server found in these files");
+        let error = file_error(
+            FindingCode::NoCluster,
+            first_name,
+            "no ZooKeeper server found in these files",
+        );
         let help = "pass each server's `zoo.cfg` or `zookeeper.properties` too".to_owned();
         importer.errors.push(Diagnostic { help: Some(help), ..error });
     }

@@ -8,6 +8,7 @@
 use broker::config::is_broker_key;
 use cluster::Broker;
 use cluster::secrets::is_secret;
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Information, Warning};
 use report::origin::Location;
 
@@ -181,7 +182,7 @@ impl<'s> ServerProperties<'s> {
         });
         if let Some(entry) = directories.next() {
             let message = format!("{} is {}, which may be wiped on reboot", entry.key, entry.value);
-            importer.remark(Warning, "K13", &entry.span, name, message);
+            importer.remark(Warning, FindingCode::EphemeralBrokerData, &entry.span, name, message);
         }
         let broker = Broker {
             host: host.to_owned(),
@@ -230,7 +231,7 @@ impl<'s> ServerProperties<'s> {
             None => (&self.file.start, String::new()),
         };
         let message = format!("no Kafka version specified{protocol}; simulated as {release}");
-        importer.remark(Information, "V01", span, name, message);
+        importer.remark(Information, FindingCode::ApproximatedVersion, span, name, message);
         version
     }
 }

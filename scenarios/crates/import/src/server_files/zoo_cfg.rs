@@ -5,6 +5,7 @@
 //! lines.
 
 use cluster::{MYID, Property, ZooKeeper};
+use report::finding_code::FindingCode;
 use report::inspect::Severity::{Information, Warning};
 use report::origin::{Location, Origin};
 use zookeeper::config::ZooCfgSyntax;
@@ -129,14 +130,20 @@ impl<'s> ZooCfg<'s> {
             "no ZooKeeper version specified; simulated as {release} because the configuration \
              uses {version} syntax"
         );
-        importer.remark(Information, "V01", &file.start, name, message);
+        importer.remark(Information, FindingCode::ApproximatedVersion, &file.start, name, message);
         if file.get("tickTime").is_none() {
             let message = "tickTime defaults to 3000, so session timeouts range from 6 s to 60 s";
-            importer.remark(Information, "Z10", &file.start, name, message);
+            importer.remark(Information, FindingCode::DefaultTickTime, &file.start, name, message);
         }
         if let Some(data) = file.entry("dataDir").filter(|entry| entry.value.starts_with("/tmp")) {
             let message = format!("dataDir is {}, which may be wiped on reboot", data.value);
-            importer.remark(Warning, "Z12", &data.span, name, message);
+            importer.remark(
+                Warning,
+                FindingCode::EphemeralZooKeeperData,
+                &data.span,
+                name,
+                message,
+            );
         }
         let zookeeper = ZooKeeper {
             name: name.to_owned(),
@@ -176,7 +183,7 @@ fn find_myid(importer: &mut Importer<'_>, file: &PropertiesFile<'_>) -> Option<P
         let message = format!(
             "no `myid` next to this file; assuming server {number}, based on the file name"
         );
-        importer.remark(Information, "F05", &file.start, "", message);
+        importer.remark(Information, FindingCode::IncompleteFiles, &file.start, "", message);
         let origin = Origin::Derived("assumed from the file name".to_owned());
         return Some(Property::new(MYID, number, origin));
     }
@@ -188,5 +195,5 @@ fn refuse_unknown_server(importer: &mut Importer<'_>, file: &PropertiesFile<'_>)
     let Some(first) = server_lines(file).next() else { return };
     let message = "cannot determine which of these servers the file belongs to";
     let help = "add a `myid` file next to it, or name its directory after its host";
-    importer.refuse("Z05", &first.entry.span, message, "one of these", help);
+    importer.refuse(FindingCode::WrongServerId, &first.entry.span, message, "one of these", help);
 }

@@ -8,6 +8,7 @@ use cluster::diagnostic::Diagnostic;
 use cluster::{Cluster, Finding, Origin, Property};
 use import::{ImportOptions, Source, import_sources, import_sources_with};
 use insta::assert_snapshot;
+use report::finding_code::FindingCode;
 
 /// The results of all cases in a file, each below its heading.
 fn results(cases: &str) -> String {
@@ -23,8 +24,11 @@ fn results(cases: &str) -> String {
         let result = match import_sources(&sources) {
             Ok(cluster) => {
                 let rule = heading.split(' ').next().unwrap_or_default();
-                let of_rule: Vec<&Finding> =
-                    cluster.findings.iter().filter(|finding| finding.rule == rule).collect();
+                let of_rule: Vec<&Finding> = cluster
+                    .findings
+                    .iter()
+                    .filter(|finding| finding.rule.as_str() == rule)
+                    .collect();
                 if of_rule.is_empty() {
                     describe(&mut text, &cluster)
                 } else {
@@ -196,7 +200,11 @@ fn environment_variables_override_the_env_file() {
     assert_eq!(server.myid.as_ref().map(|id| &*id.value), Some("1"));
     let tick_time = server.properties.iter().find(|line| line.key == "tickTime");
     assert_eq!(tick_time.map(|line| &*line.value), Some("500"));
-    assert!(cluster.findings.iter().all(|finding| finding.rule != "Y06"), "{:?}", cluster.findings);
+    assert!(
+        cluster.findings.iter().all(|finding| finding.rule != FindingCode::UnsetVariable),
+        "{:?}",
+        cluster.findings
+    );
 }
 
 #[test]
@@ -217,8 +225,9 @@ fn only_option_selects_one_of_two_clusters() {
         let servers: Vec<&str> = cluster.zookeepers.iter().map(|server| &*server.name).collect();
         assert_eq!((brokers, servers), (vec!["target"], vec!["keeper-b"]));
         assert_eq!(cluster.connect_string, "keeper-b:2181");
-        let is_other =
-            |finding: &Finding| finding.rule == "K16" || finding.message.contains("source");
+        let is_other = |finding: &Finding| {
+            finding.rule == FindingCode::SeveralKafkaClusters || finding.message.contains("source")
+        };
         assert!(!cluster.findings.iter().any(is_other), "{:?}", cluster.findings);
     }
     let errors = import("tarket").expect_err("there is no such node");
@@ -231,7 +240,10 @@ fn image_tag_determines_the_zookeeper_version() {
         let text = format!("services:\n  a:\n    image: {image}\n");
         let cluster = import_sources(&[Source { name: "compose.yml".to_owned(), text }]);
         let cluster = cluster.expect("the import succeeds");
-        let finding = cluster.findings.iter().find(|finding| finding.rule == "V01");
+        let finding = cluster
+            .findings
+            .iter()
+            .find(|finding| finding.rule == FindingCode::ApproximatedVersion);
         let message =
             finding.map_or("", |finding| finding.message.split("ZooKeeper ").last().unwrap_or(""));
         format!("{image} {}", message.split(',').next().unwrap_or_default())
@@ -270,7 +282,11 @@ fn warns_about_brokers_without_a_restart_policy() {
         );
         let cluster = import_sources(&[Source { name: "compose.yml".to_owned(), text }]);
         let findings = cluster.expect("the import succeeds").findings;
-        assert_eq!(findings.iter().any(|finding| finding.rule == "N07"), stays_down, "{policy}");
+        assert_eq!(
+            findings.iter().any(|finding| finding.rule == FindingCode::NoRestartPolicy),
+            stays_down,
+            "{policy}"
+        );
     }
 }
 

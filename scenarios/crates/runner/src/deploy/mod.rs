@@ -770,7 +770,7 @@ impl Deployment {
     }
 
     /// Adds a step's admin tool, if it uses one.
-    pub fn add_step_admin(&mut self, index: usize, step: &plan::Step) {
+    pub fn add_step_admin(&mut self, index: usize, step: &plan::PlannedStep) {
         let name = match step.repetition {
             1 => step.id.clone(),
             repetition => format!("{}-{repetition}", step.id),

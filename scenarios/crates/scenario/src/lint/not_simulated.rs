@@ -4,6 +4,7 @@
 use broker::config::ConfigWarning;
 use broker::mechanism::Mechanisms;
 use machine::{SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 use report::not_simulated::NotSimulated;
 
 use super::LintContext;
@@ -68,12 +69,15 @@ fn state(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let mut findings = lint.cluster.findings.iter();
     let span = lint.scenario.name.span.clone();
     findings
-        .any(|finding| finding.rule == "K35")
+        .any(|finding| finding.rule == FindingCode::DegradedCluster)
         .then_some(Located { value: NotSimulated::StateOfCluster, span })
 }
 
 fn container_restart(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    lint.cluster.findings.iter().find(|finding| finding.rule == "K32")?;
+    lint.cluster
+        .findings
+        .iter()
+        .find(|finding| finding.rule == FindingCode::ContainerCannotRestart)?;
     let step = lint.scenario.steps.iter().find(|step| {
         let kind = &step.action.kind;
         let is_undone_by_start =

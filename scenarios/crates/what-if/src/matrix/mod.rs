@@ -29,7 +29,7 @@ pub struct ToleranceMatrix {
     /// When the failed nodes return; `None` for never.
     pub return_after_seconds: Option<u64>,
     pub nodes: Vec<MatrixNode>,
-    pub subjects: Vec<Subject>,
+    pub subjects: Vec<MatrixSubject>,
     /// One column per failure type. The first column is the current state, without a failure.
     pub columns: Vec<Column>,
     /// The rows, least fault-tolerant topics first.
@@ -64,7 +64,7 @@ pub struct MatrixNode {
 
 /// A topic or service that a failure can affect.
 #[derive(Clone, Debug, Serialize)]
-pub struct Subject {
+pub struct MatrixSubject {
     /// The topic name, or a description for [`SubjectKind::Metadata`].
     pub name: Arc<str>,
     pub kind: SubjectKind,
@@ -79,7 +79,7 @@ pub struct Subject {
     pub is_assumed: bool,
 }
 
-impl Subject {
+impl MatrixSubject {
     pub fn metadata(name: &str) -> Self {
         Self {
             name: name.into(),

@@ -7,7 +7,7 @@ use report::style::first_names;
 use serde::Serialize;
 
 use super::{
-    Column, ImpactLevel, LossOutcome, Prominence, Subject, SubjectImpact, SubjectKind,
+    Column, ImpactLevel, LossOutcome, MatrixSubject, Prominence, SubjectImpact, SubjectKind,
     ToleranceMatrix, Unit,
 };
 
@@ -37,7 +37,7 @@ pub struct LostTolerance {
     pub description: String,
 }
 
-impl Subject {
+impl MatrixSubject {
     /// The topic's name, unless the analysis made the topic up.
     pub(crate) fn label(&self) -> &str {
         if self.is_assumed && self.kind == SubjectKind::Topic {

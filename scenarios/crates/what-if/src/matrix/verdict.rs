@@ -6,7 +6,7 @@ use std::sync::Arc;
 use report::style::{first_names, group_digits, pluralize};
 
 use super::{
-    Cell, Column, Fix, ImpactLevel, LossOutcome, PartitionList, Prominence, Row, Subject,
+    Cell, Column, Fix, ImpactLevel, LossOutcome, MatrixSubject, PartitionList, Prominence, Row,
     SubjectImpact, SubjectKind, ToleranceMatrix, Unit,
 };
 
@@ -129,7 +129,7 @@ impl LossOutcome {
     }
 }
 
-impl Subject {
+impl MatrixSubject {
     pub(super) fn title(&self) -> &str {
         match self.kind {
             SubjectKind::Groups => "consumer groups",
@@ -182,7 +182,7 @@ impl Fix {
 }
 
 impl ToleranceMatrix {
-    pub(crate) fn subject(&self, name: &str) -> &Subject {
+    pub(crate) fn subject(&self, name: &str) -> &MatrixSubject {
         self.subjects
             .iter()
             .find(|subject| *subject.name == *name)
@@ -212,7 +212,7 @@ impl ToleranceMatrix {
     pub(super) fn describe_subjects<'s>(&self, names: impl IntoIterator<Item = &'s str>) -> String {
         let names: BTreeSet<&str> = names.into_iter().collect();
         let named = self.subjects.iter().filter(|subject| names.contains(&*subject.name));
-        let (topics, others): (Vec<&Subject>, Vec<&Subject>) =
+        let (topics, others): (Vec<&MatrixSubject>, Vec<&MatrixSubject>) =
             named.partition(|subject| subject.kind == SubjectKind::Topic);
         let mut parts = match &topics[..] {
             [] => Vec::new(),
@@ -355,7 +355,7 @@ impl ToleranceMatrix {
     /// get a line only if they become unavailable after a single failure, or after fewer failures
     /// than any topic. Otherwise they appear only in the table.
     fn failures(&self, size_max: usize, counts: Filter<'_>, names_subjects: bool) -> Vec<String> {
-        let others: Vec<&Subject> =
+        let others: Vec<&MatrixSubject> =
             self.subjects.iter().filter(|subject| subject.kind != SubjectKind::Topic).collect();
         let is_topic =
             |name: &str| counts(name) && others.iter().all(|subject| *subject.name != *name);
@@ -569,7 +569,7 @@ impl ToleranceMatrix {
 
     pub(super) fn topic_assumptions(&self) -> Vec<String> {
         let topics = self.subjects.iter().filter(|subject| subject.kind != SubjectKind::Metadata);
-        let names = |predicate: fn(&&Subject) -> bool| {
+        let names = |predicate: fn(&&MatrixSubject) -> bool| {
             first_names(
                 &topics.clone().filter(predicate).map(|topic| &*topic.name).collect::<Vec<_>>(),
                 3,
@@ -633,7 +633,7 @@ impl ToleranceMatrix {
         if !zones.is_empty() {
             text += &format!(" in {}", pluralize(zones.len() as u64, "zone", "zones"));
         }
-        let topics: Vec<&Subject> =
+        let topics: Vec<&MatrixSubject> =
             self.subjects.iter().filter(|subject| subject.kind == SubjectKind::Topic).collect();
         let partitions = topics.iter().map(|topic| topic.partitions as u64).sum();
         if !topics.is_empty() {

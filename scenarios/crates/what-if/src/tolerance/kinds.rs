@@ -10,6 +10,7 @@
 use cluster::{Broker, Cluster, MIN_IN_SYNC, Topic, UNCLEAN_ELECTION, is_node_specific_key};
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, SortedMap, SortedSet};
+use report::finding_code::FindingCode;
 
 use super::losses::Loss;
 use crate::experiment::absent_nodes;
@@ -63,7 +64,14 @@ impl NodeKinds {
         let hosts: SortedSet<&str> = cluster.nodes().map(|(_, host)| host).collect();
         let is_irregular = cluster.simulated_errors().next().is_some()
             || hosts.len() < names.len()
-            || cluster.findings.iter().any(|finding| matches!(finding.rule, "K25" | "K26" | "K30"));
+            || cluster.findings.iter().any(|finding| {
+                matches!(
+                    finding.rule,
+                    FindingCode::WrongVoterList
+                        | FindingCode::UnreachableControllers
+                        | FindingCode::UnformattedStorage
+                )
+            });
         let is_distinct = is_irregular && names.len() <= DISTINCT_NODES_MAX;
         let is_symmetric = is_symmetric_ensemble(cluster);
         let servers = cluster.zookeepers.iter().map(|server| {

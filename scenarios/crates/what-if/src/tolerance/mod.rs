@@ -25,6 +25,7 @@ use kafka_wire::id::TopicPartition;
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, SortedMap, SortedSet};
 use render::html;
+use report::finding_code::FindingCode;
 use scenario::client::Acks;
 use scenario::selector::{Role, Selector, matches_pattern};
 use scenario::{ScenarioError, ScenarioNames};
@@ -375,8 +376,10 @@ impl<'a> ToleranceAnalyzer<'a> {
         let mut columns = Vec::new();
         let has_zones = sets.iter().any(|set| set.class.units.contains(&Unit::Zone));
         let guesses = cluster.findings.iter();
-        let guesses =
-            guesses.filter(|finding| finding.rule == "F10" || (finding.rule == "F09" && has_zones));
+        let guesses = guesses.filter(|finding| {
+            finding.rule == FindingCode::SkippedInput
+                || (finding.rule == FindingCode::GuessedZones && has_zones)
+        });
         let mut inconclusive_reasons: Vec<String> =
             guesses.map(|finding| finding.message.clone()).collect();
         let mut not_simulated: SortedSet<_> =
@@ -498,8 +501,14 @@ impl<'a> ToleranceAnalyzer<'a> {
 
     fn warnings(&self, cluster: &Cluster) -> Vec<String> {
         let mut warnings: Vec<String> = file_errors(cluster).into_iter().collect();
-        let weaknesses =
-            cluster.findings.iter().filter(|finding| matches!(finding.rule, "K35" | "K36" | "K37"));
+        let weaknesses = cluster.findings.iter().filter(|finding| {
+            matches!(
+                finding.rule,
+                FindingCode::DegradedCluster
+                    | FindingCode::UncleanElection
+                    | FindingCode::OneBootstrapServer
+            )
+        });
         warnings.extend(weaknesses.map(|finding| finding.message.clone()));
         if self.question.acks != Acks::All && self.question.followers_behind.is_none() {
             let text = "without acks=all, records not yet replicated are lost when a leader \

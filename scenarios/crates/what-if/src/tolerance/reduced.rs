@@ -23,7 +23,7 @@ use crate::QuestionRunner;
 use crate::experiment::{CoordinatedClient, Experiment, LOSS_WINDOW, LostNodes, free_name};
 use crate::generator::{COMMIT_INTERVAL, Expected};
 use crate::matrix::{Reason, SubjectKind};
-use crate::measurement::{Measurement, Wait};
+use crate::measurement::{MeasuredWait, Measurement};
 use crate::outages::waits_of_admin_commands;
 use crate::question::{FailureMode, Question};
 use crate::source::SourceCluster;
@@ -449,12 +449,13 @@ fn add_partition(
 }
 
 /// The worst effect among the waits. A wait that outlasts the observation counts as permanent.
-fn effect_of<'w>(waits: impl Iterator<Item = &'w Wait>) -> Effect {
-    let effect = |wait: &Wait| match wait.to {
+fn effect_of<'w>(waits: impl Iterator<Item = &'w MeasuredWait>) -> Effect {
+    let effect = |wait: &MeasuredWait| match wait.to {
         None => Effect::Stops,
         Some(to) => Effect::Pauses(to.duration_since(wait.from).as_millis()),
     };
-    let is_long = |wait: &&Wait| wait.to.is_none_or(|to| to.duration_since(wait.from) > OUTAGE_MIN);
+    let is_long =
+        |wait: &&MeasuredWait| wait.to.is_none_or(|to| to.duration_since(wait.from) > OUTAGE_MIN);
     waits
         .filter(|wait| wait.is_outage)
         .filter(is_long)
@@ -541,7 +542,7 @@ fn outcome_of(
     };
     // If writes are unavailable, a consumer that sees no new records is not missing any.
     let misses_records =
-        |wait: &&Wait| wait.to.is_some() || wait.cannot_read || write != Effect::Stops;
+        |wait: &&MeasuredWait| wait.to.is_some() || wait.cannot_read || write != Effect::Stops;
     let read = if run.started_clients.contains(&tested.consumer) {
         effect_of(run.consume_waits.get(partition).into_iter().flatten().filter(misses_records))
     } else {
@@ -561,7 +562,7 @@ fn outcome_of(
 }
 
 fn outcome_for_metadata(experiment: &Experiment, run: &Measurement) -> Outcome {
-    let (admins, errors): (Vec<Wait>, Vec<Option<String>>) =
+    let (admins, errors): (Vec<MeasuredWait>, Vec<Option<String>>) =
         waits_of_admin_commands(experiment, run).into_iter().unzip();
     let waits = if experiment.admin_steps.is_empty() { &run.session_waits } else { &admins };
     let state = &run.final_state;

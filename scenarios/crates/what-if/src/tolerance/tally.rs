@@ -11,7 +11,9 @@ use super::ToleranceOptions;
 use super::kinds::{NodeKinds, TopicKind};
 use super::losses::Loss;
 use super::reduced::{Effect, Outcome};
-use crate::matrix::{Cell, Column, Example, LossOutcome, Row, Subject, SubjectImpact, SubjectKind};
+use crate::matrix::{
+    Cell, Column, Example, LossOutcome, MatrixSubject, Row, SubjectImpact, SubjectKind,
+};
 
 /// The impact of one column's failures on one topic or service.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +28,7 @@ struct ColumnImpact {
 }
 
 pub struct Tally {
-    subjects: Vec<Subject>,
+    subjects: Vec<MatrixSubject>,
     /// The known consumer groups, keyed by `__consumer_offsets` partition.
     groups: SortedMap<i32, Vec<String>>,
     longest_outage_ms: u64,
@@ -47,7 +49,7 @@ impl Tally {
         assumed: &[String],
         options: &ToleranceOptions,
     ) -> Self {
-        let subject = |topic: &Topic| Subject {
+        let subject = |topic: &Topic| MatrixSubject {
             name: Arc::from(&*topic.name),
             kind: TopicKind::of(topic).subject,
             partitions: topic.partitions,
@@ -56,7 +58,7 @@ impl Tally {
             is_placed: !topic.assignment.is_empty(),
             is_assumed: assumed.iter().any(|name| topic.name == *name),
         };
-        let mut subjects: Vec<Subject> = topics.iter().map(subject).collect();
+        let mut subjects: Vec<MatrixSubject> = topics.iter().map(subject).collect();
         let mut groups: SortedMap<i32, Vec<String>> = SortedMap::new();
         if let Some(offsets) = subjects.iter().find(|subject| subject.kind == SubjectKind::Groups) {
             let own = cluster.clients.consumer.get("group.id").map(|line| line.value.to_string());
@@ -68,7 +70,7 @@ impl Tally {
             }
         }
         if options.topics.is_empty() {
-            subjects.push(Subject::metadata(if cluster.brokers.is_empty() {
+            subjects.push(MatrixSubject::metadata(if cluster.brokers.is_empty() {
                 "ZooKeeper operations"
             } else {
                 "admin commands"
@@ -115,7 +117,7 @@ impl Tally {
         if !stops && !loses_records && !gives_up && pause_ms <= self.longest_outage_ms {
             return;
         }
-        let Subject { name, kind, .. } = &self.subjects[subject];
+        let MatrixSubject { name, kind, .. } = &self.subjects[subject];
         if self.impacts.last().is_none_or(|last| last.subject != *name) {
             self.impacts.push(SubjectImpact::new(name.clone()));
         }
@@ -154,7 +156,7 @@ impl Tally {
 
     /// Groups subjects into rows, least fault-tolerant first. Topics share a row if they have the
     /// same replication settings and the same single-failure types have a lasting impact on them.
-    pub fn finish(self, columns: &[Column]) -> (Vec<Subject>, Vec<Row>) {
+    pub fn finish(self, columns: &[Column]) -> (Vec<MatrixSubject>, Vec<Row>) {
         let mut alike: SortedMap<_, Vec<usize>> = SortedMap::new();
         let smallest =
             columns.iter().map(|column| column.class.size).filter(|size| *size > 0).min();

@@ -13,7 +13,7 @@ use report::run::Verdict;
 use super::{ToleranceAnalyzer, ToleranceOptions};
 use crate::matrix::gate::Gate;
 use crate::matrix::{ImpactLevel, LossOutcome, ToleranceMatrix};
-use crate::measurement::Wait;
+use crate::measurement::MeasuredWait;
 use crate::{FailureMode, Question, QuestionRunner, SourceCluster, source_of_toml};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,7 +149,7 @@ proptest! {
         let mut unreadable = SortedSet::new();
         for tested in &experiment.topics {
             let partition = TopicPartition::new(&*tested.topic.name, 0);
-            let open = |waits: &SortedMap<TopicPartition, Vec<Wait>>| {
+            let open = |waits: &SortedMap<TopicPartition, Vec<MeasuredWait>>| {
                 let mut waits = waits.get(&partition).into_iter().flatten();
                 waits.find(|wait| wait.is_outage && wait.to.is_none()).cloned()
             };

@@ -38,3 +38,12 @@ fn rules_are_found_by_their_code_and_similar_codes_are_suggested() {
     assert!(find_rule("E0999").is_none());
     assert_eq!(similar_codes("Z91"), ["Z01", "Z11"]);
 }
+
+#[test]
+fn every_finding_code_is_explained() {
+    let mut explained: Vec<_> = all_rules().map(|rule| rule.code).collect();
+    explained.retain(|code| !code.starts_with(['E', 'W']));
+    explained.sort_unstable();
+    let declared = report::finding_code::FindingCode::ALL.iter().map(|code| code.as_str());
+    assert_eq!(explained, declared.collect::<Vec<_>>());
+}

@@ -1,0 +1,124 @@
+//! The kinds of findings about a cluster's files.
+
+use std::fmt;
+
+use serde::{Serialize, Serializer};
+
+macro_rules! finding_codes {
+    ($($variant:ident = $code:literal,)+) => {
+        /// The kind of a finding. Users see its code, which `rehearsal explain` describes.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
+        pub enum FindingCode {
+            $(#[doc = $code] $variant,)+
+        }
+
+        impl FindingCode {
+            /// Every kind, in the order of the codes.
+            pub const ALL: &[Self] = &[$(Self::$variant,)+];
+
+            /// The code, such as `Z01`.
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $code,)+
+                }
+            }
+        }
+    };
+}
+
+finding_codes! {
+    UnusableFile = "F01",
+    UnknownFileType = "F02",
+    NoCluster = "F03",
+    MixedModes = "F04",
+    IncompleteFiles = "F05",
+    OverlookedInput = "F06",
+    UnsimulatedBroker = "F07",
+    Assumption = "F08",
+    GuessedZones = "F09",
+    SkippedInput = "F10",
+    ListenersRequired = "K01",
+    MissingVariable = "K02",
+    RejectedVariable = "K03",
+    BitnamiSettingRequired = "K04",
+    SharedAdvertisedAddress = "K05",
+    AdvertisedLocalhost = "K06",
+    ContainerOnlyListener = "K07",
+    UnreachableFromHost = "K08",
+    InvalidListeners = "K09",
+    DuplicateBrokerId = "K10",
+    GeneratedBrokerId = "K11",
+    SharedDataDirectory = "K12",
+    EphemeralBrokerData = "K13",
+    InternalTopicsImpossible = "K14",
+    MinIsrTooHigh = "K15",
+    SeveralKafkaClusters = "K16",
+    OneZooKeeperListed = "K17",
+    MisspeltSetting = "K18",
+    RemovedSetting = "K19",
+    TopicCreationFails = "K20",
+    ForeignDisk = "K21",
+    DefaultConfigDisabled = "K22",
+    UnreplicatedTopics = "K23",
+    UnreplicatedOffsets = "K24",
+    WrongVoterList = "K25",
+    UnreachableControllers = "K26",
+    WrongClusterId = "K27",
+    WeakVoterCount = "K28",
+    CombinedMode = "K29",
+    UnformattedStorage = "K30",
+    ControllerSettingMissing = "K31",
+    ContainerCannotRestart = "K32",
+    VotersShareDomain = "K33",
+    ReplicasShareDomain = "K34",
+    DegradedCluster = "K35",
+    UncleanElection = "K36",
+    OneBootstrapServer = "K37",
+    AuthorizerBlocksStartup = "K38",
+    UndeclaredResource = "N01",
+    NoSharedNetwork = "N02",
+    UnknownHost = "N03",
+    PublishedPortUsed = "N04",
+    SharedPublishedPort = "N05",
+    DependsOnDoesNotWait = "N06",
+    NoRestartPolicy = "N07",
+    ConflictingReplicas = "N08",
+    ApproximatedVersion = "V01",
+    UnsupportedOption = "V02",
+    MissingImage = "V03",
+    NoZooKeeperSupport = "V04",
+    InvalidYaml = "Y00",
+    TabIndentation = "Y01",
+    Placeholder = "Y02",
+    MisplacedKey = "Y03",
+    DuplicateKey = "Y04",
+    UnexpectedYamlType = "Y05",
+    UnsetVariable = "Y06",
+    ImageIgnoresVariables = "Z01",
+    SeparateEnsembles = "Z02",
+    OneServerEntry = "Z03",
+    UnusableServerAddress = "Z04",
+    WrongServerId = "Z05",
+    NoClientPort = "Z06",
+    InvalidServerList = "Z07",
+    IgnoredZooKeeperKey = "Z08",
+    EvenEnsemble = "Z09",
+    DefaultTickTime = "Z10",
+    MissingQuorumLimits = "Z11",
+    EphemeralZooKeeperData = "Z12",
+    DifferentServerLists = "Z14",
+    NoForceSync = "Z15",
+}
+
+impl fmt::Display for FindingCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+impl Serialize for FindingCode {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.as_str())
+    }
+}
