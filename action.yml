@@ -55,7 +55,7 @@ runs:
       run: |
         rust=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
         rustup toolchain install --profile minimal "$rust"
-        cargo "+$rust" install --locked --path scenarios/crates/cli \
+        cargo "+$rust" install --locked --path scenarios/crates/frontends/cli \
           --root "$RUNNER_TEMP/rehearsal" --target-dir "$RUNNER_TEMP/rehearsal-build"
     - name: Run rehearsal
       shell: bash

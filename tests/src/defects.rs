@@ -1,5 +1,5 @@
 //! Lists the injected bugs of all protocol crates, and the bugs and mechanisms that each scenario
-//! in `scenarios/failing` enables.
+//! in `tests/corpus/failing` enables.
 
 use std::fmt::Debug;
 use std::fs;
@@ -12,7 +12,7 @@ use machine::Defect;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{scenarios, stem};
+use crate::{corpus, stem};
 
 /// The key that lists the injected bugs in a `*-mechanisms` table.
 pub const INJECTED: &str = "injected-bugs";
@@ -65,7 +65,7 @@ pub fn declared_bugs() -> Vec<DeclaredBug> {
     .concat()
 }
 
-/// A file in `scenarios/failing`.
+/// A file in `tests/corpus/failing`.
 #[derive(Clone, Debug)]
 pub struct FailingScenario {
     /// The file stem, in the form `INVARIANT--DESCRIPTION`.
@@ -79,7 +79,7 @@ pub struct FailingScenario {
 impl FailingScenario {
     pub fn all() -> Vec<Self> {
         let mut all = Vec::new();
-        for path in scenarios("failing") {
+        for path in corpus("failing") {
             let source = fs::read_to_string(&path).expect("the scenario file is readable");
             let file = scenario::parse(&source, stem(&path)).expect("shipped scenarios are valid");
             let cluster = file.build_cluster(None).expect("the scenario defines its own cluster");

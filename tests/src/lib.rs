@@ -27,8 +27,16 @@ pub fn root() -> PathBuf {
 
 /// The scenario files in a subdirectory of `scenarios/`, sorted by name.
 pub fn scenarios(directory: &str) -> Vec<PathBuf> {
-    let entries =
-        fs::read_dir(root().join("scenarios").join(directory)).expect("the directory exists");
+    toml_files(&root().join("scenarios").join(directory))
+}
+
+/// The scenario files in a subdirectory of `tests/corpus/`, sorted by name.
+pub fn corpus(directory: &str) -> Vec<PathBuf> {
+    toml_files(&root().join("tests/corpus").join(directory))
+}
+
+fn toml_files(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory).expect("the directory exists");
     let paths = entries.map(|entry| entry.expect("the directory entry is readable").path());
     let is_toml = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "toml");
     let mut files: Vec<_> = paths.filter(is_toml).collect();
@@ -74,8 +82,8 @@ pub fn stem(path: &Path) -> &str {
     path.file_stem().and_then(|stem| stem.to_str()).expect("the file name is UTF-8")
 }
 
-/// The invariant that a scenario in `scenarios/failing` is named after: the part of the file name
-/// before `--`.
+/// The invariant that a scenario in `tests/corpus/failing` is named after: the part of the file
+/// name before `--`.
 pub fn invariant_named(stem: &str) -> &str {
     stem.split_once("--").expect("failing scenarios are named INVARIANT--DESCRIPTION").0
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use machine::{Metric, MetricSource};
 
-/// Each scenario in `scenarios/metrics` is recorded on these versions.
+/// Each scenario in `tests/corpus/metrics` is recorded on these versions.
 pub const KAFKA_VERSIONS: [&str; 2] = ["4.4.0-kraft", "3.9.2-zookeeper"];
 
 /// Kafka's own metrics, except those whose values depend on timing or on random ids.

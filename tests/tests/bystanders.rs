@@ -1,7 +1,7 @@
-//! Faults on unrelated nodes must not mask a violation. Every scenario in `scenarios/failing` that
-//! has brokers must still violate its invariant after two spare brokers and an unused topic are
-//! added. Severe, repeated faults are injected into the spare brokers, and they trigger every kind
-//! of node and partition exemption.
+//! Faults on unrelated nodes must not mask a violation. Every scenario in `tests/corpus/failing`
+//! that has brokers must still violate its invariant after two spare brokers and an unused topic
+//! are added. Severe, repeated faults are injected into the spare brokers, and they trigger every
+//! kind of node and partition exemption.
 //!
 //! `REHEARSAL_SAMPLE=all` runs every scenario.
 

@@ -34,7 +34,7 @@ fn the_same_seed_gives_the_same_run_in_every_thread() {
 
 #[test]
 fn tracing_and_recording_do_not_change_violations_or_the_fingerprint() {
-    let source = include_str!("../../scenarios/failing/recovery--reply-to-an-isr-update-lost.toml");
+    let source = include_str!("../corpus/failing/recovery--reply-to-an-isr-update-lost.toml");
     let mut trace = Vec::new();
     let observer =
         RunObserver { trace: Some(&mut trace), builds_recording: true, ..RunObserver::default() };

@@ -1,4 +1,4 @@
-//! Every invariant can be violated: `scenarios/failing` contains a scenario for each. (The
+//! Every invariant can be violated: `tests/corpus/failing` contains a scenario for each. (The
 //! `determinism` module tests that the library scenarios pass.)
 //!
 //! To run the library with more seeds: `cargo run --release -- run --seeds 1..50
@@ -11,11 +11,11 @@ use std::time::Duration;
 use explore::chaos::ChaosSource;
 use report::run::Verdict;
 use runner::invariant_list;
-use tests::{invariant_named, problems, root, run_scenario, scenarios, stem};
+use tests::{corpus, invariant_named, problems, root, run_scenario, stem};
 
 #[test]
 fn every_invariant_is_violated_by_its_first_scenario() {
-    let mut paths = scenarios("failing");
+    let mut paths = corpus("failing");
     paths.dedup_by_key(|path| invariant_named(stem(path)).to_owned());
     assert_violate_their_invariants(paths);
 }
@@ -23,7 +23,7 @@ fn every_invariant_is_violated_by_its_first_scenario() {
 #[test]
 #[ignore = "full suite"]
 fn every_failing_scenario_violates_the_invariant_it_is_named_after() {
-    assert_violate_their_invariants(scenarios("failing"));
+    assert_violate_their_invariants(corpus("failing"));
 }
 
 fn assert_violate_their_invariants(paths: Vec<PathBuf>) {
@@ -60,7 +60,7 @@ fn random_faults_do_not_target_members_that_were_never_added() {
 
 #[test]
 fn every_invariant_has_a_failing_scenario() {
-    let failing = scenarios("failing");
+    let failing = corpus("failing");
     let invariants = invariant_list::invariants().map(|invariant| invariant.name);
     let has_scenario = |name: &str| failing.iter().any(|path| invariant_named(stem(path)) == name);
     let missing: Vec<_> = invariants.filter(|name| !has_scenario(name)).collect();

@@ -42,7 +42,7 @@ fn expectations_that_differ_only_in_a_number_are_different_failures() {
 /// The ZooKeeper server loses both its accepted epoch and its current epoch.
 #[test]
 fn two_ways_to_violate_one_invariant_are_different_failures() {
-    let file = "scenarios/failing/zookeeper-epoch-order--accepted-epoch-lost-on-power-loss.toml";
+    let file = "tests/corpus/failing/zookeeper-epoch-order--accepted-epoch-lost-on-power-loss.toml";
     let run = run_scenario(&root().join(file), 1);
     let [accepted, current, ..] = &run.violations[..] else { panic!("{}", problems(&run)) };
     assert_eq!((&accepted.invariant, &accepted.kind), (&current.invariant, &current.kind));

@@ -1,10 +1,10 @@
-//! Regression tests for the runs saved in `scenarios/findings`, which had an incorrect or
+//! Regression tests for the runs saved in `tests/corpus/findings`, which had an incorrect or
 //! unexplained result.
 
 use std::collections::BTreeSet;
 
 use report::run::Verdict;
-use tests::{problems, run_scenario, scenarios, stem};
+use tests::{corpus, problems, run_scenario, stem};
 
 /// These findings simulate more than ten minutes each.
 const LONG: [&str; 3] = [
@@ -14,7 +14,7 @@ const LONG: [&str; 3] = [
 ];
 
 fn assert_fixed_findings_pass(is_selected: impl Fn(&str) -> bool) {
-    for path in scenarios("findings/fixed").iter().filter(|path| is_selected(stem(path))) {
+    for path in corpus("findings/fixed").iter().filter(|path| is_selected(stem(path))) {
         let run = run_scenario(path, 1);
         assert_eq!(run.verdict, Verdict::Pass, "{}: {}", stem(path), problems(&run));
     }
@@ -36,7 +36,7 @@ fn long_fixed_findings_pass() {
 /// reasons for being inconclusive.
 fn results_in(directory: &str) -> String {
     let mut text = String::new();
-    for path in scenarios(directory) {
+    for path in corpus(directory) {
         let run = run_scenario(&path, 1);
         assert_ne!(run.verdict, Verdict::Pass, "{}", stem(&path));
         text += &format!("{}: {:?}\n", stem(&path), run.verdict);

@@ -1,5 +1,5 @@
-//! A negligible fault must not disable any invariant: every scenario in `scenarios/failing` still
-//! violates its invariant after such a fault is added.
+//! A negligible fault must not disable any invariant: every scenario in `tests/corpus/failing`
+//! still violates its invariant after such a fault is added.
 //!
 //! `REHEARSAL_SAMPLE=all` runs every scenario with every fault.
 
@@ -10,7 +10,7 @@ use runner::RunObserver;
 use scenario::action::{Action, ActionKind, DiskAction};
 use scenario::plan::{self, Plan, PlannedStep, Trigger};
 use scenario::selector::Selector;
-use tests::{invariant_named, sample, sample_number, scenarios, stem};
+use tests::{corpus, invariant_named, sample, sample_number, stem};
 
 /// An added fault shifts the scenario's timing, so the violation may need a different seed.
 const SEEDS_MAX: u64 = 200;
@@ -67,7 +67,7 @@ fn add_fault(plan: &mut Plan, kind: &ActionKind, undo: Option<&ActionKind>, numb
 fn a_negligible_fault_does_not_mask_violations() {
     let faults = negligible_faults();
     let mut hidden = Vec::new();
-    let files = scenarios("failing").into_iter().enumerate();
+    let files = corpus("failing").into_iter().enumerate();
     for (index, path) in sample(files, PERIOD) {
         let source = fs::read_to_string(&path).expect("the scenario file is readable");
         let scenario = scenario::parse(&source, stem(&path)).expect("the scenario is valid");

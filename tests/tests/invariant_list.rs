@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use report::style::Style;
 use runner::invariant_list::{self, ExemptionReason};
-use tests::{assert_generated, invariant_named, scenarios, stem};
+use tests::{assert_generated, corpus, invariant_named, stem};
 
 #[test]
 fn invariant_names_are_unique() {
@@ -17,12 +17,12 @@ fn invariant_names_are_unique() {
 #[test]
 fn the_reference_lists_every_invariant() {
     let style = Style { colour: false, width: 100 };
-    let failing = scenarios("failing");
+    let failing = corpus("failing");
     let mut page = String::from(
         "# Invariants\n\n\
          Every simulated run is evaluated against these invariants. `rehearsal explain NAME` \
          prints the\ndescription of one invariant. This page is generated from the declarations \
-         in\n`scenarios/crates/invariants`. In the KRaft invariants, names such as SingleLeader \
+         in\n`scenarios/crates/evaluation/invariants`. In the KRaft invariants, names such as SingleLeader \
          refer to the\ncorresponding properties in Kafka's `RaftEventSimulationTest` or in \
          Jack Vanlightly's TLA+ models of\nKIP-853 and KIP-996.\n",
     );
@@ -55,7 +55,7 @@ fn the_reference_lists_every_invariant() {
         if let Some(name) = names.find(|name| invariant_named(name) == invariant.name) {
             page += &format!(
                 "\n[Example scenario that violates this \
-                 invariant](../../scenarios/failing/{name}.toml)\n"
+                 invariant](../../tests/corpus/failing/{name}.toml)\n"
             );
         }
     }

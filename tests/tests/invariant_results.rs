@@ -7,7 +7,7 @@ use report::run::Run;
 use report::style::Style;
 use runner::invariant_list;
 use scenario::kafka_variant::KafkaVariant;
-use tests::{run_scenario, run_source, scenarios};
+use tests::{corpus, run_scenario, run_source, scenarios};
 
 fn run(seconds: u32, rest: &str) -> Run {
     let cluster = "controllers = 1\nbrokers = 2\ntopics = [{ name = 't', replicas = [[1, 2]] }]";
@@ -70,7 +70,7 @@ fn an_allowed_loss_still_counts_as_a_violation() {
 fn every_invariant_holds_in_some_scenario() {
     let mut missing: BTreeSet<_> =
         invariant_list::invariants().map(|invariant| invariant.name).collect();
-    let paths = [scenarios("failing"), scenarios("library")].concat();
+    let paths = [corpus("failing"), scenarios("library")].concat();
     let generated = (1..=200).map(|seed| {
         let source = ChaosSource::KafkaVariant(KafkaVariant::KRAFT);
         let (scenario, cluster) = source.generate(seed).expect("the scenario is valid");

@@ -16,7 +16,7 @@ use scenario::{Scenario, TargetCluster};
 use tests::defects::FailingScenario;
 use tests::{assert_generated, invariant_named, problems, root, run_source};
 
-/// The scenario in `scenarios/failing` that reproduces an issue.
+/// The scenario in `tests/corpus/failing` that reproduces an issue.
 fn scenario_of(issue: KnownIssue) -> &'static str {
     use KnownIssue::*;
     match issue {
@@ -99,7 +99,7 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
 const CANCELLATION: &str = "partition-gets-leader--cancellation-removes-the-last-replica";
 
 pub(crate) fn source_of(scenario: &str) -> String {
-    let path = root().join(format!("scenarios/failing/{scenario}.toml"));
+    let path = root().join(format!("tests/corpus/failing/{scenario}.toml"));
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{scenario}: {error}"))
 }
 
@@ -456,7 +456,7 @@ write, or a client
 [whose known brokers are all lost](../../scenarios/library/client-metadata-lists-only-dead-brokers.toml).
 
 `rehearsal explain NAME` prints one entry. This page is generated from
-`scenarios/crates/scenario/src/known_issue.rs`.
+`scenarios/crates/input/scenario/src/known_issue.rs`.
 ";
 
 #[test]
@@ -477,7 +477,7 @@ fn the_reference_lists_every_issue() {
             if triggers.is_empty() { last } else { format!("{} or {last}", triggers.join(", ")) };
         page += &format!("- **trigger**: {triggers}\n");
         page += &format!(
-            "- **scenario**: [{}](../../scenarios/failing/{scenario}.toml)\n",
+            "- **scenario**: [{}](../../tests/corpus/failing/{scenario}.toml)\n",
             invariant_named(scenario)
         );
     }

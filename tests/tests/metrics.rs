@@ -14,7 +14,7 @@ use report::run_data;
 use runner::{RunObserver, ScrapeOptions};
 use scenario::plan::make_plan;
 use tests::real_metrics::{KAFKA_VERSIONS, compared_metrics, recording_path};
-use tests::{assert_generated, problems, run_observed, run_source, scenarios, stem};
+use tests::{assert_generated, corpus, problems, run_observed, run_source, stem};
 
 /// The comparison ignores this much time after the first partition is created, and before the end.
 const START_MS: i64 = 11_000;
@@ -97,7 +97,7 @@ fn states(changes: &[Change], metric: Metric, end: i64) -> String {
 fn gauges_go_through_the_same_values_as_on_real_kafka() {
     let mut differences = String::new();
     let mut compared = 0;
-    for path in scenarios("metrics") {
+    for path in corpus("metrics") {
         for version in KAFKA_VERSIONS {
             let source = fs::read_to_string(&path).expect("the scenario is readable");
             let scenario = scenario::parse(&source, stem(&path)).expect("it is valid");
@@ -127,7 +127,7 @@ fn gauges_go_through_the_same_values_as_on_real_kafka() {
     }
     let agreeing = compared - differences.lines().count() / 3;
     let text = format!("{agreeing} of {compared} sequences agree. These differ:\n{differences}");
-    assert_generated("scenarios/metrics/differences.txt", &text);
+    assert_generated("tests/corpus/metrics/differences.txt", &text);
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Runs the nine scenarios of Kafka's `RaftEventSimulationTest`, ported to
-//! `scenarios/raft-simulation`: first unchanged, then with the clock and disk faults that Kafka's
-//! test omits.
+//! `tests/corpus/raft-simulation`: first unchanged, then with the clock and disk faults that
+//! Kafka's test omits.
 //!
 //! The seed also chooses the version and the numbers of voters and observers. Set `REHEARSAL_SEEDS`
 //! to run more seeds.
 
 use rehearsal::Verdict;
-use tests::{problems, run_source, scenarios, seeds_or, stem};
+use tests::{corpus, problems, run_source, seeds_or, stem};
 
 /// These faults overlap with the scenario's own faults, which start after ten seconds.
 const HARDWARE_FAULTS: &str = r#"steps = [
@@ -23,7 +23,7 @@ const HARDWARE_FAULTS: &str = r#"steps = [
 "#;
 
 fn run_all(adapt: fn(String) -> String) {
-    let paths = scenarios("raft-simulation");
+    let paths = corpus("raft-simulation");
     assert_eq!(paths.len(), 9);
     for path in paths {
         let name = stem(&path);

@@ -1,4 +1,4 @@
-//! Compares the simulation with the real Kafka recordings in `scenarios/real`. Java is not
+//! Compares the simulation with the real Kafka recordings in `tests/corpus/real`. Java is not
 //! required. These tests also generate `docs/reference/real-kafka.md` and the second half of each
 //! page in `docs/found-in-kafka`. Run with `INSTA_UPDATE=always` to update the files.
 
@@ -17,7 +17,7 @@ use scenario::kafka_variant::KafkaVariant;
 use scenario::known_issue::Evidence;
 use scenario::move_to_variant;
 use scenario::plan::make_plan;
-use tests::{assert_generated, root, scenarios, stem};
+use tests::{assert_generated, corpus, root, stem};
 
 const SEEDS: u64 = 20;
 /// Known issues whose scenarios are also listed in `docs/reference/real-kafka.md`.
@@ -32,7 +32,7 @@ fn read(path: &Path) -> String {
 /// Loads a scenario's recordings. Control runs are stored in the same file as the main scenario.
 fn recordings_of(scenario: &str) -> Vec<RealRecording> {
     let file = scenario.trim_end_matches("--control");
-    let text = read(&root().join(format!("scenarios/real/recordings/{file}.jsonl")));
+    let text = read(&root().join(format!("tests/corpus/real/recordings/{file}.jsonl")));
     let mut recordings = RealRecording::parse_all(&text).expect("the recordings file is valid");
     recordings.retain(|recording| recording.scenario == scenario);
     recordings
@@ -109,7 +109,7 @@ impl Row {
 /// The explanations in `differences.txt`, keyed by scenario name. Each paragraph in the file starts
 /// with a comma-separated list of scenario names, followed by a colon.
 fn explanations() -> BTreeMap<String, String> {
-    let text = read(&root().join("scenarios/real/differences.txt"));
+    let text = read(&root().join("tests/corpus/real/differences.txt"));
     let mut found = BTreeMap::new();
     for paragraph in text.split("\n\n") {
         let (scenarios, why) =
@@ -124,7 +124,7 @@ fn explanations() -> BTreeMap<String, String> {
 #[test]
 #[ignore = "full suite"]
 fn the_reference_shows_every_scenario_and_explains_every_difference() {
-    let mut scenarios = scenarios("real");
+    let mut scenarios = corpus("real");
     scenarios.extend(MIGRATION_ISSUES.map(scenario_of));
     let explanations = explanations();
     let mut table = String::new();
@@ -143,8 +143,9 @@ fn the_reference_shows_every_scenario_and_explains_every_difference() {
         assert_eq!(summaries.len(), 2, "{name} must be recorded on two releases");
         let directory = if MIGRATION_ISSUES.contains(&name) { "real/known" } else { "real" };
         table += &format!("| [{name}](#{name}) | {} |\n", summaries.join(" | "));
-        details +=
-            &format!("\n## {name}\n\n[Scenario file](../../scenarios/{directory}/{name}.toml).\n");
+        details += &format!(
+            "\n## {name}\n\n[Scenario file](../../tests/corpus/{directory}/{name}.toml).\n"
+        );
         details.extend(explanations.get(name).map(|why| format!("{why}\n")));
         details.extend(rows.iter().map(Row::details));
         runs += rows.iter().map(|row| row.real.len()).sum::<usize>();
@@ -178,7 +179,7 @@ fn the_reference_shows_every_scenario_and_explains_every_difference() {
     let explained: BTreeSet<_> = explanations.keys().map(String::as_str).collect();
     assert_eq!(
         differing, explained,
-        "scenarios/real/differences.txt must list exactly the scenarios that differ"
+        "tests/corpus/real/differences.txt must list exactly the scenarios that differ"
     );
 }
 
@@ -223,7 +224,7 @@ fn a_migration_has_the_recorded_states_znodes_and_epochs() {
         "the KRaft leader, offset from another epoch",
         "the KRaft leader, offset from its own epoch",
     ];
-    let scenario = root().join("scenarios/real/migration-completed.toml");
+    let scenario = root().join("tests/corpus/real/migration-completed.toml");
     let recordings = recordings_of(stem(&scenario));
     let simulated = simulate(&scenario, &recordings[0], 5);
     for run in recordings.iter().map(|recording| &recording.run).chain(&simulated) {
@@ -241,7 +242,7 @@ fn a_migration_has_the_recorded_states_znodes_and_epochs() {
 // -- known issues
 
 fn scenario_of(name: &str) -> std::path::PathBuf {
-    root().join(format!("scenarios/real/known/{name}.toml"))
+    root().join(format!("tests/corpus/real/known/{name}.toml"))
 }
 
 fn releases_with(verdict: Verdict, scenario: &str) -> Vec<String> {
@@ -386,7 +387,7 @@ fn generated_half(issue: KnownIssue) -> String {
         "## Workaround\n\n{}\n## Reproduction on real Kafka\n\n```text\n{}```\n\nThis issue was \
          {}. It occurred in {failed_runs}.\n\n```text\n$ {}\n{text}```\n\n## Control \
          scenario\n\n{description}\n\n[The control \
-         scenario](../../scenarios/real/known/{name}--control.toml) {control_result}.\n\nSee also \
+         scenario](../../tests/corpus/real/known/{name}--control.toml) {control_result}.\n\nSee also \
          [what we have not checked](README.md#what-we-have-not-checked).\n",
         PLAIN.wrap_after("", known.workaround),
         read(&scenario_of(name)),

@@ -55,7 +55,7 @@ fn shrinking_preserves_the_failure_of_an_injected_bug() {
 #[test]
 fn shrinking_preserves_an_accepted_known_issue() {
     let path =
-        root().join("scenarios/failing/isr-has-committed-records--removed-replica-in-elr.toml");
+        root().join("tests/corpus/failing/isr-has-committed-records--removed-replica-in-elr.toml");
     let source = fs::read_to_string(path).expect("the scenario file is readable")
         + "known-issues = [\"*\"]\n";
     let (scenario, cluster) = load(&source, "known");

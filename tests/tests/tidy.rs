@@ -73,7 +73,7 @@ fn mentions(directory: &str, words: &[&str]) -> Vec<String> {
 
 /// The workspace crates from the lowest layer to the highest, each with its directory and the
 /// workspace crates that it may depend on. A dependency may name a group: see [`is_in_group`].
-const CRATES: [(&str, &str, &[&str]); 41] = [
+const CRATES: [(&str, &str, &[&str]); 42] = [
     ("locales-macro", "reports/locales-macro", &[]),
     ("locales", "reports/locales", &["locales-macro"]),
     ("machine", "sim/machine", &[]),
@@ -91,47 +91,74 @@ const CRATES: [(&str, &str, &[&str]); 41] = [
     ("broker", "broker/broker", &["machine", "zookeeper", "kafka-wire", "kraft"]),
     ("report", "reports/report", &[]),
     ("render", "reports/render", &["report"]),
-    ("cluster", "scenarios/crates/cluster", &["protocols", "report"]),
-    ("import", "scenarios/crates/import", &["protocols", "report", "cluster"]),
-    ("snapshot", "scenarios/crates/snapshot", &["protocols", "cluster", "import"]),
-    ("scenario", "scenarios/crates/scenario", &["input"]),
+    ("cluster", "scenarios/crates/input/cluster", &["protocols", "report"]),
+    ("import", "scenarios/crates/input/import", &["protocols", "report", "cluster"]),
+    ("snapshot", "scenarios/crates/input/snapshot", &["protocols", "cluster", "import"]),
+    ("scenario", "scenarios/crates/input/scenario", &["input"]),
     // The client guarantee model must not depend on any server crate.
-    ("guarantees", "scenarios/crates/guarantees", &["machine", "kafka-wire", "kafka-client"]),
+    (
+        "guarantees",
+        "scenarios/crates/evaluation/guarantees",
+        &["machine", "kafka-wire", "kafka-client"],
+    ),
     // Neither the history nor the invariants, so that nothing can waive an expectation.
-    ("expectations", "scenarios/crates/expectations", &["input"]),
-    ("history", "scenarios/crates/history", &["input", "world", "guarantees"]),
-    ("invariants", "scenarios/crates/invariants", &["input", "world", "guarantees", "history"]),
-    ("application", "scenarios/crates/application", &["input", "process", "history", "invariants"]),
-    ("runner", "scenarios/crates/runner", &["input", "engine"]),
-    ("apache", "scenarios/crates/apache", &["input", "engine"]),
-    ("monitoring", "scenarios/crates/monitoring", &["input", "engine"]),
-    ("explore", "scenarios/crates/explore", &["input", "engine", "render"]),
-    ("inspect", "scenarios/crates/inspect", &["input", "engine", "render"]),
-    ("what-if", "scenarios/crates/what-if", &["input", "engine", "render", "explore"]),
+    ("expectations", "scenarios/crates/evaluation/expectations", &["input"]),
+    ("history", "scenarios/crates/evaluation/history", &["input", "world", "guarantees"]),
+    (
+        "invariants",
+        "scenarios/crates/evaluation/invariants",
+        &["input", "world", "guarantees", "history"],
+    ),
+    (
+        "application",
+        "scenarios/crates/execution/application",
+        &["input", "process", "history", "invariants"],
+    ),
+    ("runner", "scenarios/crates/execution/runner", &["input", "engine"]),
+    ("apache", "scenarios/crates/execution/apache", &["input", "engine"]),
+    (
+        "local-cluster",
+        "scenarios/crates/execution/local-cluster",
+        &["input", "application", "live", "snapshot"],
+    ),
+    ("monitoring", "scenarios/crates/analysis/monitoring", &["input", "engine"]),
+    ("explore", "scenarios/crates/analysis/explore", &["input", "engine", "render"]),
+    ("inspect", "scenarios/crates/analysis/inspect", &["input", "engine", "render"]),
+    ("what-if", "scenarios/crates/analysis/what-if", &["input", "engine", "render", "explore"]),
     (
         "operations",
-        "scenarios/crates/operations",
+        "scenarios/crates/analysis/operations",
         &["input", "engine", "render", "explore", "what-if"],
     ),
-    ("lessons", "scenarios/crates/lessons", &["input", "engine", "what-if"]),
+    ("lessons", "scenarios/crates/analysis/lessons", &["input", "engine", "what-if"]),
     (
         "differential",
-        "scenarios/crates/differential",
+        "scenarios/crates/analysis/differential",
         &["input", "engine", "render", "live", "apache"],
     ),
     // Users compile this crate for their tests, so it depends on no analysis crate except
     // `explore`.
     (
         "rehearsal",
-        "scenarios/crates/rehearsal",
+        "scenarios/crates/frontends/rehearsal",
         &["input", "engine", "render", "guest", "explore", "apache"],
     ),
-    ("web", "scenarios/crates/web", &["input", "engine", "render", "what-if", "lessons"]),
-    ("rehearsal-browser", "scenarios/crates/browser", &["import", "web"]),
+    ("web", "scenarios/crates/frontends/web", &["input", "engine", "render", "what-if", "lessons"]),
+    ("rehearsal-browser", "scenarios/crates/frontends/browser", &["import", "web"]),
     (
         "rehearsal-cli",
-        "scenarios/crates/cli",
-        &["input", "engine", "analyses", "render", "live", "apache", "snapshot", "web"],
+        "scenarios/crates/frontends/cli",
+        &[
+            "input",
+            "engine",
+            "analyses",
+            "render",
+            "live",
+            "apache",
+            "snapshot",
+            "local-cluster",
+            "web",
+        ],
     ),
     ("tests", "tests", &["input", "engine", "live"]),
     ("xtask", "tests/xtask", &["input", "engine", "explore", "apache", "tests"]),
@@ -553,11 +580,11 @@ fn simulated_code_uses_no_sockets_threads_or_runtimes() {
     let outside = ["tokio::", "madsim::", "std::net", "std::thread"];
     for directory in [
         "sim/world",
-        "scenarios/crates/cluster",
-        "scenarios/crates/scenario",
-        "scenarios/crates/import",
-        "scenarios/crates/history",
-        "scenarios/crates/invariants",
+        "scenarios/crates/input/cluster",
+        "scenarios/crates/input/scenario",
+        "scenarios/crates/input/import",
+        "scenarios/crates/evaluation/history",
+        "scenarios/crates/evaluation/invariants",
     ] {
         let found = mentions(&format!("{directory}/src"), &outside);
         assert_none("sockets, threads or a runtime in simulated code", found);

@@ -77,7 +77,8 @@ pub struct ProducerConfig {
     pub tombstone_every: Option<u32>,
     /// Sample records that override the keys and values defined by the three fields above.
     pub samples: Option<Arc<dyn Samples>>,
-    /// Properties from the scenario, for the real Java client. The model reads only the other fields.
+    /// Properties from the scenario, for the real Java client. The model reads only the other
+    /// fields.
     pub written_properties: machine::SortedMap<String, String>,
     /// The producer stops after this many batches.
     pub batches_max: Option<u64>,
@@ -155,7 +156,8 @@ pub struct ConsumerConfig {
     pub poll_records_max: u32,
     /// The group settings; `None` for a standalone consumer.
     pub group: Option<GroupMembershipConfig>,
-    /// Properties from the scenario, for the real Java client. The model reads only the other fields.
+    /// Properties from the scenario, for the real Java client. The model reads only the other
+    /// fields.
     pub written_properties: machine::SortedMap<String, String>,
 }
 

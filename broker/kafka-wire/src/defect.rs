@@ -3,7 +3,7 @@
 //!
 //! A bug is listed here because a release had it, a lesson uses it, or it is the only way to test
 //! that an invariant can report a particular violation or distinguish it from a known issue. The
-//! bug's scenarios in `scenarios/failing` name that invariant.
+//! bug's scenarios in `tests/corpus/failing` name that invariant.
 
 machine::declare_defects! {
     // Produce requests

@@ -1,8 +1,8 @@
 //! Injected bugs for ZooKeeper. Only those with a ticket number existed in a real release.
 //!
 //! A bug is listed here because a release had it, a lesson uses it, or it is the only way to test
-//! that an invariant can report a particular violation. The bug's scenarios in `scenarios/failing`
-//! name that invariant.
+//! that an invariant can report a particular violation. The bug's scenarios in
+//! `tests/corpus/failing` name that invariant.
 
 machine::declare_defects! {
     // Elections and epochs

@@ -7,7 +7,7 @@ import { FileInput } from "./file-input";
 import { t } from "./language";
 
 export const ownFiles = signal<Source[]>([]);
-/** The HTML report rendered by `scenarios/crates/what-if/src/matrix`. */
+/** The HTML report rendered by `scenarios/crates/analysis/what-if/src/matrix`. */
 const answer = signal<string | undefined>(undefined);
 
 async function setFiles(files: Source[]): Promise<void> {

@@ -1,4 +1,4 @@
-// Calls the simulator's WebAssembly module (`scenarios/crates/browser`): in the worker of the page,
+// Calls the simulator's WebAssembly module (`scenarios/crates/frontends/browser`): in the worker of the page,
 // and in the scripts that build and test the site.
 
 /**

@@ -12,7 +12,7 @@ const directory = resolve(import.meta.dirname, "../node_modules/.cache/reports")
 const REPORTS = {
   // With this seed, the broker that dies is not the controller.
   passing: ["lose-the-leader-broker-2-5", 0, 3],
-  failing: ["scenarios/failing/committed-record-lost--acknowledged-before-replicated.toml", 1, 1],
+  failing: ["tests/corpus/failing/committed-record-lost--acknowledged-before-replicated.toml", 1, 1],
   lagging: [resolve(directory, "lagging.toml"), 1, 1],
   large: [resolve(directory, "large.toml"), 0, 1],
 } as const;

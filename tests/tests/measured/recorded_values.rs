@@ -153,7 +153,7 @@ fn an_election_among_five_servers_may_fail() {
 #[ignore = "full suite"]
 fn a_follower_without_a_session_rejoins_the_isr() {
     let path = tests::root()
-        .join("scenarios/failing/isr-joined-too-early--follower-joins-with-stale-epoch.toml");
+        .join("tests/corpus/failing/isr-joined-too-early--follower-joins-with-stale-epoch.toml");
     for seed in seeds() {
         let run = tests::run_scenario(&path, seed);
         let held = run.expectations.iter().all(|expectation| expectation.has_held());

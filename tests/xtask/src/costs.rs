@@ -120,7 +120,7 @@ fn create_package_with_readme_test(package: &Path, clone: &Path) -> Result<()> {
     let readme = fs::read_to_string(clone.join("README.md"))?;
     let test = readme.split_once("```rust\n").and_then(|(_, rest)| rest.split_once("```"));
     let (test, _) = test.context("the README has no Rust test")?;
-    let library = clone.join("scenarios/crates/rehearsal");
+    let library = clone.join("scenarios/crates/frontends/rehearsal");
     let manifest = format!(
         "[package]\nname = \"user\"\nedition = \"2024\"\n\n\
          [dev-dependencies]\nrehearsal = {{ path = {library:?} }}\n"

@@ -34,7 +34,7 @@ use scenario::{Scenario, plan};
 use serde::{Deserialize, Serialize};
 
 use tests::defects::{BASELINE_RELEASE, FailingScenario, INJECTED, declared_bugs, kafka_baseline};
-use tests::{invariant_named, root, scenarios, stem};
+use tests::{corpus, invariant_named, root, stem};
 
 /// The number of seeds used to test each bug on its own.
 const SINGLE_SEEDS: u64 = 5;
@@ -63,7 +63,7 @@ struct Bug {
     description: &'static str,
     /// True if the bug existed in a released version.
     is_historical: bool,
-    /// The scenarios in `scenarios/failing` that enable the bug.
+    /// The scenarios in `tests/corpus/failing` that enable the bug.
     scenarios: Vec<FailingScenario>,
 }
 
@@ -392,10 +392,9 @@ fn markdown(bugs: &[Bug], table: &Detections) -> String {
                     Vec::from_iter(detection.invariants).join(", ")
                 )
             });
-            let links = bug
-                .scenarios
-                .iter()
-                .map(|scenario| format!("[{0}](../../scenarios/failing/{0}.toml)", scenario.name));
+            let links = bug.scenarios.iter().map(|scenario| {
+                format!("[{0}](../../tests/corpus/failing/{0}.toml)", scenario.name)
+            });
             let links = links.collect::<Vec<_>>().join(", ");
             let _ = writeln!(text, "| **{name}**{why} | {detected} | {links} |");
         }
@@ -412,7 +411,7 @@ fn gaps(bugs: &[Bug], table: &Detections) -> Vec<String> {
     let detecting: BTreeSet<_> =
         table.values().flat_map(|detection| &detection.invariants).collect();
     let scripted: Vec<String> =
-        scenarios("failing").iter().map(|path| invariant_named(stem(path)).to_owned()).collect();
+        corpus("failing").iter().map(|path| invariant_named(stem(path)).to_owned()).collect();
     let idle = invariant_list::invariants().map(|invariant| invariant.name.to_owned());
     let idle = idle.filter(|id| !detecting.contains(id) && !scripted.contains(id));
     gaps.extend(idle.map(|id| format!("{id} detects no bug")));

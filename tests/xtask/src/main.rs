@@ -32,11 +32,11 @@ enum Task {
     Coverage(coverage::CoverageArgs),
     /// Run scenarios on real Kafka and replace their recordings
     Record {
-        /// Files in scenarios/real/recordings, with or without the extension [default: all]
+        /// Files in tests/corpus/real/recordings, with or without the extension [default: all]
         names: Vec<String>,
     },
-    /// Read real Kafka's gauges over JMX in the scenarios of scenarios/metrics, and replace their
-    /// recordings
+    /// Read real Kafka's gauges over JMX in the scenarios of tests/corpus/metrics, and replace
+    /// their recordings
     RecordMetrics {
         /// Recordings, such as leader-killed.4.4.0-kraft [default: all]
         names: Vec<String>,

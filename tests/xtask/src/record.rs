@@ -34,7 +34,7 @@ pub fn main(names: &[String]) -> Result<()> {
 
 /// The files with these names, or all files if no name is given.
 fn recording_files(names: &[String]) -> Result<Vec<PathBuf>> {
-    let directory = root().join("scenarios/real/recordings");
+    let directory = root().join("tests/corpus/real/recordings");
     let mut files = Vec::new();
     for name in names {
         let file_name = Path::new(name).file_name().context("a recording name is empty")?;

@@ -1,5 +1,6 @@
-//! Runs the scenarios in `scenarios/metrics` on real Kafka, and records its metrics over JMX. Each
-//! run takes about two minutes. `tests/tests/metrics.rs` compares the recordings with the model.
+//! Runs the scenarios in `tests/corpus/metrics` on real Kafka, and records its metrics over JMX.
+//! Each run takes about two minutes. `tests/tests/metrics.rs` compares the recordings with the
+//! model.
 
 use std::fmt::Write;
 use std::fs;
@@ -9,7 +10,7 @@ use std::process::Stdio;
 use anyhow::{Context, Result};
 use machine::{Metric, MetricKind, MetricSource};
 use tests::real_metrics::{KAFKA_VERSIONS, compared_metrics, recording_path};
-use tests::{root, scenarios, stem};
+use tests::{corpus, root, stem};
 
 use crate::command;
 
@@ -23,7 +24,7 @@ pub fn main(names: &[String]) -> Result<()> {
     };
     let scratch = tempfile::tempdir()?;
     let agent = build_agent(scratch.path())?;
-    for scenario in scenarios("metrics") {
+    for scenario in corpus("metrics") {
         for version in KAFKA_VERSIONS {
             let name = format!("{}.{version}", stem(&scenario));
             if !names.is_empty() && !names.contains(&name) {

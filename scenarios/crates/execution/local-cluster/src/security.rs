@@ -1,0 +1,322 @@
+//! TLS and SASL for `up` and `test`: generates the certificates and the client config files.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use application::security::{CA_FILE, TlsAcceptor, TlsServer};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use broker::sasl::SaslProvider;
+use bytes::Bytes;
+use clap::Args;
+use kafka_wire::release::KafkaRelease;
+use live::TlsSession;
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
+    KeyPair, KeyUsagePurpose,
+};
+use rustls::pki_types::PrivatePkcs8KeyDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::server::{WantsServerCert, WebPkiClientVerifier};
+use rustls::{ConfigBuilder, RootCertStore, ServerConfig};
+use scenario::application::Application;
+use scenario::application_secrets::expand_variables;
+use snapshot::KeyStore;
+
+use crate::error::UpError;
+use crate::registry::write_private_file;
+use crate::sasl::{MECHANISMS, Users};
+use crate::security_settings::{SecuritySettings, SslClientAuth};
+
+#[derive(Args, Debug)]
+pub struct SecurityArgs {
+    /// Require TLS on the broker listeners. The CA certificate is written to the data directory
+    #[arg(long)]
+    tls: bool,
+    /// Add a user, and require SASL authentication with PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512. Can
+    /// be repeated
+    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = parse_user)]
+    users: Vec<(String, String)>,
+}
+
+fn parse_user(text: &str) -> Result<(String, String), String> {
+    let (name, password) = text.split_once(':').unwrap_or_default();
+    if name.is_empty() || password.is_empty() || text.contains(char::is_control) {
+        return Err("expected NAME:PASSWORD, such as alice:secret".to_owned());
+    }
+    Ok((name.to_owned(), password.to_owned()))
+}
+
+const CA_KEY_FILE: &str = "ca.key";
+/// All files that this module writes to the data directory.
+pub const FILES: [&str; 4] = [CA_FILE, CA_KEY_FILE, "java.properties", "librdkafka.properties"];
+
+impl SecurityArgs {
+    /// Combines the command-line options with the Kafka security configs passed with `--set`.
+    pub fn resolve(&self, lines: &[(String, String)]) -> Result<Security, UpError> {
+        let settings = SecuritySettings::parse(lines, !self.users.is_empty())?;
+        let key_store = read_store("keystore", &settings)?;
+        if key_store.is_none() && !settings.ssl.is_empty() && !self.tls {
+            return Err(UpError::new(
+                "TLS is configured without a key",
+                "pass --tls, or set `ssl.keystore.location`",
+            ));
+        }
+        let builder = config_builder(&settings)?;
+        let tls = match key_store {
+            Some(KeyStore { certificates, key }) => {
+                let key = key.ok_or("the keystore has no private key")?;
+                let config = builder.with_single_cert(certificates, key);
+                let config = config.map_err(|error| format!("cannot use the keystore: {error}"))?;
+                Some(Tls::FromKeyStore(Arc::new(config)))
+            }
+            None => self.tls.then_some(Tls::Generated(builder)),
+        };
+        Ok(Security {
+            tls,
+            users: [&self.users[..], &settings.users].concat(),
+            mechanisms: settings.mechanisms.unwrap_or(MECHANISMS.to_vec()),
+        })
+    }
+}
+
+pub struct Security {
+    tls: Option<Tls>,
+    /// Pairs of user name and password.
+    users: Vec<(String, String)>,
+    /// The enabled SASL mechanisms. Never empty.
+    mechanisms: Vec<&'static str>,
+}
+
+/// The source of the broker certificate.
+enum Tls {
+    FromKeyStore(Arc<ServerConfig>),
+    Generated(TlsBuilder),
+}
+
+type TlsBuilder = ConfigBuilder<ServerConfig, WantsServerCert>;
+
+impl Security {
+    pub fn is_enabled(&self) -> bool {
+        self.tls.is_some() || !self.users.is_empty()
+    }
+
+    /// The value of `security.protocol`.
+    pub fn protocol(&self) -> &'static str {
+        match (self.users.is_empty(), self.tls.is_some()) {
+            (true, false) => "PLAINTEXT",
+            (true, true) => "SSL",
+            (false, false) => "SASL_PLAINTEXT",
+            (false, true) => "SASL_SSL",
+        }
+    }
+
+    pub fn sasl_provider(&self, release: &KafkaRelease) -> Option<Arc<dyn SaslProvider>> {
+        if self.users.is_empty() {
+            return None;
+        }
+        Some(Arc::new(Users::new(&self.users, &self.mechanisms, release)))
+    }
+
+    /// Returns the broker TLS config. A generated certificate is valid for `hosts` and for
+    /// loopback.
+    pub fn tls_config(
+        &self,
+        hosts: Vec<String>,
+        directory: &Path,
+    ) -> Result<Option<Arc<ServerConfig>>, String> {
+        let builder = match &self.tls {
+            None => return Ok(None),
+            Some(Tls::FromKeyStore(config)) => return Ok(Some(config.clone())),
+            Some(Tls::Generated(builder)) => builder.clone(),
+        };
+        let config =
+            certificate_authority(directory).and_then(|ca| server_config(builder, hosts, &ca));
+        let config =
+            config.map_err(|error| format!("cannot generate the certificates: {error}"))?;
+        Ok(Some(Arc::new(config)))
+    }
+
+    /// Writes client config files that authenticate as the first user. Returns the label and path
+    /// of each file.
+    pub fn write_client_files(&self, directory: &Path) -> io::Result<Vec<(&'static str, PathBuf)>> {
+        let mut files = Vec::new();
+        if !self.is_enabled() {
+            return Ok(files);
+        }
+        let mut java = format!("security.protocol={}\n", self.protocol());
+        let mut librdkafka = java.clone();
+        if let Some(Tls::Generated(_)) = self.tls {
+            let ca = directory.join(CA_FILE);
+            let location = java_property(&ca.to_string_lossy());
+            java += &format!("ssl.truststore.type=PEM\nssl.truststore.location={location}\n");
+            librdkafka += &format!("ssl.ca.location={}\n", ca.display());
+            files.push(("ca", ca));
+        }
+        if let Some((name, password)) = self.users.first() {
+            let mechanism = self.mechanisms[0];
+            let module = if mechanism == "PLAIN" {
+                "plain.PlainLoginModule"
+            } else {
+                "scram.ScramLoginModule"
+            };
+            let login = java_property(&format!(
+                "org.apache.kafka.common.security.{module} required username={} password={};",
+                jaas_value(name),
+                jaas_value(password)
+            ));
+            java += &format!("sasl.mechanism={mechanism}\nsasl.jaas.config={login}\n");
+            librdkafka += &format!(
+                "sasl.mechanism={mechanism}\nsasl.username={name}\nsasl.password={password}\n"
+            );
+        }
+        for (kind, text) in [("java", java), ("librdkafka", librdkafka)] {
+            let path = directory.join(format!("{kind}.properties"));
+            write_private_file(&path, &text)?;
+            files.push((kind, path));
+        }
+        Ok(files)
+    }
+}
+
+struct ApplicationTls(TlsSession);
+
+impl TlsServer for ApplicationTls {
+    fn decrypt(&mut self, received: &[u8]) -> io::Result<Bytes> {
+        self.0.decrypt(received)
+    }
+
+    fn encrypt(&mut self, plaintext: &[u8]) -> Bytes {
+        self.0.encrypt(plaintext);
+        self.0.take_output()
+    }
+}
+
+/// See [`application::security::SecurityFactory`].
+pub fn security_for_application(
+    application: &Application,
+    release: &KafkaRelease,
+    directory: &Path,
+) -> Result<application::security::Security, String> {
+    let pairs = |entries: &[String], separator| {
+        let split = |entry: &String| {
+            let entry = expand_variables(entry).map_err(|name| format!("{name} is not set"))?;
+            let (name, value) = entry.split_once(separator).unwrap_or_default();
+            Ok((name.to_owned(), value.to_owned()))
+        };
+        entries.iter().map(split).collect::<Result<Vec<_>, String>>()
+    };
+    let args = SecurityArgs { tls: application.has_tls, users: pairs(&application.users, ':')? };
+    let security = args.resolve(&pairs(&application.security, '=')?).map_err(|error| {
+        error.help.iter().fold(error.message, |message, help| format!("{message}; {help}"))
+    })?;
+    let sasl = security.sasl_provider(release);
+    let directory = directory.to_owned();
+    let tls = security.tls_config(Vec::new(), &directory)?.map(|config| -> TlsAcceptor {
+        let by_host = RefCell::new(BTreeMap::from([("localhost".to_owned(), Some(config))]));
+        Box::new(move |host| {
+            let generate = || security.tls_config(vec![host.to_owned()], &directory).ok()?;
+            let config =
+                by_host.borrow_mut().entry(host.to_owned()).or_insert_with(generate).clone()?;
+            Some(Box::new(ApplicationTls(TlsSession::new(config))))
+        })
+    });
+    Ok(application::security::Security { tls, sasl })
+}
+
+fn jaas_value(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', r"\\").replace('"', r#"\""#))
+}
+
+/// Escapes a value for a `java.util.Properties` file, which is read as Latin-1.
+fn java_property(text: &str) -> String {
+    let escape = |unit: u16| match u8::try_from(unit) {
+        Ok(b'\\') => r"\\".to_owned(),
+        Ok(ascii @ ..0x80) => char::from(ascii).to_string(),
+        _ => format!(r"\u{unit:04x}"),
+    };
+    text.encode_utf16().map(escape).collect()
+}
+
+/// Encodes DER data as PEM (RFC 7468).
+fn pem(label: &str, der: &[u8]) -> String {
+    let lines: String = der.chunks(48).map(|line| BASE64_STANDARD.encode(line) + "\n").collect();
+    format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
+}
+
+type AnyError = Box<dyn std::error::Error>;
+
+/// Creates the CA. Its key is kept in the data directory, so clients still trust the cluster after
+/// a restart with the same `--data`.
+fn certificate_authority(directory: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, AnyError> {
+    let key = match std::fs::read_to_string(directory.join(CA_KEY_FILE)) {
+        Ok(text) => KeyPair::try_from(&PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes())?)?,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => KeyPair::generate()?,
+        Err(error) => return Err(error.into()),
+    };
+    write_private_file(&directory.join(CA_KEY_FILE), &pem("PRIVATE KEY", key.serialized_der()))?;
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, "rehearsal up CA");
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    let authority = CertifiedIssuer::self_signed(params, key)?;
+    std::fs::write(directory.join(CA_FILE), pem("CERTIFICATE", authority.der()))?;
+    Ok(authority)
+}
+
+fn server_config(
+    builder: TlsBuilder,
+    mut hosts: Vec<String>,
+    authority: &CertifiedIssuer<'_, KeyPair>,
+) -> Result<ServerConfig, AnyError> {
+    hosts.extend(["localhost".to_owned(), "127.0.0.1".to_owned()]);
+    let mut params = CertificateParams::new(hosts)?;
+    params.distinguished_name.push(DnType::CommonName, "rehearsal up");
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    params.use_authority_key_identifier_extension = true;
+    let key = KeyPair::generate()?;
+    let chain = vec![params.signed_by(&key, authority)?.into()];
+    let key = PrivatePkcs8KeyDer::from(key.serialize_der());
+    Ok(builder.with_single_cert(chain, key.into())?)
+}
+
+fn read_store(kind: &str, settings: &SecuritySettings) -> Result<Option<KeyStore>, UpError> {
+    KeyStore::read(kind, &settings.ssl).map_err(|snapshot::Error { message, help }| UpError {
+        message,
+        help: (!help.is_empty()).then_some(help),
+    })
+}
+
+/// Builds the TLS config, except for the broker certificate.
+fn config_builder(settings: &SecuritySettings) -> Result<TlsBuilder, UpError> {
+    #[allow(
+        deprecated,
+        reason = "the provider with post-quantum key exchange takes minutes to build"
+    )]
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let builder = ServerConfig::builder_with_provider(provider.clone());
+    let builder = builder
+        .with_safe_default_protocol_versions()
+        .expect("ring supports the default TLS versions");
+    if settings.client_auth == SslClientAuth::None {
+        return Ok(builder.with_no_client_auth());
+    }
+    let Some(trust_store) = read_store("truststore", settings)? else {
+        return Err(UpError::new(
+            "TLS client authentication requires a truststore",
+            "set `ssl.truststore.location`",
+        ));
+    };
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(trust_store.certificates);
+    let mut verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider);
+    if settings.client_auth == SslClientAuth::Requested {
+        verifier = verifier.allow_unauthenticated();
+    }
+    let verifier =
+        verifier.build().map_err(|error| format!("cannot use the truststore: {error}"))?;
+    Ok(builder.with_client_cert_verifier(verifier))
+}

@@ -1,0 +1,1035 @@
+//! Deploys a cluster and the clients of a plan in a simulated world.
+
+mod ensemble_choice;
+mod ensemble_index;
+pub mod external;
+mod feeder;
+mod generated_ids;
+mod kraft_nodes;
+mod node;
+mod node_changes;
+pub(crate) mod setup;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use application::{Bridge, InputSequence, RunSetup};
+use broker::config::ExistingData;
+use broker::defect::InjectedBug;
+use broker::mechanism::Mechanisms;
+use broker::zk::zookeeper_shell::ZooKeeperShell;
+use cluster::migration::FilesPhase;
+use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
+use history::zk_server::EnsembleConfig;
+use history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
+use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command, ConsumerConfig, GroupProtocol};
+use kafka_proxy::{Proxy, Rule, Rules};
+use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::release::KafkaRelease;
+use machine::address::{is_loopback, split_host_port};
+use machine::{Duration, SortedMap, SortedSet};
+use scenario::action::ActionKind;
+use scenario::admin::{AdminAction, AdminToolCommand};
+use scenario::application::Application;
+use scenario::client::ClientWorkload;
+use scenario::kafka_variant::KafkaVariant;
+use scenario::plan::{self, Plan, Trigger};
+use world::{Fault, Hardware, HostId, HostSpec, NodeId, World};
+use zookeeper::client::ConnectString;
+use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
+
+use crate::deploy::external::{ExternalRun, Program};
+use ensemble_choice::{ClusterRoot, EnsembleChoice};
+use ensemble_index::{EnsembleIndex, ListedServer};
+use generated_ids::GeneratedIds;
+use kraft_nodes::{KRaftNodes, SharedFormat};
+use node::RealExit;
+pub use node::{GuestHandler, Node, NodeView};
+use node_changes::{NodeChanges, ServerConfig, StartConfig};
+
+/// How long a process takes to open a file that existed when it started.
+const FILE_OPEN_TIME: Duration = Duration::from_micros(200);
+/// Kubernetes' `terminationGracePeriodSeconds`, used when a step stops the application.
+const APPLICATION_GRACE_PERIOD: Duration = Duration::from_secs(30);
+
+/// A simulated world with all nodes. None of them is started yet.
+pub struct Deployment {
+    /// The simulated world.
+    pub world: World<Node>,
+    /// Node ids by name.
+    pub nodes: SortedMap<String, NodeId>,
+    /// The history, to be updated with the events of the nodes.
+    pub history: History,
+    /// ZooKeeper servers, in the order in which the cluster lists them.
+    pub servers: Vec<NodeId>,
+    /// Dedicated KRaft controllers, in the order in which the cluster lists them.
+    pub controllers: Vec<NodeId>,
+    /// Brokers, in the order in which the cluster lists them.
+    pub brokers: Vec<NodeId>,
+    /// Clients, in the order in which the plan lists them.
+    pub clients: Vec<NodeId>,
+    /// The test's guest programs, in the order in which they were added.
+    pub guests: Vec<NodeId>,
+    /// The application's instances. `feeder` produces its input, and `site` is the state that its
+    /// processes share.
+    pub(crate) instances: Vec<NodeId>,
+    pub(crate) feeder: Option<NodeId>,
+    pub(crate) site: Option<Rc<RunSetup>>,
+    request_rules: Rc<RefCell<Rules>>,
+    /// Admin tools that create the scenario's topics, in the order of the topics.
+    pub topic_creators: Vec<NodeId>,
+    /// The admin tools that steps run, each with its step's index in the plan.
+    pub step_admins: Vec<(usize, NodeId)>,
+    /// The nodes that run in a container and whose server can start.
+    pub containers: SortedMap<NodeId, Container>,
+    /// The first broker's version, which determines the clients' defaults and messages.
+    pub release: &'static KafkaRelease,
+    /// The Kafka version and mode at the start; `None` if the cluster has only ZooKeeper.
+    pub kafka_variant: Option<KafkaVariant>,
+    /// Remarks for the report, such as assumptions and unsupported settings.
+    pub notices: Vec<String>,
+    /// The subset of `notices` that result from a node's own configuration.
+    pub node_notices: SortedSet<String>,
+    /// All networks of the cluster. Nodes outside of the cluster are connected to all of them.
+    networks: SortedSet<String>,
+    /// The node whose coverage point triggered each step, keyed by step id.
+    pub(crate) trigger_nodes: SortedMap<String, NodeId>,
+    /// The broker addresses that clients use.
+    broker_addresses: Vec<String>,
+    /// The client port of each ZooKeeper server.
+    client_ports: Vec<(NodeId, u16)>,
+    generated_ids: GeneratedIds,
+    changes: NodeChanges,
+    /// The nodes that wait for a step to start them.
+    pub(crate) new_nodes: SortedSet<NodeId>,
+    /// Whether the configuration files describe a migration in which KRaft has already taken over.
+    pub(crate) begins_after_copy: bool,
+    /// The status of each unfinished rolling restart, keyed by step id: what it is waiting for, or
+    /// why it gave up.
+    pub unfinished_rolls: SortedMap<String, String>,
+    existing_data: Arc<SortedMap<TopicPartition, ExistingData>>,
+    dns_cache: Duration,
+    pub(crate) kraft_nodes: KRaftNodes,
+    /// The settings for the next process of each Kafka client.
+    client_configs: SortedMap<NodeId, Rc<RefCell<ClientConfig>>>,
+    /// The published ports of the Docker host, each with its container.
+    published_ports: Vec<(PublishedPort, HostId)>,
+    injected_bugs: SortedSet<InjectedBug>,
+    /// The Kafka cluster that is observed, and the addresses of brokers in other clusters.
+    observed_cluster: Option<ClusterRoot>,
+    other_cluster_brokers: SortedSet<String>,
+    /// The exit status of each real process, or `None` if the nodes are simulated.
+    pub(crate) real_exits: Option<SortedMap<NodeId, RealExit>>,
+    /// Set if the nodes do not run the model.
+    pub(crate) external: Option<Rc<dyn ExternalRun>>,
+}
+
+/// Whether the nodes run simulated or real processes.
+#[derive(Clone)]
+pub enum Processes {
+    Simulated,
+    /// Another engine provides the processes, which run in the simulated world.
+    External(Rc<dyn ExternalRun>),
+    /// The simulation only keeps track of faults. See [`crate::real_run`].
+    Real,
+}
+
+/// Deploys a cluster and the clients of the plan. Each client gets its own host.
+pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deployment {
+    let mut world = World::new(plan.seed);
+    world.set_hardware(Hardware {
+        link_speed: cluster.hardware.link_speed,
+        host_speed: cluster.hardware.host_speed.unwrap_or(0),
+        disk_speed: cluster.hardware.disk_speed,
+        file_open_time: FILE_OPEN_TIME,
+        work_time: cluster.hardware.work_time,
+    });
+    let mut hosts: SortedMap<&str, HostId> = SortedMap::new();
+    let mut all_networks = SortedSet::new();
+    for host in &cluster.hosts {
+        all_networks.extend(host.networks.iter().map(|network| network.name.clone()));
+        let networks =
+            host.networks.iter().map(|network| (network.name.clone(), network.aliases.clone()));
+        let spec = HostSpec { name: host.name.clone(), networks: networks.collect() };
+        hosts.insert(&host.name, world.add_host(spec));
+    }
+    let mut deployment = Deployment {
+        published_ports: publish_ports(&mut world, cluster, &hosts),
+        injected_bugs: plan.kafka_mechanisms(Mechanisms::default()).injected_bugs,
+        world,
+        nodes: SortedMap::new(),
+        history: History::default(),
+        servers: Vec::new(),
+        controllers: Vec::new(),
+        brokers: Vec::new(),
+        clients: Vec::new(),
+        guests: Vec::new(),
+        instances: Vec::new(),
+        feeder: None,
+        site: None,
+        request_rules: Rc::new(RefCell::new(request_rules(plan))),
+        topic_creators: Vec::new(),
+        step_admins: Vec::new(),
+        containers: SortedMap::new(),
+        release: cluster
+            .brokers
+            .first()
+            .or(cluster.controllers.first())
+            .map_or(KafkaRelease::LAST_WITH_ZOOKEEPER, |node| node.release),
+        kafka_variant: KafkaVariant::of(cluster),
+        notices: Vec::new(),
+        node_notices: SortedSet::new(),
+        networks: all_networks,
+        trigger_nodes: SortedMap::new(),
+        broker_addresses: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
+        client_ports: Vec::new(),
+        generated_ids: GeneratedIds::default(),
+        changes: NodeChanges::new(cluster),
+        new_nodes: SortedSet::new(),
+        unfinished_rolls: SortedMap::new(),
+        begins_after_copy: FilesPhase::of(cluster) > Some(FilesPhase::BeforeCopy),
+        existing_data: Arc::new(existing_data(plan, cluster)),
+        dns_cache: cluster.hardware.dns_cache,
+        kraft_nodes: KRaftNodes::default(),
+        client_configs: SortedMap::new(),
+        observed_cluster: None,
+        other_cluster_brokers: SortedSet::new(),
+        real_exits: matches!(processes, Processes::Real).then(SortedMap::new),
+        external: if let Processes::External(run) = &processes { Some(run.clone()) } else { None },
+    };
+    for zookeeper in &cluster.zookeepers {
+        deployment.add_server(zookeeper, plan, hosts[&*zookeeper.host]);
+    }
+    deployment.open_secure_ports(cluster, &hosts);
+    deployment.observe_ensembles(plan);
+    for node in cluster.brokers.iter().chain(&cluster.controllers) {
+        deployment.add_kafka_node(node, plan, hosts[&*node.host]);
+    }
+    for broker in &cluster.brokers {
+        if let Some(volume) = cluster.volume_of(broker) {
+            deployment.world.set_disk_size(deployment.nodes[&broker.name], volume.usable);
+        }
+    }
+    if cluster.is_kraft() {
+        deployment.history.kafka.hand_metadata_to(MetadataOwner::KRaft);
+    }
+    deployment.history.kafka.migration = cluster.is_migrating().then(Box::default);
+    deployment.new_nodes = cluster.new_nodes.iter().map(|name| deployment.nodes[name]).collect();
+    let cluster_nodes = [&deployment.servers[..], &deployment.controllers, &deployment.brokers];
+    deployment.history.faults.set_cluster_nodes(cluster_nodes.concat());
+    let Deployment { world, servers, controllers, brokers, .. } = &mut deployment;
+    for (nodes, start_time) in [
+        (servers, cluster.hardware.zookeeper_start_time),
+        (controllers, cluster.hardware.controller_start_time),
+        (brokers, cluster.hardware.broker_start_time),
+    ] {
+        for node in nodes.iter().copied() {
+            match start_time {
+                _ if matches!(processes, Processes::Real) => {}
+                StartTime::Always(shortest, longest) => {
+                    world.set_start_time(node, shortest, longest);
+                }
+                StartTime::Restarts(shortest, longest) => {
+                    world.set_start_time(node, shortest, longest);
+                    world.set_first_start_time(node, Duration::ZERO, cluster.hardware.start_spread);
+                }
+            }
+        }
+    }
+    for client in &plan.clients {
+        let node = match client.kafka_config(deployment.release) {
+            Some(config) => deployment.add_kafka_client(config),
+            None => deployment.add_zk_client(client),
+        };
+        deployment.clients.push(node);
+    }
+    if let Some(application) = &plan.application {
+        deployment.add_application(application);
+    }
+    deployment.add_admins(plan);
+    deployment.notices.extend(cluster.not_deployed.iter().cloned());
+    let mut seen = SortedSet::new();
+    deployment.notices.retain(|notice| seen.insert(notice.clone()));
+    deployment
+}
+
+/// Assumes that the existing data of a topic spans its whole retention time.
+fn existing_data(plan: &Plan, cluster: &Cluster) -> SortedMap<TopicPartition, ExistingData> {
+    /// Kafka's default retention time, for topics that have none.
+    const WEEK: Duration = Duration::from_secs(7 * 24 * 3_600);
+    let mut all = SortedMap::new();
+    if plan.topics.iter().all(|topic| topic.sizes.is_empty()) {
+        return all;
+    }
+    for (topic, config) in plan.topics.iter().zip(cluster.topic_configs(&plan.topics)) {
+        let age = config.retention.unwrap_or(WEEK);
+        for (&number, &size) in &topic.sizes {
+            all.insert(TopicPartition::new(&*topic.name, number), ExistingData { size, age });
+        }
+    }
+    all
+}
+
+fn request_rules(plan: &Plan) -> Rules {
+    let mut rules = Rules::default();
+    for (index, step) in plan.steps.iter().enumerate() {
+        let Trigger::OnRequest { pattern, clients, .. } = step.trigger.clone() else { continue };
+        let (fault, lasts) = match step.action.kind {
+            ActionKind::Request { fault, lasts } if !plan.left_out.contains(&step.id) => {
+                (Some(fault), lasts)
+            }
+            _ => (None, Duration::ZERO),
+        };
+        rules.add(Rule { step: index, pattern, clients, fault, lasts });
+    }
+    rules
+}
+
+/// Publishes container ports on the hosts that run the containers. Returns the ports published on
+/// the Docker host, which need not be one of the cluster's hosts.
+fn publish_ports(
+    world: &mut World<Node>,
+    cluster: &Cluster,
+    hosts: &SortedMap<&str, HostId>,
+) -> Vec<(PublishedPort, HostId)> {
+    let mut docker_host_ports = Vec::new();
+    for port in &cluster.published_ports {
+        let Some(host) = hosts.get(&*port.host) else { continue };
+        if let Some(machine) = hosts.get(&*port.published_by).filter(|machine| *machine != host) {
+            world.forward_port(*machine, port.host_port, *host, port.container_port);
+        }
+        if port.published_by == DOCKER_HOST {
+            docker_host_ports.push((port.clone(), *host));
+        }
+    }
+    docker_host_ports
+}
+
+impl Deployment {
+    // -- ZooKeeper
+
+    fn server_config(&mut self, zookeeper: &ZooKeeper, plan: &Plan) -> ServerConfig {
+        let ZooKeeper { name, release, startup_failure, .. } = zookeeper;
+        let mechanisms = plan.mechanisms(release.mechanisms());
+        let config = match startup_failure {
+            Some(why) => Err(why.clone()),
+            None => zookeeper.config(release, mechanisms).map_err(|error| error.to_string()),
+        };
+        self.note_warnings(name, config)
+    }
+
+    fn add_server(&mut self, zookeeper: &ZooKeeper, plan: &Plan, host: HostId) {
+        let ZooKeeper { name, release, .. } = zookeeper;
+        let config = self.server_config(zookeeper, plan);
+        let sid = config.as_ref().map(|config| config.id).unwrap_or_default();
+        let container = zookeeper.container.filter(|_| config.is_ok());
+        let config = Rc::new(RefCell::new(config));
+        let node = self.add_node(name, host, {
+            let config = config.clone();
+            let external = self.external.clone();
+            move |start| match &*config.borrow() {
+                Ok(config) => {
+                    Node::new(Program::ZooKeeper(config.clone().into()), start, &external)
+                }
+                Err(why) => Node::FailsToStart(why.clone()),
+            }
+        });
+        self.history.servers.insert(node, ObservedZkServer::new(name, sid, 0));
+        self.containers.extend(container.map(|container| (node, container)));
+        self.changes.add_server(node, zookeeper, config);
+        self.servers.push(node);
+        let missing = if self.external.is_some() { &[] } else { release.not_modelled };
+        let notices =
+            missing.iter().map(|what| format!("ZooKeeper {release}, not modelled: {what}"));
+        self.notices.extend(notices);
+    }
+
+    /// Adds the warnings about a configuration to the notices.
+    fn note_warnings<C, W: std::fmt::Display>(
+        &mut self,
+        name: &str,
+        config: Result<(C, Vec<W>), String>,
+    ) -> Result<C, String> {
+        let (config, warnings) = config?;
+        for warning in warnings {
+            self.note_about_node(name, warning);
+        }
+        Ok(config)
+    }
+
+    fn note_about_node(&mut self, name: &str, remark: impl std::fmt::Display) {
+        let notice = format!("{name}: {remark}");
+        self.node_notices.insert(notice.clone());
+        self.notices.push(notice);
+    }
+
+    /// The servers with the configurations that their current or last processes have read.
+    fn ensemble_index(&self) -> EnsembleIndex {
+        let mut index = EnsembleIndex::default();
+        for (node, config) in self.changes.server_configs() {
+            let resolve = |address: &str| self.world.resolve(self.world.host_of(node), address);
+            index.add(ListedServer::new(node, config, resolve));
+        }
+        index
+    }
+
+    /// Determines the ensemble of each server. If steps change the server lists, any servers may
+    /// come to list each other, so all of them count as one ensemble from the start.
+    fn observe_ensembles(&mut self, plan: &Plan) {
+        let mut count = 0;
+        for (number, listed) in self.ensemble_index().assign() {
+            let number = if plan.changes_voter_lists() { 0 } else { number };
+            count = count.max(number + 1);
+            let server = self.history.servers.get_mut(&listed.node);
+            server.expect("every listed server is observed").ensemble = number;
+            let address = listed.config.iter().flat_map(|config| &config.client_port_address);
+            let ports = address.filter_map(|address| address.rsplit_once(':')?.1.parse().ok());
+            self.client_ports.extend(ports.map(|port: u16| (listed.node, port)));
+        }
+        self.history.ensembles = vec![CommittedState::default(); count];
+        self.observe_server_configs();
+    }
+
+    /// Records each server's settings, and which servers actually run at the addresses it lists.
+    fn observe_server_configs(&mut self) {
+        let index = self.ensemble_index();
+        for listed in index.servers() {
+            let Some(config) = &listed.config else { continue };
+            let here = self.world.host_of(listed.node);
+            let others = config.servers.iter().filter(|(sid, _)| **sid != config.id);
+            let peers = others.filter_map(|(sid, peer)| {
+                let address = format!("{}:{}", peer.host, peer.election_port);
+                let (host, _) = self.world.resolve(here, &address)?;
+                let is_there = |other: &&ListedServer| {
+                    let id = other.config.as_ref().map(|config| config.id);
+                    id == Some(*sid) && self.world.host_of(other.node) == host
+                };
+                index.servers().iter().find(is_there).map(|peer| peer.node)
+            });
+            let server = self.history.servers.get_mut(&listed.node);
+            let server = server.expect("every listed server is observed");
+            server.sid = config.id;
+            server.ensemble_config = EnsembleConfig {
+                voters: listed.voters(),
+                tick_time: config.tick_time,
+                init_limit: config.init_limit,
+                sync_limit: config.sync_limit,
+                skips_sync: !config.force_sync,
+                syncs_history: config.force_sync && config.mechanisms.syncs_history(),
+                peers: peers.collect(),
+            };
+        }
+    }
+
+    /// Forwards the secure client port to the plaintext client port, because TLS is not simulated.
+    fn open_secure_ports(&mut self, cluster: &Cluster, hosts: &SortedMap<&str, HostId>) {
+        for server in &cluster.zookeepers {
+            let config = server.config(server.release, server.release.mechanisms()).ok();
+            let address = config.and_then(|(config, _)| config.client_port_address);
+            let port = address.and_then(|address| address.rsplit_once(':')?.1.parse().ok());
+            if let (Some(secure), Some(port)) = (server.secure_client_port(), port)
+                && secure != port
+            {
+                let host = hosts[&*server.host];
+                self.world.forward_port(host, secure, host, port);
+            }
+        }
+    }
+
+    /// The ZooKeeper servers behind the addresses of a connect string, as seen from this host.
+    fn servers_at(&self, host: HostId, connect: &str) -> SortedMap<Arc<str>, NodeId> {
+        let Ok(connect) = connect.parse::<ConnectString>() else { return SortedMap::new() };
+        let found = connect.servers().iter().filter_map(|address| {
+            let (host, port) = self.world.resolve(host, address)?;
+            let mut ports = self.client_ports.iter();
+            let (node, _) =
+                ports.find(|(node, open)| *open == port && self.world.host_of(*node) == host)?;
+            Some((address.clone(), *node))
+        });
+        found.collect()
+    }
+
+    fn add_zk_client(&mut self, client: &plan::Client) -> NodeId {
+        let host = self.add_external_host(&client.id);
+        let config = WorkloadConfig {
+            connect: client.connect.clone(),
+            session_timeout: client.session_timeout,
+            kind: workload_kind(&client.work),
+            start_after: Duration::ZERO,
+        };
+        let wrong = config.check().err().map(|error| error.to_string());
+        let node = self.add_node(&client.id, host, move |_| match &wrong {
+            None => Node::ZooKeeperClient(Box::new(WorkloadClient::new(config.clone()))),
+            Some(why) => Node::FailsToStart(why.clone()),
+        });
+        let observed = ObservedZkClient::new(&client.id, self.servers_at(host, &client.connect));
+        self.history.clients.insert(node, observed);
+        node
+    }
+
+    // -- Kafka
+
+    fn start_config(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) -> StartConfig {
+        let name = &broker.name;
+        let release = broker.release;
+        let mechanisms = plan.kafka_mechanisms(broker.mechanisms());
+        let config = match &broker.startup_failure {
+            Some(why) => Err(why.clone()),
+            None => broker.config(mechanisms).map_err(|error| error.to_string()),
+        };
+        let config = self.note_warnings(name, config).map(|mut config| {
+            config.kraft_mechanisms =
+                plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(release));
+            // Controllers are formatted with the cluster id from ZooKeeper.
+            config.new_cluster_id = self
+                .changes
+                .first
+                .migration_controller()
+                .map(|controller| controller.format.cluster_id.clone());
+            config
+                .migration
+                .iter_mut()
+                .for_each(|migration| migration.begins_after_copy = self.begins_after_copy);
+            config.old_bytes = Arc::clone(&self.existing_data);
+            config.stop_time = self.changes.first.hardware.broker_stop_time;
+            let found = self.servers_at(host, &config.zookeeper_connect);
+            let servers = &self.history.servers;
+            let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
+            (config, choice)
+        });
+        let missing =
+            if self.external.is_some() { Default::default() } else { release.not_modelled() };
+        self.notices
+            .extend(missing.iter().map(|what| format!("Kafka {release}, not modelled: {what}")));
+        config
+    }
+
+    /// Adds a broker, a dedicated controller, or a node that is both.
+    fn add_kafka_node(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) {
+        let name = &broker.name;
+        let config = self.start_config(broker, plan, host);
+        let mut is_observed = true;
+        if let Ok((config, choice)) = &config {
+            if broker.is_kraft() {
+                if config.migration.is_some()
+                    && let Some((root, _)) = choice.choose(name, 1)
+                {
+                    self.is_observed_cluster(root);
+                }
+                is_observed =
+                    self.kraft_nodes.observe(config, &|address| self.world.resolve(host, address));
+                if !is_observed {
+                    self.notices.push(format!(
+                        "{name} belongs to a different quorum; invariants and clients use the \
+                         first node's quorum"
+                    ));
+                }
+            } else if let Some((root, connect)) = choice.choose(name, 1) {
+                is_observed = self.is_observed_cluster(root);
+                let count = choice.candidates.len();
+                if count > 1 {
+                    let remark = format!(
+                        "its connect string lists {count} separate ensembles; it uses {connect} \
+                         until it restarts"
+                    );
+                    self.note_about_node(name, remark);
+                }
+                if !is_observed {
+                    self.notices.push(format!(
+                        "{name} belongs to a different Kafka cluster ({connect}); the simulated \
+                         clients and the invariants cover only the cluster of the first broker \
+                         listed"
+                    ));
+                }
+            }
+            if is_observed {
+                self.history.kafka.limits.add_broker_config(config);
+            }
+        }
+        let id = match &config {
+            Ok((config, _)) => config.id,
+            Err(_) => broker.id().map_or(BrokerId::NONE, BrokerId),
+        };
+        let kraft_config = if broker.is_kraft() {
+            config.as_ref().ok().map(|start| start.0.clone())
+        } else {
+            None
+        };
+        let format = SharedFormat::new(broker.format.clone().into());
+        format.borrow_mut().is_from_zookeeper = self.begins_after_copy && broker.is_broker();
+        let is_startable = config.is_ok();
+        let log_dir =
+            config.as_ref().map_or("", |(config, _)| config.log_dir.trim_end_matches('/'));
+        let log_dir = log_dir.to_owned();
+        let generated_id = self.generated_ids.add(broker, id);
+        let config = Rc::new(RefCell::new(config));
+        let node = self.add_node(name, host, {
+            let name = name.clone();
+            let generated_id = generated_id.clone();
+            let format = format.clone();
+            let config = config.clone();
+            let external = self.external.clone();
+            move |start| match &*config.borrow() {
+                Ok((config, choice)) => {
+                    let mut config = choice.config(config, &name, start.incarnation);
+                    config.format = format.borrow().clone();
+                    if let Some(id) = &config.new_cluster_id {
+                        config.format.cluster_id.clone_from(id);
+                    }
+                    config.is_first_process = start.incarnation == 1;
+                    format.borrow_mut().force_standalone = false;
+                    format.borrow_mut().is_from_zookeeper = false;
+                    if let Some(id) = &generated_id {
+                        config.id = id.get();
+                        config.originals.insert("broker.id".to_owned(), config.id.to_string());
+                    }
+                    Node::new(Program::Kafka(config.into()), start, &external)
+                }
+                Err(why) => Node::FailsToStart(why.clone()),
+            }
+        });
+        if let Some(config) = kraft_config {
+            if is_observed && broker.is_controller() {
+                self.history.kafka.add_controller(node, name, &config);
+            }
+            let config = config.raft_config();
+            if is_observed {
+                self.history.raft.add_node(node, &config);
+            }
+            let address = if config.is_controller { config.advertised_address } else { None };
+            self.kraft_nodes.add(node, format, address);
+        }
+        if !broker.is_broker() {
+            self.controllers.push(node);
+        } else if is_observed {
+            self.history.kafka.add_broker(node, name, id);
+            let observed = self.history.kafka.brokers.last_mut().expect("just added");
+            observed.log_dir = log_dir;
+        } else {
+            self.other_cluster_brokers.insert(broker.client_address());
+            self.history.kafka.has_foreign_brokers = true;
+        }
+        if is_startable {
+            self.containers.extend(broker.container.map(|container| (node, container)));
+        }
+        if is_startable && is_observed {
+            self.changes.add(node, broker, config);
+        }
+        self.brokers.extend(broker.is_broker().then_some(node));
+    }
+
+    /// Called when a node's disk is wiped.
+    pub(crate) fn disk_wiped(&mut self, node: NodeId) {
+        self.generated_ids.disk_wiped(self.world.name_of(node));
+        // A container formats an empty disk the same way as on its first start.
+        if !self.containers.contains_key(&node) {
+            self.kraft_nodes.disk_replaced(node);
+        }
+    }
+
+    /// Sets the controller or broker that a step's admin tool operates on. Returns `None` if `name`
+    /// is not a valid target.
+    pub(crate) fn choose_target(&self, tool: NodeId, name: &str) -> Option<()> {
+        let node = *self.nodes.get(name)?;
+        if let ClientKind::Admin(admin) = &mut self.client_configs.get(&tool)?.borrow_mut().kind
+            && let Command::AlterBrokerConfig { broker, .. } = &mut admin.command
+        {
+            *broker = Some(self.history.kafka.broker_on(node)?.id);
+            return Some(());
+        }
+        let replica = self.history.raft.replica(node)?;
+        if let ClientKind::Admin(admin) = &mut self.client_configs.get(&tool)?.borrow_mut().kind {
+            let id = replica.id;
+            let directory_id = replica.directory_id;
+            admin.command =
+                match (&admin.command, self.kraft_nodes.controller_address(node).cloned()) {
+                    (Command::UnregisterBroker { .. }, _) => Command::UnregisterBroker { id },
+                    (_, None) => return None,
+                    (Command::AddVoter { .. }, Some(address)) => {
+                        Command::AddVoter { id, directory_id, address }
+                    }
+                    _ => Command::RemoveVoter { id },
+                };
+        }
+        Some(())
+    }
+
+    /// Called before a process starts: a broker that has lost its generated id gets the next one.
+    pub(crate) fn process_starts(&mut self, node: NodeId) {
+        if let Some(id) = self.generated_ids.replace_lost_id(self.world.name_of(node)) {
+            self.history.kafka.broker_id_changed(node, id);
+        }
+    }
+
+    /// Returns `true` if this is the observed Kafka cluster, which is the first cluster that any
+    /// broker joins.
+    fn is_observed_cluster(&mut self, root: &ClusterRoot) -> bool {
+        let kafka = &mut self.history.kafka;
+        let observed = self.observed_cluster.get_or_insert_with(|| {
+            kafka.ensemble = root.ensemble;
+            kafka.chroot = root.chroot.clone();
+            kafka.limits.tick_time = root.tick_time;
+            root.clone()
+        });
+        (observed.ensemble, &observed.chroot) == (root.ensemble, &root.chroot)
+    }
+
+    /// Adds a producer, consumer or admin tool on its own host. If any of its bootstrap servers is
+    /// in the observed cluster, it connects only to that cluster.
+    fn add_kafka_client(&mut self, mut config: ClientConfig) -> NodeId {
+        if let ClientKind::Consumer(ConsumerConfig { group: Some(group), .. }) = &mut config.kind
+            && matches!(group.protocol, GroupProtocol::Consumer { .. })
+        {
+            group.session_timeout = self.kraft_nodes.consumer_session_timeout.unwrap_or_default();
+        }
+        let is_observed = |address: &String| !self.other_cluster_brokers.contains(address);
+        if config.bootstrap.iter().any(is_observed) {
+            config.bootstrap.retain(is_observed);
+        }
+        config.injected_bugs = self.injected_bugs.clone();
+        let name = config.id.clone();
+        let host = self.add_external_host(&name);
+        let config = Rc::new(RefCell::new(config));
+        let node = self.add_node(&name, host, {
+            let config = config.clone();
+            let external = self.external.clone();
+            move |start| {
+                Node::new(Program::Client(config.borrow().clone().into()), start, &external)
+            }
+        });
+        self.history.kafka.add_client(node, &config.borrow());
+        self.client_configs.insert(node, config);
+        node
+    }
+
+    /// Adds the admin tools that create topics, and those used by steps.
+    fn add_admins(&mut self, plan: &Plan) {
+        let commands = plan.steps.iter().filter_map(|step| match &step.action.kind {
+            ActionKind::Admin(admin) => Some(&admin.command),
+            _ => None,
+        });
+        let steps = commands.filter_map(|command| match command {
+            AdminToolCommand::CreateTopic(topic) => Some(topic),
+            _ => None,
+        });
+        let manual = plan.topics.iter().chain(steps).filter(|topic| !topic.assignment.is_empty());
+        let manual = manual.map(|topic| Arc::from(&*topic.name));
+        self.history.kafka.manually_assigned_topics.extend(manual);
+        for topic in &plan.topics {
+            let command = AdminToolCommand::CreateTopic(topic.clone());
+            let node = self.add_own_admin(format!("create-{}", topic.name), command);
+            self.topic_creators.push(node);
+        }
+        for (index, step) in plan.steps.iter().enumerate() {
+            self.add_step_admin(index, step);
+        }
+    }
+
+    /// Adds the client that reads everything back at the end of the run.
+    pub(crate) fn add_final_read_back(&mut self) -> NodeId {
+        // The client is new, so it can reach an isolated broker, whose list of brokers is outdated.
+        let kafka = &self.history.kafka;
+        let mut bootstrap = self.broker_addresses.clone();
+        for &broker in self.brokers.iter().filter(|broker| !kafka.is_registered(**broker)) {
+            bootstrap.retain(|address| {
+                self.world.listener_at(broker, address).is_none_or(|(to, _)| to != broker)
+            });
+        }
+        if self
+            .brokers
+            .iter()
+            .all(|broker| !kafka.is_registered(*broker) || !self.world.is_healthy(*broker))
+            || bootstrap.is_empty()
+        {
+            bootstrap.clone_from(&self.broker_addresses);
+        }
+        let admin = AdminAction { bootstrap, ..self.own_admin(AdminToolCommand::ReadBack) };
+        self.add_admin("final read-back".to_owned(), &admin)
+    }
+
+    /// Whether a client can reach a broker at the broker's advertised address.
+    pub(crate) fn is_advertised_to(&self, client: NodeId, broker: NodeId) -> bool {
+        let mut addresses = self.broker_addresses.iter();
+        addresses.any(|address| {
+            self.world.listener_at(client, address).is_some_and(|(to, _)| to == broker)
+        })
+    }
+
+    /// Adds an admin tool for the runner's own use.
+    fn add_own_admin(&mut self, name: String, command: AdminToolCommand) -> NodeId {
+        self.add_admin(name, &self.own_admin(command))
+    }
+
+    fn own_admin(&self, command: AdminToolCommand) -> AdminAction {
+        AdminAction {
+            command,
+            bootstrap: self.broker_addresses.clone(),
+            timeout: None,
+            expect_exit: None,
+            expected_output: Vec::new(),
+        }
+    }
+
+    /// Adds a step's admin tool, if it uses one.
+    pub fn add_step_admin(&mut self, index: usize, step: &plan::PlannedStep) {
+        let name = match step.repetition {
+            1 => step.id.clone(),
+            repetition => format!("{}-{repetition}", step.id),
+        };
+        let node = match &step.action.kind {
+            ActionKind::Admin(admin) => self.add_admin(name, admin),
+            // `start_check` sets the tool's actual commands.
+            ActionKind::Roll(_) => self.add_own_admin(name, AdminToolCommand::ListTopics),
+            ActionKind::ZooKeeperShell(command) => {
+                let host = self.add_external_host(&name);
+                let controller = self.changes.first.migration_controller();
+                let connect = controller.and_then(|controller| {
+                    controller.property("zookeeper.connect")?.value.parse::<ConnectString>().ok()
+                });
+                let command = command.clone();
+                self.add_node(&name, host, move |_| match connect.clone() {
+                    Some(connect) => {
+                        Node::ZooKeeperShell(ZooKeeperShell::new(connect, command.clone()).into())
+                    }
+                    None => Node::FailsToStart("there is no zookeeper.connect".to_owned()),
+                })
+            }
+            _ => return,
+        };
+        self.reach_loopback_controllers(self.world.host_of(node));
+        self.step_admins.push((index, node));
+    }
+
+    /// Lets a tool reach controllers that listen only on `localhost`. An operator would run the
+    /// tool on their machine.
+    fn reach_loopback_controllers(&mut self, tool_host: HostId) {
+        for controller in &self.history.kafka.controllers {
+            let address = self.files_of(controller.node).and_then(|node| node.controller_address());
+            if let Some((host, port)) = address.as_deref().and_then(split_host_port)
+                && is_loopback(host)
+                && self.published_ports.iter().all(|(published, _)| published.host_port != port)
+            {
+                let machine = self.world.host_of(controller.node);
+                self.world.forward_to_loopback(tool_host, port, machine);
+            }
+        }
+    }
+
+    /// Sets the next command for a rolling restart's admin tool, and returns the fault that starts
+    /// the tool.
+    pub(crate) fn start_check(&self, tool: NodeId, command: Command) -> Fault {
+        let mut config = self.client_configs[&tool].borrow_mut();
+        config.bootstrap = match command {
+            Command::CheckQuorum(_) => self
+                .history
+                .kafka
+                .controllers
+                .iter()
+                .filter_map(|controller| self.files_of(controller.node)?.controller_address())
+                .collect(),
+            _ => self.broker_addresses.clone(),
+        };
+        if let ClientKind::Admin(admin) = &mut config.kind {
+            admin.command = command;
+        }
+        Fault::Restart { node: tool }
+    }
+
+    /// The settings of a producer, a consumer or an admin tool.
+    pub fn client_config(&self, node: NodeId) -> Option<ClientConfig> {
+        Some(self.client_configs.get(&node)?.borrow().clone())
+    }
+
+    /// The time between two batches of the named client; `None` unless it is a producer.
+    pub(crate) fn send_interval(&self, name: &str) -> Option<Duration> {
+        match &self.client_configs.get(self.nodes.get(name)?)?.borrow().kind {
+            ClientKind::Producer(config) => Some(config.interval),
+            _ => None,
+        }
+    }
+
+    /// Changes the interval of a producer's current and future processes. `None` restores the one
+    /// in the plan.
+    pub(crate) fn set_send_interval(
+        &mut self,
+        name: &str,
+        interval: Option<Duration>,
+        plan: &Plan,
+    ) {
+        let Some(client) = plan.clients.iter().find(|client| client.id == name) else { return };
+        let ClientWorkload::Produce(planned) = &client.work else { return };
+        let interval = interval.unwrap_or(planned.every);
+        let node = self.nodes[name];
+        if let ClientKind::Producer(config) = &mut self.client_configs[&node].borrow_mut().kind {
+            config.interval = interval;
+        }
+        if let Some(client) = self.world.machine_mut(node).and_then(Node::kafka_client_mut) {
+            client.set_send_interval(interval);
+            self.world.wake(node);
+        }
+    }
+
+    /// Returns the error of an admin tool that has exited, or `None` if it succeeded.
+    pub(crate) fn admin_error(&self, tool: NodeId) -> Option<String> {
+        let Some(client) = self.history.kafka.client_on(tool) else {
+            return self
+                .world
+                .exit_of(tool)
+                .filter(|(code, _)| *code != 0)
+                .map(|(_, why)| why.to_owned());
+        };
+        let results = &client.admin_results;
+        let result =
+            results.get(self.world.name_of(tool)).filter(|result| result.exit_code != 0)?;
+        // kafka-topics may print a warning about metric names before the error.
+        let mut lines = result.output.lines().filter(|line| !line.starts_with("WARNING: Due to"));
+        let mut error = lines.next().unwrap_or("no output").to_owned();
+        if error.ends_with(':') {
+            error = format!("{error} {}", lines.next().unwrap_or_default().trim());
+        }
+        Some(error.trim_end_matches('.').to_owned())
+    }
+
+    fn add_admin(&mut self, name: String, admin: &AdminAction) -> NodeId {
+        let kind = AdminConfig {
+            step_id: Arc::from(&*name),
+            command: (&admin.command).into(),
+            timeout: admin.timeout.unwrap_or(self.release.client_defaults.admin_timeout),
+            // The model's batches are identified by their checksums. Those of real clients are not.
+            keeps_payloads: self.site.is_some()
+                || self.external.is_some()
+                || self.real_exits.is_some(),
+        };
+        self.add_kafka_client(ClientConfig {
+            id: name,
+            bootstrap: admin.bootstrap.clone(),
+            release: self.release,
+            start_delay: Duration::ZERO,
+            kind: ClientKind::Admin(kind),
+            injected_bugs: self.injected_bugs.clone(),
+        })
+    }
+
+    // -- the application
+
+    fn add_application(&mut self, application: &Application) {
+        application::assert_not_in_browser();
+        let site = Rc::new(RunSetup::new(
+            application.clone(),
+            self.broker_addresses.clone(),
+            self.release,
+        ));
+        for (instance, name) in (1..).zip(application.nodes()) {
+            let host = self.add_external_host(&name);
+            let site = site.clone();
+            let node = self.add_node(&name, host, move |start| {
+                Node::Application(Box::new(Bridge::new(site.clone(), &start.node, instance)))
+            });
+            let container = Container {
+                restart_policy: application.restart,
+                stop_grace_period: APPLICATION_GRACE_PERIOD,
+                pod: None,
+            };
+            self.containers.insert(node, container);
+            self.instances.push(node);
+        }
+        if let Some(config) = feeder::config(application, None, false, self.release) {
+            self.feeder = Some(self.add_kafka_client(ClientConfig {
+                id: format!("input of {}", application.name),
+                bootstrap: self.broker_addresses.clone(),
+                release: self.release,
+                start_delay: Duration::ZERO,
+                kind: ClientKind::Producer(config),
+                injected_bugs: SortedSet::new(),
+            }));
+        }
+        self.site = Some(site);
+        self.history.has_guests = true;
+    }
+
+    /// Configures the input producer's next process, and returns the faults that start it.
+    pub(crate) fn feed(&self, inputs: InputSequence, aborts: bool) -> Vec<Fault> {
+        let (Some(node), Some(site)) = (self.feeder, &self.site) else { return Vec::new() };
+        let config = feeder::config(&site.application, Some(inputs), aborts, self.release)
+            .expect("the application has an input");
+        self.client_configs[&node].borrow_mut().kind = ClientKind::Producer(config);
+        vec![Fault::Kill { node }, Fault::Restart { node }]
+    }
+
+    // -- nodes
+
+    /// Adds a test's guest program.
+    pub fn add_guest(&mut self, name: &str, handler: GuestHandler) -> NodeId {
+        let host = self.add_external_host(name);
+        let node = self.add_node(name, host, move |_| Node::Guest(handler.clone()));
+        self.guests.push(node);
+        self.history.has_guests = true;
+        node
+    }
+
+    fn add_node(
+        &mut self,
+        name: &str,
+        host: HostId,
+        make: impl Fn(&world::ProcessStart) -> Node + 'static,
+    ) -> NodeId {
+        let node = match &mut self.real_exits {
+            None if self.request_rules.borrow().concern(name) => {
+                let rules = self.request_rules.clone();
+                self.world.add_node(name, host, move |start| {
+                    Node::Proxied(Box::new(Proxy::new(make(start), &start.node, rules.clone())))
+                })
+            }
+            None => self.world.add_node(name, host, make),
+            Some(exits) => {
+                let exit = RealExit::default();
+                let process_exit = exit.clone();
+                let node =
+                    self.world.add_node(name, host, move |_| Node::Real(process_exit.clone()));
+                exits.insert(node, exit);
+                node
+            }
+        };
+        self.history.faults.add_node(node, host);
+        self.nodes.insert(name.to_owned(), node);
+        node
+    }
+
+    /// Adds a host that is connected to all networks and exposes the published container ports.
+    fn add_external_host(&mut self, name: &str) -> HostId {
+        let networks = self.networks.iter().map(|name| (name.clone(), Vec::new())).collect();
+        let host = self.world.add_host(HostSpec { name: name.to_owned(), networks });
+        for (port, to) in &self.published_ports {
+            if port.is_loopback {
+                self.world.forward_to_loopback(host, port.host_port, *to)
+            } else {
+                self.world.forward_port(host, port.host_port, *to, port.container_port)
+            }
+        }
+        host
+    }
+}
+
+fn workload_kind(work: &ClientWorkload) -> WorkloadKind {
+    match work.clone() {
+        ClientWorkload::Write { path, every, bytes, checked } => {
+            let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
+            WorkloadKind::Writer { path, interval: every, bytes, checked }
+        }
+        ClientWorkload::Read { path, every, sync } => {
+            WorkloadKind::Reader { path, interval: every, sync }
+        }
+        ClientWorkload::Lock { path, queued, gives_up } => {
+            WorkloadKind::LockHolder { path, queued, gives_up }
+        }
+        ClientWorkload::Watch { path, children } => WorkloadKind::Watcher { path, children },
+        ClientWorkload::Sequence { path, every } => {
+            WorkloadKind::Sequencer { path, interval: every }
+        }
+        ClientWorkload::Multi { path, every } => WorkloadKind::Multi { path, interval: every },
+        ClientWorkload::Produce(_) | ClientWorkload::Consume(_) => {
+            unreachable!("Kafka clients are added by `add_kafka_client`")
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! Evaluates the invariants and the expectations, and finds the reasons for an inconclusive run.
+
+pub(crate) mod cluster_errors;
+pub(crate) mod declared_topics;
+pub(crate) mod evaluator;
+pub(crate) mod expectation_inputs;
+pub(crate) mod goal_state;
+pub mod memory;
+pub(crate) mod metadata_loss;
+pub(crate) mod read_back;
+pub(crate) mod recovery;
+pub(crate) mod recovery_exemption;
+pub(crate) mod verdict;

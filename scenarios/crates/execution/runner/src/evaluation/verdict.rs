@@ -1,0 +1,102 @@
+//! Results that are only evaluated at the end of a run: lost records compared with the allowed
+//! losses, and the results of admin tools.
+
+use invariants::{InvariantFailure, InvariantSet};
+use locales::message;
+use report::failure_id::FailureReason;
+use report::run::{AllowedLoss, Expectation, ExpectationKind, ExpectationStatus};
+use scenario::action::ActionKind;
+use scenario::plan::Plan;
+
+use crate::observation::cluster_view::ClusterView;
+use crate::observation::invariant_list::EXPECT;
+use crate::observation::run_log::RunLog;
+
+/// Returns the allowed losses, each with the number of records that were actually lost, and logs
+/// the losses that the scenario does not allow. Lost application output is left to the
+/// application's verdict, which knows whether the application produced it again.
+pub(crate) fn evaluate_losses(
+    plan: &Plan,
+    application: Option<&application::RunSetup>,
+    invariants: &mut InvariantSet,
+    log: &mut RunLog,
+) -> Vec<AllowedLoss> {
+    let allowed = &plan.expectations.allowed_losses;
+    let allowed_loss = |loss: &scenario::expect::LossEntry| {
+        AllowedLoss::new(loss.topic.clone(), loss.exception.keyword().to_owned())
+    };
+    let mut losses: Vec<AllowedLoss> = allowed.iter().map(allowed_loss).collect();
+    for (mut failure, loss) in invariants.permissible_losses() {
+        log.allowed_violations.insert(failure.invariant.name);
+        let is_allowed = |entry: &scenario::expect::LossEntry| {
+            *entry.topic == *loss.topic && loss.cause.is_allowed_by(entry.exception)
+        };
+        if let Some(index) = allowed.iter().position(is_allowed) {
+            losses[index].records = losses[index].records.max(loss.records);
+        } else if application.is_none_or(|application| !application.is_result_topic(&loss.topic)) {
+            let allowance = format!(
+                "{{ records = \"acked({})\", rule = \"{}\" }}",
+                loss.topic,
+                loss.cause.keyword()
+            );
+            failure.message = message!(
+                "loss-not-allowed",
+                "{@failure}; to allow this, add `allowed-losses = [{allowance}]` to [expect]",
+                failure = failure.message
+            );
+            log.add_violation(failure, loss.first_detected_at, false);
+        }
+    }
+    losses
+}
+
+/// Compares admin tool results with the expectations of their steps. Returns all expectations and
+/// the failures.
+pub(crate) fn evaluate_admin_steps(
+    view: &ClusterView<'_>,
+) -> (Vec<Expectation>, Vec<InvariantFailure>) {
+    let mut expectations = Vec::new();
+    let mut failed = Vec::new();
+    for (index, node) in &view.deployment.step_admins {
+        let step = &view.plan.steps[*index];
+        let ActionKind::Admin(admin) = &step.action.kind else { continue };
+        let was_executed = view.firings.contains_key(&step.id);
+        let name = view.deployment.world.name_of(*node);
+        let client = view.deployment.history.kafka.client_on(*node);
+        let result = client.and_then(|client| client.admin_results.get(name));
+        let exit = admin.expect_exit.map(|exit| {
+            (format!("exits {exit}"), result.is_some_and(|result| result.exit_code == exit))
+        });
+        let output = admin.expected_output.iter().map(|text| {
+            (format!("prints `{text}`"), result.is_some_and(|result| result.output.contains(text)))
+        });
+        for (what, held) in exit.into_iter().chain(output) {
+            let explanation = match result {
+                None if !was_executed => "the step was never executed".to_owned(),
+                None => "the admin tool did not finish".to_owned(),
+                Some(result) => {
+                    let first_line = result.output.lines().next().unwrap_or("no output");
+                    format!("exit {}, {first_line}", result.exit_code)
+                }
+            };
+            let condition = format!("{} {what}", step.id);
+            let status = match (held, was_executed) {
+                (true, _) => ExpectationStatus::Held,
+                (false, true) => ExpectationStatus::Violated,
+                (false, false) => ExpectationStatus::NotEvaluated,
+            };
+            if status == ExpectationStatus::Violated {
+                // Omit the step id, because a generated id changes when steps are removed.
+                let message = message!("step-result-differs", "{condition}: {explanation}");
+                failed.push(InvariantFailure::new(&EXPECT, FailureReason::named(what), message));
+            }
+            expectations.push(Expectation::new(
+                ExpectationKind::Condition,
+                condition,
+                status,
+                explanation,
+            ));
+        }
+    }
+    (expectations, failed)
+}

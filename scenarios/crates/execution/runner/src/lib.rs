@@ -1,0 +1,29 @@
+//! Executes a plan: [`deploy`] builds the simulated world, and [`run`] advances it, injects faults
+//! and evaluates invariants and expectations.
+
+pub mod deploy;
+mod engine;
+mod evaluation;
+pub mod guests;
+pub mod interactive;
+mod observation;
+pub mod real_run;
+mod recording;
+mod runner;
+mod steps;
+
+pub use deploy::external;
+pub use engine::Engine;
+pub use evaluation::cluster_errors::add_cluster_errors;
+pub use evaluation::memory;
+pub use observation::cluster_view;
+pub use observation::cluster_view::SimWorldQuery;
+pub use observation::invariant_list;
+pub use observation::outages;
+pub use observation::scraper::ScrapeOptions;
+pub use recording::cluster_description;
+pub use recording::recorder::{EventListener, LogListener, RunObserver};
+pub use recording::requests::RequestFilter;
+pub use recording::traffic::TrafficWindow;
+pub use runner::{add_traffic, run, run_for_final_state, run_with_deployment, scrape_beyond_end};
+pub use steps::application_run::{ApplicationOptions, BaselineCache};

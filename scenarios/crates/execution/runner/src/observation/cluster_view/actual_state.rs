@@ -1,0 +1,95 @@
+//! Tells which entries in the metadata, and which roles that nodes believe they have, are outdated.
+
+use std::cell::OnceCell;
+
+use history::faults::FaultKind;
+use history::{MetadataOwner, ObservedServerState, WorldQuery};
+use world::NodeId;
+
+use super::{SimWorldQuery, active_controller};
+use crate::deploy::Deployment;
+use crate::observation::impact::{PartitionLog, isolated_brokers};
+
+/// The facts about one moment that nodes cannot know.
+pub(crate) struct ActualState<'a> {
+    deployment: &'a Deployment,
+    partitions: &'a PartitionLog,
+    is_frozen: OnceCell<bool>,
+}
+
+impl<'a> ActualState<'a> {
+    pub fn new(deployment: &'a Deployment, partitions: &'a PartitionLog) -> Self {
+        Self { deployment, partitions, is_frozen: OnceCell::new() }
+    }
+
+    /// Whether the metadata is outdated if it names this broker: its process is gone, or it is
+    /// paused or partitioned while no controller could record that. With a working controller, a
+    /// paused broker keeps its roles until a timeout, which is what the timeout is for.
+    pub fn is_absent(&self, broker: NodeId) -> bool {
+        let history = &self.deployment.history;
+        let observed = history.kafka.broker_on(broker);
+        if observed.is_some_and(|one| !one.is_alive || !one.has_joined()) {
+            return true;
+        }
+        let world = SimWorldQuery(&self.deployment.world);
+        let mut others =
+            self.deployment.brokers.iter().filter(|other| **other != broker).peekable();
+        let mut faults = history.faults.active_on(broker);
+        faults.any(|fault| matches!(fault, FaultKind::Paused | FaultKind::Cut(_)))
+            && (!world.is_up(broker)
+                || others.peek().is_some()
+                    && others.all(|other| !self.are_connected(broker, *other)))
+            && *self.is_frozen.get_or_init(|| !self.can_change_metadata())
+    }
+
+    /// Whether no client can reach this broker.
+    pub fn is_isolated(&self, broker: NodeId) -> bool {
+        let Deployment { history, world, .. } = self.deployment;
+        isolated_brokers(history, &SimWorldQuery(world)).contains(&broker)
+    }
+
+    fn are_connected(&self, node: NodeId, other: NodeId) -> bool {
+        let world = SimWorldQuery(&self.deployment.world);
+        world.can_reach(node, other) && world.can_reach(other, node)
+    }
+
+    fn can_change_metadata(&self) -> bool {
+        let Deployment { history, world, .. } = self.deployment;
+        if history.kafka.metadata_owner() == MetadataOwner::KRaft {
+            return active_controller(history, world).is_some();
+        }
+        let mut ensembles = 0..history.ensembles.len();
+        ensembles.any(|ensemble| history.leader(ensemble, &SimWorldQuery(world)).is_some())
+    }
+
+    /// Whether a node leads a quorum, or can reach the node that does.
+    pub fn is_with_quorum(&self, node: NodeId) -> bool {
+        let server = self.deployment.history.servers.get(&node);
+        server.is_some_and(|server| server.state == ObservedServerState::Standalone)
+            || self.quorum_leader(node).is_some_and(|leader| self.are_connected(node, leader))
+    }
+
+    /// The leader that has a majority of this node's quorum.
+    pub fn quorum_leader(&self, node: NodeId) -> Option<NodeId> {
+        let history = &self.deployment.history;
+        let world = SimWorldQuery(&self.deployment.world);
+        match history.servers.get(&node) {
+            Some(server) => history.leader(server.ensemble, &world),
+            None => history.raft.leader(&world),
+        }
+    }
+
+    /// Whether ZooKeeper has ended a client's session, and so has deleted its lock.
+    pub fn has_lost_session(&self, client: NodeId) -> bool {
+        let history = &self.deployment.history;
+        let Some(client) = history.clients.get(&client) else { return false };
+        let mut sessions =
+            history.ensembles.iter().filter_map(|one| one.sessions.get(&client.session));
+        sessions.any(|(_, closed)| closed.is_some())
+    }
+
+    pub fn offline_partition_count(&self) -> u64 {
+        let Deployment { history, world, .. } = self.deployment;
+        self.partitions.offline_count(history, &SimWorldQuery(world))
+    }
+}

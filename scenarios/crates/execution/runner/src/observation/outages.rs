@@ -1,0 +1,230 @@
+//! Collects the client outages in the history.
+
+use history::faults::FaultKind;
+use history::waits::{ClientOutage, OUTAGE_MIN};
+use history::{History, Service};
+use locales::{Message, message};
+use machine::{Duration, Instant, SortedMap};
+use report::run::{Outage, Work};
+use report::run_data::symptom_phrase;
+use report::time::{Period, duration};
+use report::timeline::{TimelineEntry, TimelineKind};
+use scenario::client::ClientWorkload;
+use scenario::plan::Plan;
+use world::NodeId;
+
+use crate::deploy::Deployment;
+use crate::observation::cluster_view::ClusterView;
+
+/// A client activity whose availability is tracked: its operations or its session.
+#[derive(Clone, Debug)]
+pub struct ClientService {
+    /// The display name, for example `write(w1)` or `session(w1)`.
+    pub name: String,
+    pub node: NodeId,
+    pub service: Service,
+    work: Work,
+    topic: Option<String>,
+}
+
+pub(crate) fn work_of(workload: &ClientWorkload) -> Work {
+    match workload {
+        ClientWorkload::Produce(_) => Work::Produce,
+        ClientWorkload::Consume(_) => Work::Consume,
+        _ => Work::ZooKeeper,
+    }
+}
+
+/// Returns the services of all clients. `nodes` holds the node of each client in the plan, in the
+/// same order.
+pub fn services(plan: &Plan, nodes: &[NodeId]) -> Vec<ClientService> {
+    let mut services = Vec::new();
+    for (client, &node) in plan.clients.iter().zip(nodes) {
+        let work = work_of(&client.work);
+        let mut add = |keyword: &str, service| {
+            let name = format!("{keyword}({})", client.id);
+            let topic = client.work.topic().map(str::to_owned);
+            services.push(ClientService { name, node, service, work, topic });
+        };
+        add(client.work.keyword(), Service::Operations);
+        if work == Work::ZooKeeper {
+            add("session", Service::Session);
+        }
+    }
+    services
+}
+
+/// Returns the clients that currently have an overdue operation or have exited with an error, as
+/// pairs of client name and service name, such as `produce(p1)`.
+pub fn unavailable_now<'v>(view: &ClusterView<'v>) -> Vec<(&'v str, String)> {
+    let history = &view.deployment.history;
+    let mut services = services(view.plan, &view.deployment.clients);
+    services.retain(|entry| {
+        let mut waits = history.open_waits(entry.node, entry.service).into_iter();
+        waits.any(|wait| wait.is_overdue(history.now))
+    });
+    services
+        .into_iter()
+        .map(|entry| (view.deployment.world.name_of(entry.node), entry.name))
+        .collect()
+}
+
+/// Returns the outages of the scenario's own clients, ordered by start time, and the timeline
+/// entries for their starts and ends.
+pub fn observed(plan: &Plan, deployment: &Deployment) -> (Vec<Outage>, Vec<TimelineEntry>) {
+    let history = &deployment.history;
+    let mut outages = Vec::new();
+    let mut timeline = Vec::new();
+    for service in services(plan, &deployment.clients) {
+        let ClientService { name, node, .. } = &service;
+        if plan.expectations.is_probe(deployment.world.name_of(*node)) {
+            continue;
+        }
+        for observed in history.outages(*node, service.service) {
+            let from = observed.from;
+            let to = observed.to.map(|to| to.at);
+            let topic = service.topic.as_ref().and_then(|name| history.kafka.topics.get(&name[..]));
+            let symptom = observed.symptom(history.now);
+            let mut outage =
+                Outage::new(name.clone(), duration(from.as_micros()), service.work, symptom);
+            outage.to = to.map(|to| duration(to.as_micros()));
+            let stretch = observed.longest_stretch(history.now);
+            let length = to.unwrap_or(history.now).duration_since(from);
+            let is_intermittent = stretch + OUTAGE_MIN < length;
+            outage.longest_stretch = is_intermittent.then(|| duration(stretch.as_micros()));
+            outage.client = deployment.world.name_of(*node).to_owned();
+            let group = history.kafka.client_on(*node).and_then(|client| client.group.as_deref());
+            outage.group = group.map(str::to_owned);
+            outage.topic = service.topic.clone();
+            outage.topic_partitions = topic.map_or(0, |topic| topic.assignment.len());
+            outage.partitions = partitions_of(&observed, history);
+            timeline.extend(timeline_entries(&outage, &observed));
+            outages.push(outage);
+        }
+    }
+    outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
+    (outages, timeline)
+}
+
+/// The periods in which all clients with the same workload, topic and group were down or paused,
+/// each with one of their names. Such a client waits for nothing, so it has no outage.
+pub(crate) fn absences(plan: &Plan, deployment: &Deployment) -> Vec<(String, Period)> {
+    let history = &deployment.history;
+    let faults = history.faults.between(Instant::ZERO, history.now);
+    let faults: Vec<_> = faults
+        .filter(|fault| {
+            matches!(fault.kind, FaultKind::Down | FaultKind::Paused | FaultKind::PowerLoss)
+                && deployment.clients.contains(&fault.node)
+        })
+        .collect();
+    let clients = || plan.clients.iter().zip(&deployment.clients);
+    let mut absences = Vec::new();
+    for fault in &faults {
+        let (client, _) = clients().find(|(_, node)| **node == fault.node).expect("it is a client");
+        let mut back_at = Instant::NEVER;
+        for (peer, node) in clients().filter(|(peer, _)| role(&peer.work) == role(&client.work)) {
+            let own = faults.iter().filter(|one| one.node == *node && one.from <= fault.from);
+            let runs_from = own.map(|one| one.to).chain(peer.start).max().unwrap_or_default();
+            back_at = back_at.min(runs_from);
+        }
+        if fault.from < back_at {
+            let to = (back_at <= history.now).then(|| duration(back_at.as_micros()));
+            absences
+                .push((client.id.clone(), Period { from: duration(fault.from.as_micros()), to }));
+        }
+    }
+    absences
+}
+
+/// The faults that had ended when the first client of a topic, or of ZooKeeper, started.
+pub(crate) fn missed_faults(plan: &Plan, deployment: &Deployment) -> Vec<(String, Period)> {
+    let mut missed = Vec::new();
+    for client in &plan.clients {
+        let Some(start) = client.start else { continue };
+        let mut peers = plan.clients.iter().filter(|peer| peer.work.topic() == client.work.topic());
+        if peers.any(|peer| peer.start < client.start) {
+            continue;
+        }
+        for fault in deployment.history.faults.between(Instant::ZERO, start) {
+            if fault.to <= start {
+                let [from, to] = [fault.from, fault.to].map(|at| duration(at.as_micros()));
+                missed.push((client.id.clone(), Period { from, to: Some(to) }));
+            }
+        }
+    }
+    missed
+}
+
+/// The time of the last success of the scenario's own clients. A ZooKeeper client uses its session
+/// all the time.
+pub(crate) fn last_used_at(plan: &Plan, deployment: &Deployment) -> Option<Instant> {
+    let history = &deployment.history;
+    let mut last = None;
+    for (client, node) in plan.clients.iter().zip(&deployment.clients) {
+        if !plan.expectations.is_probe(&client.id) {
+            let observed = history.kafka.client_on(*node);
+            last = last.max(observed.map_or(Some(history.now), |one| one.waits.last_success_at()));
+        }
+    }
+    last
+}
+
+/// Clients with the same role can stand in for each other.
+fn role(work: &ClientWorkload) -> (&str, Option<&str>, Option<&str>) {
+    (work.keyword(), work.topic(), work.group())
+}
+
+/// If the operation of an outage never succeeded, returns its last error as a suffix, which may be
+/// empty.
+pub(crate) fn error_without_success(
+    outage: &Outage,
+    plan: &Plan,
+    deployment: &Deployment,
+) -> Option<Message> {
+    let history = &deployment.history;
+    let mut services = services(plan, &deployment.clients).into_iter();
+    let ClientService { node, service, .. } = services.find(|one| one.name == outage.operation)?;
+    if history.wait_log(node, service).is_some_and(|log| log.has_ever_worked()) {
+        return None;
+    }
+    Some(match history.kafka.client_on(node).and_then(|client| client.last_error) {
+        Some(error) => Message::join([Message::default(), error.message(deployment.release)], ": "),
+        None => Message::default(),
+    })
+}
+
+/// Returns the partitions that the client waited for, most recent first.
+fn partitions_of(observed: &ClientOutage, history: &History) -> Vec<String> {
+    let mut ends = SortedMap::new();
+    for wait in &observed.waits {
+        if let Some(partition) = wait.partition {
+            let end = ends.entry(partition).or_insert(Instant::ZERO);
+            *end = wait.to.map_or(Instant::NEVER, |to| to.at).max(*end);
+        }
+    }
+    let mut ends: Vec<_> = ends.into_iter().collect();
+    ends.sort_by_key(|(_, end)| std::cmp::Reverse(*end));
+    ends.iter().map(|(index, _)| history.kafka.partitions[*index].name.to_string()).collect()
+}
+
+fn timeline_entries(outage: &Outage, observed: &ClientOutage) -> Vec<TimelineEntry> {
+    let entry = |at: Instant, step, message| TimelineEntry {
+        step,
+        partition: outage.partitions.first().cloned(),
+        ..TimelineEntry::new(at.as_micros(), TimelineKind::Outage, &outage.operation, message)
+    };
+    let begins = entry(
+        observed.from,
+        0,
+        message!(
+            "outage-starts",
+            "becomes unavailable ({@symptom})",
+            symptom = symptom_phrase(outage.symptom)
+        ),
+    );
+    let ends = observed.to.map(|to| {
+        let length = Duration::from_millis(to.at.duration_since(observed.from).as_millis());
+        entry(to.at, to.step, message!("outage-ends", "recovers after {length}"))
+    });
+    [begins].into_iter().chain(ends).collect()
+}

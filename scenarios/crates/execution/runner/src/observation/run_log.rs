@@ -1,0 +1,274 @@
+//! Collects the results of a run in progress: the timeline, executed steps, violations and coverage
+//! points.
+
+use history::MetadataOwner;
+use invariants::{Anomaly, InvariantFailure, KnownCauses, Subject};
+use kafka_client::cluster_contents::FetchedLog;
+use kafka_wire::id::TopicPartition;
+use locales::{Message, message};
+use machine::{Instant, SortedMap, SortedSet};
+use report::failure_id::FailureReason;
+use report::known::ViolationKind;
+use report::run::{ExecutedStep, Violation};
+use report::time::duration;
+use report::timeline::{Aspect, Timeline, TimelineEntry, TimelineKind};
+use scenario::plan::Plan;
+use world::{NodeId, Panic};
+
+use crate::deploy::Deployment;
+use crate::observation::cluster_view::{ClusterView, SimWorldQuery};
+use crate::observation::invariant_list::{self, InvariantDescription, KnownIssue};
+
+/// The number of timeline entries that are shown with a violation.
+const TRAIL_LENGTH: usize = 12;
+/// The maximum number of reported violations per invariant. Each known issue is counted separately.
+const VIOLATIONS_PER_INVARIANT: usize = 3;
+
+/// The known issue that accounts for a violation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Attribution {
+    Known(KnownIssue),
+    /// The violation depends on data that the issue corrupted.
+    Consequence(KnownIssue),
+}
+
+impl Attribution {
+    pub fn find(
+        anomaly: Option<&Anomaly>,
+        subjects: &[Subject],
+        causes: &KnownCauses,
+        deployment: &Deployment,
+    ) -> Option<Self> {
+        let world = SimWorldQuery(&deployment.world);
+        let known =
+            anomaly.and_then(|anomaly| causes.explain(anomaly, &deployment.history, &world));
+        let consequence = || causes.consequence_of(anomaly, subjects, &deployment.history);
+        known.map(Self::Known).or_else(|| consequence().map(Self::Consequence))
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct RunLog {
+    pub timeline: Timeline,
+    /// The simulator's own timeline entries that have not been logged yet; `None` without a log.
+    pub unlogged: Option<Vec<TimelineEntry>>,
+    pub steps: Vec<ExecutedStep>,
+    pub violations: Vec<Violation>,
+    /// The violations caused by known issues that the scenario accepts.
+    pub accepted: Vec<Violation>,
+    /// The invariants that were violated by a loss that the scenario allows.
+    pub allowed_violations: SortedSet<&'static str>,
+    /// The number of `violations` that are not caused by known issues.
+    pub other_violations: usize,
+    accepted_issues: Vec<KnownIssue>,
+    /// Whether all nodes behave exactly like their real releases.
+    is_faithful: bool,
+    /// Whether an assertion in a node has failed. No further violations are recorded after that.
+    has_panicked: bool,
+    pub coverage_points: SortedSet<&'static str>,
+    /// The reasons for which each ZooKeeper server has rejected clients while it was serving.
+    pub client_rejections: SortedSet<(NodeId, &'static str)>,
+    /// A summary of the final read-back.
+    pub read_back: Option<String>,
+    /// The partitions that no read-back attempt could read, or `None` if no broker responded.
+    pub unread: Option<Vec<TopicPartition>>,
+    /// The invariants that the read-back responses appear to violate, although the responding
+    /// broker may merely have been lagging.
+    pub undecided_invariants: SortedSet<&'static str>,
+    /// The contents of the application's topics, from the latest read-back.
+    pub application_logs: SortedMap<TopicPartition, FetchedLog>,
+    /// The last observed reason why a KRaft cluster had no active controller. The outer option is
+    /// `None` until the cluster has had one.
+    controller_problem: Option<Option<Message>>,
+}
+
+impl RunLog {
+    pub(crate) fn new(plan: &Plan, deployment: &Deployment, is_logged: bool) -> Self {
+        let mut servers = deployment.history.servers.values();
+        let skips_sync = servers.any(|server| server.ensemble_config.skips_sync);
+        Self {
+            unlogged: is_logged.then(Vec::new),
+            accepted_issues: plan.expectations.known.clone(),
+            // Neither protocol is safe while its members disagree about who votes, or do not sync.
+            is_faithful: plan.is_faithful() && !plan.changes_voter_lists() && !skips_sync,
+            ..Self::default()
+        }
+    }
+
+    /// Adds a timeline entry for the current simulation step.
+    pub(crate) fn add_line(
+        &mut self,
+        at: Instant,
+        kind: TimelineKind,
+        node: &str,
+        message: Message,
+    ) {
+        let entry = TimelineEntry::new(at.as_micros(), kind, node, message);
+        self.add_entry(entry);
+    }
+
+    /// Records that Docker, Kubernetes or a rolling restart kills a process.
+    pub(crate) fn add_platform_kill(&mut self, at: Instant, node: &str, message: Message) {
+        let entry = TimelineEntry::new(at.as_micros(), TimelineKind::KeyEvent, node, message);
+        self.add_entry(TimelineEntry { aspect: Some(Aspect::Error), ..entry });
+    }
+
+    pub(crate) fn add_entry(&mut self, entry: TimelineEntry) {
+        self.add_to_timeline(TimelineEntry { step: self.timeline.current_step(), ..entry });
+    }
+
+    /// Adds a line of Kafka's own log. It belongs to no step, so it is never shown as a cause.
+    #[cold]
+    pub(crate) fn add_java_line(&mut self, at: Instant, node: &str, text: &str) {
+        let entry =
+            TimelineEntry::new(at.as_micros(), TimelineKind::Event, node, Message::verbatim(text));
+        self.add_to_timeline(TimelineEntry {
+            logger: Some(machine::Component::Java.logger()),
+            ..entry
+        });
+    }
+
+    /// Adds an entry whose simulation step is already set.
+    pub(crate) fn add_to_timeline(&mut self, entry: TimelineEntry) {
+        if let (Some(unlogged), None) = (&mut self.unlogged, entry.logger) {
+            unlogged.push(entry.clone());
+        }
+        self.timeline.add(entry);
+    }
+
+    /// Adds an executed step. Its effect is set at the end of the run.
+    pub(crate) fn add_step(&mut self, now: Instant, id: String, text: Message, nodes: Vec<String>) {
+        let at = now.as_micros();
+        let entry = TimelineEntry::new(at, TimelineKind::Fault, &id, text.clone());
+        self.add_entry(TimelineEntry { targets: nodes.clone(), ..entry });
+        self.steps.push(ExecutedStep::new(id, duration(at), text.to_string(), nodes));
+    }
+
+    /// Adds a timeline entry when a KRaft cluster loses its active controller, or when the reason
+    /// changes.
+    pub(crate) fn note_missing_controller(&mut self, now: Instant, view: &ClusterView<'_>) {
+        if view.metadata_owner() != MetadataOwner::KRaft {
+            return;
+        }
+        let problem = view.why_no_controller();
+        if self.controller_problem.as_ref().map_or(problem.is_some(), |known| *known == problem) {
+            return;
+        }
+        if let Some(why) = &problem {
+            self.add_line(
+                now,
+                TimelineKind::KeyEvent,
+                "quorum",
+                message!("no-active-controller", "no active controller: {@why}"),
+            );
+        }
+        self.controller_problem = Some(problem);
+    }
+
+    /// Marks the steps that had no effect, so that they are not treated as faults or as the cause
+    /// of anything.
+    pub(crate) fn mark_idle_steps(&mut self) {
+        let entries = self.timeline.entries_mut().filter(|entry| entry.kind == TimelineKind::Fault);
+        for (entry, step) in entries.zip(&self.steps) {
+            if !step.had_effect() {
+                entry.kind = TimelineKind::IdleStep;
+                entry.targets.clear();
+            }
+        }
+    }
+
+    /// Adds a violation of the scenario's own expectations. `is_event` is set if the current
+    /// simulation step caused the violation, rather than the passage of time.
+    pub(crate) fn add_violation(&mut self, failure: InvariantFailure, at: Instant, is_event: bool) {
+        self.add(
+            InvariantFailure { anomaly: None, ..failure },
+            ViolationKind::Scenario,
+            false,
+            at,
+            is_event,
+        );
+    }
+
+    /// Adds an invariant violation, optionally attributed to a known issue.
+    pub(crate) fn add_broken_invariant(
+        &mut self,
+        failure: InvariantFailure,
+        attribution: Option<Attribution>,
+        at: Instant,
+        is_event: bool,
+    ) {
+        let is_accepted = attribution.is_some_and(|attribution| {
+            let (Attribution::Known(issue) | Attribution::Consequence(issue)) = attribution;
+            self.accepted_issues.contains(&issue)
+        });
+        let kind = match attribution {
+            Some(Attribution::Known(issue)) => {
+                let mut info = invariant_list::describe_known(issue);
+                if !info.seen_on.is_empty() {
+                    info.evidence += "; this particular run was not confirmed";
+                }
+                ViolationKind::Known(info.into())
+            }
+            Some(Attribution::Consequence(_)) => ViolationKind::Consequence,
+            None if self.is_faithful => ViolationKind::Unexplained,
+            None => ViolationKind::Scenario,
+        };
+        self.add(failure, kind, is_accepted, at, is_event);
+    }
+
+    /// Adds a failed simulator assertion. It is never attributed to a known issue.
+    pub(crate) fn add_panic(&mut self, failure: InvariantFailure, at: Instant) {
+        let kind =
+            if self.is_faithful { ViolationKind::Unexplained } else { ViolationKind::Scenario };
+        self.add(failure, kind, false, at, true);
+        self.has_panicked = true;
+    }
+
+    fn add(
+        &mut self,
+        InvariantFailure { invariant, reason, message, anomaly, .. }: InvariantFailure,
+        kind: ViolationKind,
+        is_accepted: bool,
+        at: Instant,
+        is_event: bool,
+    ) {
+        let InvariantDescription { name: invariant, rule, .. } = *invariant;
+        let all = self.violations.iter().chain(&self.accepted);
+        let alike =
+            all.filter(|violation| violation.invariant == invariant && violation.kind == kind);
+        if self.has_panicked || alike.count() >= VIOLATIONS_PER_INVARIANT {
+            return;
+        }
+        let step = is_event.then(|| self.timeline.current_step());
+        let partition = anomaly.as_ref().and_then(Anomaly::partition).map(ToString::to_string);
+        let trail = self.timeline.lead_up(step, at.as_micros(), partition.as_deref(), TRAIL_LENGTH);
+        let preceding_steps =
+            trail.into_iter().map(|index| trail_line(&self.timeline[index])).collect();
+        let entry =
+            TimelineEntry::new(at.as_micros(), TimelineKind::Violation, invariant, message.clone());
+        self.add_to_timeline(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
+        self.other_violations += usize::from(kind.known().is_none() && !is_accepted);
+        let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
+        let at = duration(at.as_micros());
+        let message = message.to_string();
+        let mut violation =
+            Violation::new(invariant.to_owned(), rule.to_owned(), at, message, kind);
+        violation.reason = reason;
+        violation.preceding_steps = preceding_steps;
+        list.push(violation);
+    }
+}
+
+/// Returns the failure for a failed assertion in a node. The failure reason is the assertion's
+/// source location.
+pub(crate) fn panic_failure(node: &str, panic: &Panic) -> InvariantFailure {
+    let reason = panic.place.clone().map(FailureReason::named).unwrap_or_default();
+    let message = message!("assertion-failed", "an assertion failed on {node}: {panic}");
+    InvariantFailure::new(&invariant_list::PANIC, reason, message)
+}
+
+fn trail_line(line: &TimelineEntry) -> String {
+    let at = Instant::from_micros(line.at);
+    let symbol = line.kind.mark();
+    format!("{at} {symbol} {} {}", line.node, line.message)
+}

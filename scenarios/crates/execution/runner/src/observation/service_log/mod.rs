@@ -1,0 +1,337 @@
+//! Records the impact on the service as a whole: its quorums, processes, sessions, locks, offset
+//! commits and admin operations. It notes what nodes report, and infers no reasons.
+
+mod client_errors;
+mod commits;
+mod locks;
+mod quorums;
+mod stalls;
+
+use broker::event::BrokerEvent;
+use history::NodeEvent;
+use history::faults::FaultKind;
+use invariants::InvariantSet;
+use kafka_client::event::{AdminCommandResult, KafkaClientEvent, RequestFailure};
+use kraft::controller::ControllerEvent;
+use locales::Message;
+use machine::{Instant, SortedMap};
+use report::impact::Impact;
+use report::run::{ExecutedStep, Outage, Symptom, Work};
+use report::service::{ExpiredSession, FailedOperation, NodeFailure};
+use report::time::{Micros, Period, duration};
+use report::timeline::Timeline;
+use scenario::action::ActionKind;
+use scenario::plan::Plan;
+use world::NodeId;
+use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
+
+use crate::deploy::Deployment;
+use crate::observation::change_times::TimelineCursor;
+use crate::observation::cluster_view::SimWorldQuery;
+use client_errors::{ClientError, ClientErrorLog};
+use commits::CommitLog;
+use locks::LockLog;
+use quorums::QuorumLog;
+use stalls::StallLog;
+
+#[derive(Debug, Default)]
+pub(crate) struct ServiceLog {
+    /// `None` on the wall clock, where the states of the voters are not observed continuously.
+    quorums: Option<QuorumLog>,
+    stalls: StallLog,
+    cursor: TimelineCursor,
+    commits: CommitLog,
+    locks: LockLog,
+    client_errors: ClientErrorLog,
+    node_failures: Vec<NodeFailure>,
+    /// The id of the step that each admin tool belongs to.
+    steps_of_tools: SortedMap<NodeId, String>,
+    running_operations: SortedMap<NodeId, FailedOperation>,
+    failed_operations: Vec<FailedOperation>,
+    expired_sessions: Vec<ExpiredSession>,
+}
+
+impl ServiceLog {
+    pub fn new(plan: &Plan, deployment: &Deployment, is_real: bool) -> Self {
+        let mut steps_of_tools = SortedMap::new();
+        for (index, tool) in &deployment.step_admins {
+            let step = &plan.steps[*index];
+            if matches!(step.action.kind, ActionKind::Admin(_)) {
+                steps_of_tools.insert(*tool, step.id.clone());
+            }
+        }
+        Self {
+            quorums: (!is_real).then(QuorumLog::default),
+            commits: CommitLog::new(plan, deployment),
+            locks: LockLog::new(plan),
+            steps_of_tools,
+            ..Self::default()
+        }
+    }
+
+    /// Must be called after every notable event, step and exit, and at every tick.
+    pub fn sample_quorums(
+        &mut self,
+        now: Instant,
+        deployment: &Deployment,
+        steps: &[ExecutedStep],
+    ) {
+        if let Some(quorums) = &mut self.quorums {
+            quorums.sample(now, deployment, steps.is_empty());
+        }
+    }
+
+    /// Records that a rolling restart has stopped or started a node.
+    pub fn roll_advanced(&mut self, step: &str, now: Instant) {
+        self.stalls.roll_advanced(step, now);
+    }
+
+    pub fn roll_given_up(&mut self, step: &str, reason: &Message, now: Instant) {
+        let at = duration(now.as_micros());
+        self.failed_operations.push(FailedOperation {
+            step: step.to_owned(),
+            action: "the rolling restart".to_owned(),
+            period: Period { from: at, to: Some(at) },
+            error: Some(format!("it {reason}")),
+        });
+    }
+
+    /// Must be called at every tick, with the step ids of the rolling restarts that are waiting.
+    pub fn sample_stalls(
+        &mut self,
+        now: Instant,
+        invariants: &InvariantSet,
+        waiting_rolls: &[&str],
+        deployment: &Deployment,
+        timeline: &Timeline,
+    ) {
+        if self.quorums.is_some() {
+            let changed_at = self.cursor.advance(timeline, now).last;
+            self.stalls.sample(changed_at, invariants, waiting_rolls, deployment);
+        }
+    }
+
+    #[inline]
+    pub fn on_event(
+        &mut self,
+        now: Instant,
+        node: NodeId,
+        event: &NodeEvent,
+        deployment: &Deployment,
+        steps: &[ExecutedStep],
+    ) {
+        match event {
+            NodeEvent::KafkaClient(event) => self.on_kafka_client_event(now, node, event, steps),
+            NodeEvent::ZooKeeperClient(event) => {
+                self.on_zookeeper_client_event(now, node, event, deployment, steps);
+            }
+            NodeEvent::ZooKeeper(QuorumPeerEvent::SessionExpired { session, .. }) => {
+                // A leader without a quorum cannot commit the expiry.
+                let history = &deployment.history;
+                let leader = history
+                    .leader(history.servers[&node].ensemble, &SimWorldQuery(&deployment.world));
+                if leader == Some(node) && !history.abandoned_sessions.contains(session) {
+                    self.session_expired(history.session_owner(*session), now, deployment);
+                }
+            }
+            NodeEvent::Broker(BrokerEvent::Controller(ControllerEvent::BrokerFenced {
+                broker,
+                is_expired: true,
+            })) => {
+                // A restarted broker has no epoch yet, and the session was that of its predecessor.
+                let kafka = &deployment.history.kafka;
+                let broker = kafka.broker_by_id(*broker).map(|key| kafka.broker(key));
+                let live = broker.filter(|broker| broker.is_alive && broker.broker_epoch.is_some());
+                self.session_expired(live.map(|broker| broker.node), now, deployment);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_kafka_client_event(
+        &mut self,
+        now: Instant,
+        node: NodeId,
+        event: &KafkaClientEvent,
+        steps: &[ExecutedStep],
+    ) {
+        use KafkaClientEvent::*;
+        match event {
+            Consumed { .. } => self.commits.consumed(node, now),
+            CommitAcknowledged | PartitionsAssigned { .. } => self.commits.settled(node, now),
+            Retrying { reason, .. }
+            | DeliveryFailed { reason, .. }
+            | FetchFailed { reason, .. } => {
+                self.client_errors.add(node, ClientError::Kafka(*reason), now);
+            }
+            GroupRequestRejected { code, .. }
+            | ConsumerFailed { code, .. }
+            | TransactionsFailed { code, .. } => {
+                self.client_errors.add(node, ClientError::Kafka(RequestFailure::Error(*code)), now);
+            }
+            AdminCommandStarted { .. } => self.operation_started(node, steps),
+            AdminCommandFinished { result, .. } => self.operation_finished(node, result, now),
+            _ => {}
+        }
+    }
+
+    fn on_zookeeper_client_event(
+        &mut self,
+        now: Instant,
+        node: NodeId,
+        event: &ClientCnxnEvent,
+        deployment: &Deployment,
+        steps: &[ExecutedStep],
+    ) {
+        let at = duration(now.as_micros());
+        match event {
+            ClientCnxnEvent::Disconnected(reason) => {
+                self.client_errors.add(node, ClientError::ZooKeeper(*reason), now);
+            }
+            ClientCnxnEvent::LockAcquired { .. } => {
+                self.locks.acquired(deployment.world.name_of(node), at, steps);
+            }
+            ClientCnxnEvent::LockReleased { .. } => {
+                self.locks.released(deployment.world.name_of(node), at);
+            }
+            _ => {}
+        }
+    }
+
+    fn session_expired(&mut self, owner: Option<NodeId>, now: Instant, deployment: &Deployment) {
+        if let Some(owner) = owner {
+            let node = deployment.world.name_of(owner).to_owned();
+            self.expired_sessions.push(ExpiredSession { node, at: duration(now.as_micros()) });
+        }
+    }
+
+    fn operation_started(&mut self, tool: NodeId, steps: &[ExecutedStep]) {
+        let id = self.steps_of_tools.get(&tool);
+        let Some(step) = steps.iter().rfind(|step| Some(&step.id) == id) else { return };
+        let operation = FailedOperation {
+            step: step.id.clone(),
+            action: step.action.clone(),
+            period: Period { from: step.at, to: None },
+            error: None,
+        };
+        self.running_operations.insert(tool, operation);
+    }
+
+    fn operation_finished(&mut self, tool: NodeId, result: &AdminCommandResult, now: Instant) {
+        let Some(mut operation) = self.running_operations.remove(&tool) else { return };
+        if result.exit_code != 0 {
+            operation.period.to = Some(duration(now.as_micros()));
+            operation.error = Some(admin_error(result));
+            self.failed_operations.push(operation);
+        }
+    }
+
+    /// Whether a group member has read records that it should have committed by now.
+    pub fn has_late_commit(&self, now: Instant) -> bool {
+        self.commits.has_late_commit(now)
+    }
+
+    pub fn process_paused(&mut self, node: NodeId, now: Instant) {
+        self.commits.settled(node, now);
+    }
+
+    /// Records that a process has exited or has been killed.
+    pub fn process_ended(&mut self, node: NodeId, now: Instant, deployment: &Deployment) {
+        self.commits.settled(node, now);
+        self.locks.released(deployment.world.name_of(node), duration(now.as_micros()));
+    }
+
+    /// Records an exit with an error. Must be called before the history learns of the exit.
+    pub fn process_failed(
+        &mut self,
+        node: NodeId,
+        error: &str,
+        now: Instant,
+        deployment: &Deployment,
+    ) {
+        let Deployment { servers, controllers, brokers, clients, history, .. } = deployment;
+        let is_server = [servers, controllers, brokers].iter().any(|nodes| nodes.contains(&node));
+        if !is_server && !clients.contains(&node) {
+            return;
+        }
+        let name = deployment.world.name_of(node);
+        let is_startup = is_server && !history.has_started(node);
+        let mut known = self.node_failures.iter_mut();
+        match known.find(|known| known.node == name && known.has_error(error)) {
+            Some(known) if known.is_startup == is_startup => known.count += 1,
+            _ => self.node_failures.push(NodeFailure {
+                node: name.to_owned(),
+                at: duration(now.as_micros()),
+                is_startup,
+                error: error.to_owned(),
+                count: 1,
+            }),
+        }
+    }
+
+    /// Adds everything to `impact`, which must already contain the client outages.
+    pub fn finish(mut self, deployment: &Deployment, impact: &mut Impact) {
+        for outage in &mut impact.outages {
+            let client = deployment.nodes[&outage.client];
+            outage.errors = self.client_errors.during(client, outage.period(), deployment.release);
+            outage.absent_members = absent_members(outage, deployment);
+            outage.is_closing = is_closing(client, outage, deployment);
+        }
+        impact.stalls = self.stalls.finish(deployment.history.now);
+        if let Some(quorums) = self.quorums {
+            quorums.finish(deployment, impact);
+        }
+        self.failed_operations.extend(self.running_operations.into_values());
+        self.failed_operations.sort_by_key(|operation| operation.period.from);
+        impact.failed_operations = self.failed_operations;
+        impact.commit_outages = self.commits.finish(deployment.history.now);
+        impact.lock_handovers = self.locks.handovers;
+        impact.node_failures = self.node_failures;
+        impact.expired_sessions = self.expired_sessions;
+    }
+}
+
+/// The tool's exception with its message. The message of a timeout only lists internal details.
+fn admin_error(result: &AdminCommandResult) -> String {
+    let error = result.error();
+    let message = result.output.split_once(&format!("{error}: ")).map(|(_, rest)| rest);
+    match message.unwrap_or(&result.output).lines().next() {
+        Some(message) if error != "TimeoutException" && error != message => {
+            format!("{error}: {message}")
+        }
+        _ => error.to_owned(),
+    }
+}
+
+/// A process counts as down from its SIGTERM, so a wait within that time is a part of its shutdown.
+fn is_closing(client: NodeId, outage: &Outage, deployment: &Deployment) -> bool {
+    let Some(to) = outage.to.filter(|_| outage.work == Work::Consume) else { return false };
+    let from = Instant::from_micros(outage.from.micros());
+    let to = Instant::from_micros(to.micros());
+    let mut faults = deployment.history.faults.between(to, to);
+    outage.symptom != Symptom::NoMemberReads
+        && faults.any(|fault| {
+            fault.node == client && fault.kind == FaultKind::Down && fault.from <= from
+        })
+}
+
+/// The other members of the client's group that were paused or down during its outage.
+fn absent_members(outage: &Outage, deployment: &Deployment) -> Vec<String> {
+    let history = &deployment.history;
+    let from = Instant::from_micros(outage.from.micros());
+    let to = outage.to.map_or(history.now, |to| Instant::from_micros(to.micros()));
+    let mut names = Vec::new();
+    for fault in history.faults.between(from, to) {
+        if matches!(fault.kind, FaultKind::Down | FaultKind::PowerLoss | FaultKind::Paused)
+            && let Some(member) = history.kafka.client_on(fault.node)
+            && member.group.is_some()
+            && member.group.as_deref() == outage.group.as_deref()
+            && member.name != outage.client
+        {
+            names.push(member.name.clone());
+        }
+    }
+    names.sort();
+    names.dedup();
+    names
+}

@@ -1,0 +1,866 @@
+//! Builds the recording of a run as it progresses: node and partition states whenever they change,
+//! and log offsets and counters at shared sample times.
+
+use broker::event::BrokerEvent;
+use cluster::Cluster;
+use expectations::outages::ExpectedOutageWindow;
+use history::kafka::{PartitionKey, ReplicaKey, ReplicaRole, StateChange};
+use history::{History, MetadataOwner, NodeEvent, ObservedServerState, ObservedZkServer};
+use kafka_client::GroupProtocol;
+use kafka_client::event::KafkaClientEvent;
+use kafka_wire::id::{BrokerId, TopicPartition, TransactionResult};
+use kraft::raft::RaftRole;
+use locales::Message;
+use machine::{Duration, Instant, SortedMap};
+use report::recording::{
+    Broker, BrokerState, Client, ClientState, Cut, Destination, Ensemble, EnsembleState, Events,
+    Instance, Loss, Marker, Partition, PartitionState, RECORDING_VERSION, Recording, Replica,
+    Server, ServerState, Step, StepKind, Track, Truncation,
+};
+use report::timeline::Timeline;
+use scenario::action::{ActionKind, DiskAction};
+use scenario::plan::Plan;
+use world::{Fault, HostId, NodeId, World};
+use zookeeper::event::ClientCnxnEvent;
+
+use crate::deploy::{Deployment, Node};
+use crate::observation::cluster_view::{SimWorldQuery, active_controller};
+
+/// The number of regular log samples per run, excluding those taken at elections and truncations.
+const SAMPLES: u64 = 400;
+/// After this many samples, a run is sampled only at regular intervals.
+const SAMPLES_MAX: usize = 4_000;
+
+pub(crate) struct RecordingBuilder {
+    recording: Recording,
+    roles: Vec<NodeRole>,
+    /// The KRaft controller nodes in [`Recording::servers`].
+    controllers: Vec<NodeId>,
+    clients: Vec<NodeId>,
+    instances: Vec<NodeId>,
+    /// The offset up to which each replica has acknowledged records, by partition and replica.
+    acknowledged: SortedMap<(usize, usize), i64>,
+    /// Indices into [`Client::sends`], keyed by client and partition.
+    destinations: SortedMap<(usize, TopicPartition), usize>,
+    sample_interval: Duration,
+    next_sample_at: Instant,
+    /// The length of [`history::KafkaState::registration_history`].
+    registrations: usize,
+    /// The action of each entry in [`Recording::steps`].
+    actions: Vec<ActionKind>,
+}
+
+/// A node's role, with its index in the recording.
+#[derive(Clone, Copy)]
+enum NodeRole {
+    Other,
+    Server(usize),
+    Broker(usize),
+}
+
+impl RecordingBuilder {
+    pub(crate) fn new(plan: &Plan, cluster: &Cluster, deployment: &Deployment) -> Self {
+        let Deployment { world, history, .. } = deployment;
+        let mut roles = vec![NodeRole::Other; world.nodes().count()];
+        let host = |node: NodeId| world.host_of(node).0;
+        let mut servers = Vec::new();
+        let server = |node: NodeId, id| Server {
+            name: world.name_of(node).to_owned(),
+            id,
+            host: host(node),
+            state: Default::default(),
+            epoch: Default::default(),
+            is_voter: Default::default(),
+            zxid: Default::default(),
+            log_end: Default::default(),
+            committed: Default::default(),
+        };
+        let is_kraft = history.kafka.metadata_owner() == MetadataOwner::KRaft;
+        let controllers: Vec<NodeId> = if is_kraft {
+            plan.servers.iter().map(|name| deployment.nodes[name]).collect()
+        } else {
+            deployment.controllers.clone()
+        };
+        if !is_kraft {
+            for (node, observed) in history.servers.iter() {
+                roles[node.0 as usize] = NodeRole::Server(servers.len());
+                servers.push(server(*node, observed.sid.0));
+            }
+        }
+        let first_controller = servers.len();
+        for node in &controllers {
+            let id = history.raft.replica(*node).map_or(0, |replica| replica.id.0.unsigned_abs());
+            servers.push(server(*node, id.into()));
+        }
+        let ensemble = |index: usize| {
+            let members = history.servers.values().enumerate();
+            Ensemble {
+                servers: members
+                    .filter(|(_, server)| server.ensemble == index)
+                    .map(|(at, _)| at)
+                    .collect(),
+                voters: history.voters(index).len(),
+                is_kraft: false,
+                state: Default::default(),
+            }
+        };
+        let mut ensembles: Vec<_> = if is_kraft {
+            Vec::new()
+        } else {
+            (0..history.ensembles.len()).map(ensemble).collect()
+        };
+        if is_kraft || !controllers.is_empty() {
+            ensembles.push(Ensemble {
+                servers: (first_controller..servers.len()).collect(),
+                voters: controllers.len(),
+                is_kraft: true,
+                state: Track::default(),
+            });
+        }
+        let mut brokers = Vec::new();
+        for broker in &history.kafka.brokers {
+            roles[broker.node.0 as usize] = NodeRole::Broker(brokers.len());
+            brokers.push(Broker {
+                name: broker.name.clone(),
+                id: broker.id.0,
+                host: host(broker.node),
+                state: Default::default(),
+                registered: Default::default(),
+                connected: Default::default(),
+                session_timeout_ms: deployment.kraft_nodes.session_timeout.as_millis(),
+                controller_epoch: Default::default(),
+            });
+        }
+        let clients = plan.clients.iter().zip(&deployment.clients).map(|(client, node)| Client {
+            operation: format!("{}({})", client.work.keyword(), client.id),
+            name: client.id.clone(),
+            start: client.start.map_or(0, |start| start.as_micros()),
+            host: host(*node),
+            topic: client.work.topic().map(str::to_owned),
+            sends: Vec::new(),
+            done: Default::default(),
+            duplicated: Default::default(),
+            state: Default::default(),
+            assigned: Default::default(),
+            expected: Vec::new(),
+        });
+        let instance = |node: &NodeId| Instance {
+            name: world.name_of(*node).to_owned(),
+            state: Track::default(),
+        };
+        let zones = cluster
+            .nodes_by_zone()
+            .into_iter()
+            .map(|(zone, nodes)| (zone.to_owned(), nodes.into_iter().map(str::to_owned).collect()));
+        let recording = Recording {
+            version: RECORDING_VERSION,
+            description: plan.description.split_whitespace().collect::<Vec<_>>().join(" "),
+            end: 0,
+            is_kraft,
+            servers,
+            ensembles,
+            brokers,
+            controller: Default::default(),
+            partitions: Vec::new(),
+            clients: clients.collect(),
+            instances: deployment.instances.iter().map(instance).collect(),
+            steps: Vec::new(),
+            cuts: Vec::new(),
+            samples: Vec::new(),
+            events: Events::default(),
+            zones: zones.collect(),
+            traffic: None,
+        };
+        Self {
+            recording,
+            roles,
+            controllers,
+            clients: deployment.clients.clone(),
+            instances: deployment.instances.clone(),
+            acknowledged: SortedMap::new(),
+            destinations: SortedMap::new(),
+            sample_interval: Duration::from_micros(plan.duration.as_micros() / SAMPLES),
+            next_sample_at: Instant::ZERO,
+            registrations: 0,
+            actions: Vec::new(),
+        }
+    }
+
+    /// Records an event that has already been applied to `state`.
+    pub(crate) fn on_event(
+        &mut self,
+        now: Instant,
+        node: NodeId,
+        event: &NodeEvent,
+        state: &History,
+        world: &World<Node>,
+    ) {
+        let mut is_sampled = false;
+        // Guest programs are added after the roles are assigned, so they have no entry.
+        let role = self.roles.get(node.0 as usize).copied().unwrap_or(NodeRole::Other);
+        match (event, role) {
+            (NodeEvent::ZooKeeper(_), NodeRole::Server(index)) => {
+                if let Some(server) = state.servers.get(&node) {
+                    self.record_server(now, index, node, server, state, world);
+                }
+                self.record_registrations(now, state.kafka.controller(), state);
+            }
+            (NodeEvent::Broker(event), NodeRole::Broker(index)) => {
+                if let BrokerEvent::Session(event) = event {
+                    let Broker { connected, session_timeout_ms, .. } =
+                        &mut self.recording.brokers[index];
+                    match event {
+                        ClientCnxnEvent::Connected { timeout_ms, .. } => {
+                            connected.set(now.as_micros(), true);
+                            *session_timeout_ms = *timeout_ms;
+                        }
+                        ClientCnxnEvent::Disconnected(_)
+                        | ClientCnxnEvent::SessionExpired { .. } => {
+                            connected.set(now.as_micros(), false);
+                        }
+                        _ => {}
+                    }
+                }
+                if let BrokerEvent::TransactionalAppend {
+                    partition,
+                    base,
+                    marker: Some(result),
+                    ..
+                } = event
+                    && let Some(key) =
+                        state.kafka.find_partition_key(&partition.topic, partition.partition)
+                {
+                    let is_commit = *result == TransactionResult::Commit;
+                    self.partition(key, state).markers.push(Marker {
+                        offset: base.0,
+                        broker: index,
+                        is_commit,
+                    });
+                }
+                if let BrokerEvent::ReplicaStopped { partition, deleted: true } = event {
+                    self.record_deletion(now, index, partition);
+                }
+                self.record_broker(now, index, state, world);
+            }
+            (NodeEvent::KafkaClient(KafkaClientEvent::Sent { partition, to, .. }), _) => {
+                self.record_destination(now, node, partition, *to);
+            }
+            (NodeEvent::KafkaClient(event), _) => self.record_assignment(now, node, event, state),
+            _ => {}
+        }
+        if matches!(event, NodeEvent::Broker(BrokerEvent::Raft(_) | BrokerEvent::Controller(_))) {
+            self.record_controllers(now, state, world);
+        }
+        for change in &state.kafka.changes {
+            is_sampled |= self.on_change(now, change, state, world);
+        }
+        let is_due = now >= self.next_sample_at;
+        if is_due || is_sampled && self.recording.samples.len() < SAMPLES_MAX {
+            self.sample(now, state);
+        }
+    }
+
+    /// Records the state after a fault was applied or a process exited.
+    pub(crate) fn on_fault(
+        &mut self,
+        now: Instant,
+        fault: Option<&Fault>,
+        state: &History,
+        world: &World<Node>,
+    ) {
+        let at = now.as_micros();
+        let cuts = &mut self.recording.cuts;
+        let is_open = |cut: &&mut Cut| cut.until == u64::MAX;
+        match fault {
+            Some(Fault::Cut { from: HostId(from), to: HostId(to) }) => {
+                let from = *from;
+                let to = *to;
+                if !cuts.iter_mut().filter(is_open).any(|cut| (cut.from, cut.to) == (from, to)) {
+                    cuts.push(Cut { from, to, at, until: u64::MAX });
+                }
+            }
+            Some(Fault::Heal { from: HostId(from), to: HostId(to) }) => {
+                let healed = |cut: &&mut Cut| (cut.from, cut.to) == (*from, *to);
+                cuts.iter_mut().filter(is_open).filter(healed).for_each(|cut| cut.until = at);
+            }
+            Some(Fault::HealAll) => {
+                cuts.iter_mut().filter(is_open).for_each(|cut| cut.until = at);
+            }
+            _ => {}
+        }
+        if self.recording.is_kraft || !self.controllers.is_empty() {
+            self.record_controllers(now, state, world);
+        }
+        if !self.recording.is_kraft {
+            for (index, (node, server)) in state.servers.iter().enumerate() {
+                self.record_server(now, index, *node, server, state, world);
+            }
+            for index in 0..state.ensembles.len() {
+                self.record_ensemble(now, index, state, world);
+            }
+        }
+        for index in 0..self.recording.brokers.len() {
+            self.record_broker(now, index, state, world);
+        }
+        for index in 0..self.recording.partitions.len() {
+            self.record_service(now, index, state, world);
+        }
+        for (client, node) in self.recording.clients.iter_mut().zip(&self.clients) {
+            client.state.set(at, client_state(*node, world));
+            if world.machine(*node).is_none() && client.assigned.last().is_some() {
+                client.assigned.set(at, Vec::new());
+            }
+        }
+        for (instance, node) in self.recording.instances.iter_mut().zip(&self.instances) {
+            if world.incarnation(*node) > 0 {
+                instance.state.set(at, client_state(*node, world));
+            }
+        }
+        self.sample(now, state);
+    }
+
+    /// Records that a scenario step was executed.
+    pub(crate) fn on_step(
+        &mut self,
+        now: Instant,
+        id: &str,
+        action: &Message,
+        kind: &ActionKind,
+        nodes: &[String],
+    ) {
+        let at = now.as_micros();
+        let nodes = nodes.to_vec();
+        let id = id.to_owned();
+        let action = action.clone();
+        let participle = match kind {
+            ActionKind::Kill => Some("killed"),
+            ActionKind::Stop | ActionKind::Restart => Some("stopped"),
+            ActionKind::Pause => Some("paused"),
+            ActionKind::Start => Some("restarted"),
+            ActionKind::Resume => Some("resumed"),
+            ActionKind::Isolate => Some("isolated"),
+            _ => None,
+        };
+        self.actions.push(kind.clone());
+        let fills_disk = matches!(kind, ActionKind::Disk(DiskAction::Full { .. }));
+        let kind = step_kind(kind);
+        self.recording.steps.push(Step {
+            id,
+            action,
+            participle,
+            kind,
+            fills_disk,
+            nodes,
+            at,
+            until: at,
+        });
+    }
+
+    // -- nodes
+
+    fn record_destination(
+        &mut self,
+        now: Instant,
+        client: NodeId,
+        partition: &TopicPartition,
+        to: BrokerId,
+    ) {
+        let Some(client) = self.clients.iter().position(|node| *node == client) else { return };
+        let known = self.destinations.entry((client, partition.clone())).or_insert_with(|| {
+            let sends = &mut self.recording.clients[client].sends;
+            sends.push(Destination { partition: partition.to_string(), to: Track::default() });
+            sends.len() - 1
+        });
+        self.recording.clients[client].sends[*known].to.set(now.as_micros(), to.0);
+    }
+
+    fn record_assignment(
+        &mut self,
+        now: Instant,
+        client: NodeId,
+        event: &KafkaClientEvent,
+        state: &History,
+    ) {
+        let is_eager = || {
+            state
+                .kafka
+                .client_on(client)
+                .is_some_and(|observed| observed.protocol == GroupProtocol::Eager)
+        };
+        let (partitions, are_revoked) = match event {
+            KafkaClientEvent::PartitionsAssigned { partitions, .. } => (&partitions[..], false),
+            KafkaClientEvent::PartitionsRevoked { partitions, .. } => (&partitions[..], true),
+            // An eager consumer releases all its partitions before it joins.
+            KafkaClientEvent::JoinGroupSent { .. } if is_eager() => (&[][..], false),
+            _ => return,
+        };
+        let Some(client) = self.clients.iter().position(|node| *node == client) else { return };
+        let assigned = &mut self.recording.clients[client].assigned;
+        let mut numbers: Vec<_> = partitions.iter().map(|name| name.partition).collect();
+        if are_revoked {
+            let before = assigned.last().into_iter().flatten().copied();
+            numbers = before.filter(|number| !numbers.contains(number)).collect();
+        }
+        assigned.set(now.as_micros(), numbers);
+    }
+
+    fn record_server(
+        &mut self,
+        now: Instant,
+        index: usize,
+        node: NodeId,
+        server: &ObservedZkServer,
+        state: &History,
+        world: &World<Node>,
+    ) {
+        let at = now.as_micros();
+        let current = if world.is_up(node) {
+            match server.state {
+                ObservedServerState::Down => ServerState::Down,
+                ObservedServerState::Recovering => ServerState::Starting,
+                ObservedServerState::Looking => ServerState::Looking,
+                ObservedServerState::Synchronizing
+                | ObservedServerState::Leading { established: false, .. } => {
+                    ServerState::Synchronizing
+                }
+                ObservedServerState::Leading { .. } => ServerState::Leading,
+                ObservedServerState::Following { .. } => ServerState::Following,
+                ObservedServerState::Standalone => ServerState::Standalone,
+            }
+        } else if world.machine(node).is_some() {
+            ServerState::Paused
+        } else {
+            ServerState::Down
+        };
+        let known = &mut self.recording.servers[index];
+        known.epoch.set(at, server.current_epoch.0);
+        known.is_voter.set(at, state.voters(server.ensemble).contains(server.sid));
+        if known.state.last() != Some(&current) {
+            known.state.set(at, current);
+            self.record_ensemble(now, server.ensemble, state, world);
+        }
+    }
+
+    fn record_ensemble(
+        &mut self,
+        now: Instant,
+        index: usize,
+        state: &History,
+        world: &World<Node>,
+    ) {
+        let Some(ensemble) = self.recording.ensembles.get_mut(index) else { return };
+        let leader = state.leader(index, &SimWorldQuery(world));
+        let leader =
+            leader.and_then(|node| state.servers.keys().position(|server| *server == node));
+        let voters = state.voters(index);
+        let up = state.members(index).filter(|(node, _)| world.is_up(*node));
+        let ids: Vec<_> =
+            up.map(|(_, server)| server.sid).filter(|sid| voters.contains(*sid)).collect();
+        let up = ids.len();
+        let is_quorum = voters.is_quorum(ids);
+        ensemble
+            .state
+            .set(now.as_micros(), EnsembleState { leader, up, voters: ensemble.voters, is_quorum });
+    }
+
+    fn record_controllers(&mut self, now: Instant, state: &History, world: &World<Node>) {
+        let at = now.as_micros();
+        let raft = &state.raft;
+        let voters = raft.voters();
+        for (known, node) in
+            self.recording.servers.iter_mut().rev().zip(self.controllers.iter().rev())
+        {
+            let replica = raft.replica(*node);
+            let current = match replica.and_then(|replica| replica.state) {
+                _ if world.machine(*node).is_none() => ServerState::Down,
+                _ if !world.is_up(*node) => ServerState::Paused,
+                None => ServerState::Starting,
+                Some(RaftRole::Leader) => ServerState::Leading,
+                Some(RaftRole::Follower) => ServerState::Following,
+                Some(_) => ServerState::Looking,
+            };
+            known.state.set(at, current);
+            known.is_voter.set(at, voters.contains(node));
+            known
+                .epoch
+                .set(at, replica.and_then(|replica| replica.epoch.0.try_into().ok()).unwrap_or(0));
+        }
+        let leader = raft.leader(&SimWorldQuery(world));
+        let leader = self.controllers.iter().position(|node| Some(*node) == leader);
+        let ensemble = self.recording.ensembles.last_mut().expect("the controllers come last");
+        let leader = leader.map(|index| ensemble.servers[index]);
+        let up = voters.iter().filter(|node| world.is_up(**node)).count();
+        let voters = voters.len();
+        let quorum = EnsembleState { leader, up, voters, is_quorum: 2 * up > voters };
+        ensemble.state.set(at, quorum);
+        if state.kafka.metadata_owner() != MetadataOwner::KRaft {
+            return;
+        }
+        let controller = active_controller(state, world).and(state.kafka.controller());
+        self.record_registrations(now, controller, state);
+    }
+
+    fn record_broker(&mut self, now: Instant, index: usize, state: &History, world: &World<Node>) {
+        let broker = &state.kafka.brokers[index];
+        let at = now.as_micros();
+        let known = &mut self.recording.brokers[index];
+        let has_process = world.machine(broker.node).is_some();
+        if !(has_process && broker.is_alive) && known.state.last() != Some(&BrokerState::Down) {
+            let replicas =
+                self.recording.partitions.iter_mut().flat_map(|partition| &mut partition.replicas);
+            replicas
+                .filter(|replica| replica.broker == index)
+                .for_each(|replica| replica.role.set(at, None));
+        }
+        known.state.set(
+            at,
+            match (world.is_up(broker.node), has_process && broker.is_alive) {
+                (_, false) => BrokerState::Down,
+                (false, true) => BrokerState::Paused,
+                _ if broker.is_stopping => BrokerState::Stopping,
+                _ if broker.is_serving => BrokerState::Serving,
+                _ => BrokerState::Starting,
+            },
+        );
+        if !has_process {
+            known.connected.set(at, false);
+        }
+        known
+            .controller_epoch
+            .set(at, state.kafka.active_epoch_on(broker.node).map(|epoch| epoch.0));
+    }
+
+    /// Records which brokers are registered in ZooKeeper or unfenced, and which node is the
+    /// controller.
+    fn record_registrations(
+        &mut self,
+        now: Instant,
+        controller: Option<BrokerId>,
+        state: &History,
+    ) {
+        let kafka = &state.kafka;
+        let at = now.as_micros();
+        self.recording.controller.set(at, controller.map(|id| id.0));
+        if self.registrations != kafka.registration_history.len() {
+            self.registrations = kafka.registration_history.len();
+            for (known, broker) in self.recording.brokers.iter_mut().zip(&kafka.brokers) {
+                known.id = broker.id.0;
+                known.registered.set(at, kafka.is_id_registered(broker.id));
+            }
+        }
+    }
+
+    // -- partitions
+
+    fn record_deletion(&mut self, now: Instant, broker: usize, partition: &TopicPartition) {
+        let name = partition.to_string();
+        let partitions =
+            self.recording.partitions.iter_mut().filter(|partition| partition.name == name);
+        for replica in partitions
+            .flat_map(|partition| &mut partition.replicas)
+            .filter(|replica| replica.broker == broker)
+        {
+            replica.role.set(now.as_micros(), None);
+            replica.exists.set(now.as_micros(), false);
+        }
+    }
+
+    /// Returns whether the logs should be sampled now.
+    fn on_change(
+        &mut self,
+        now: Instant,
+        change: &StateChange,
+        state: &History,
+        world: &World<Node>,
+    ) -> bool {
+        let at = now.as_micros();
+        match change {
+            StateChange::PartitionStateChanged { partition, now: zk, .. } => {
+                let known = self.partition(*partition, state);
+                let isr = zk.isr.iter().map(|id| id.0).collect();
+                let elr = &state.kafka.partition(*partition).elr;
+                let elr = elr.iter().map(|key| state.kafka.broker(*key).id.0).collect();
+                let leader = zk.leader.0;
+                let epoch = zk.leader_epoch.0;
+                known.state.set(at, Some(PartitionState { leader, epoch, isr, elr }));
+                self.record_service(now, partition.index(), state, world);
+                true
+            }
+            StateChange::TopicRemoved(topic) => {
+                for (known, partition) in
+                    self.recording.partitions.iter_mut().zip(&state.kafka.partitions)
+                {
+                    if partition.name.topic == *topic {
+                        known.state.set(at, None);
+                    }
+                }
+                false
+            }
+            StateChange::RoleChanged(key, _) => {
+                let role = state.kafka.replica(*key).and_then(|replica| match replica.role {
+                    ReplicaRole::None => None,
+                    ReplicaRole::Leading => Some((true, replica.epoch.0)),
+                    ReplicaRole::Following(_) => Some((false, replica.epoch.0)),
+                });
+                let replica = self.replica(*key, state);
+                replica.role.set(at, role);
+                if role.is_some() {
+                    replica.exists.set(at, true);
+                }
+                self.record_service(now, key.partition.index(), state, world);
+                true
+            }
+            StateChange::Appended { at: key, batch, .. } => {
+                let epochs = &mut self.replica(*key, state).epochs;
+                let last = epochs.last().and_then(|epochs| epochs.last());
+                if last.is_none_or(|(epoch, _)| *epoch != batch.epoch.0) {
+                    let mut now = epochs.last().cloned().unwrap_or_default();
+                    now.retain(|(_, start)| *start < batch.base_offset.0);
+                    now.push((batch.epoch.0, batch.base_offset.0));
+                    epochs.set(at, now);
+                }
+                false
+            }
+            StateChange::Truncated { at: key, was, to, .. } if to < was => {
+                self.truncated(at, *key, to.0, was.0, state);
+                true
+            }
+            StateChange::ReplicaOpened(key, opened) => {
+                if opened.recovered.end < opened.previous_log_end {
+                    let from = opened.recovered.end.0;
+                    let to = opened.previous_log_end.0;
+                    self.truncated(at, *key, from, to, state);
+                }
+                true
+            }
+            StateChange::AckSent { at: key, last, .. } => {
+                let replica = (key.partition.index(), key.broker.index());
+                let known = self.acknowledged.entry(replica).or_insert(0);
+                *known = (*known).max(last.0 + 1);
+                false
+            }
+            StateChange::RecordsLost { .. } => true,
+            _ => false,
+        }
+    }
+
+    fn truncated(&mut self, at: u64, key: ReplicaKey, from: i64, to: i64, state: &History) {
+        let replica = self.replica(key, state);
+        replica.truncations.push(Truncation { at, from, to });
+        let mut epochs = replica.epochs.last().cloned().unwrap_or_default();
+        epochs.retain(|(_, start)| *start < from);
+        replica.epochs.set(at, epochs);
+        let replica = (key.partition.index(), key.broker.index());
+        if let Some(acknowledged) = self.acknowledged.get_mut(&replica) {
+            *acknowledged = from.min(*acknowledged);
+        }
+    }
+
+    fn partition(&mut self, key: PartitionKey, state: &History) -> &mut Partition {
+        let known = self.recording.partitions.len();
+        for partition in state.kafka.partitions.iter().skip(known) {
+            let name = partition.name.to_string();
+            self.recording.partitions.push(Partition { name, ..Partition::default() });
+        }
+        &mut self.recording.partitions[key.index()]
+    }
+
+    fn replica(&mut self, key: ReplicaKey, state: &History) -> &mut Replica {
+        let broker = key.broker.index();
+        let replicas = &mut self.partition(key.partition, state).replicas;
+        let index =
+            replicas.iter().position(|replica| replica.broker == broker).unwrap_or_else(|| {
+                replicas.push(Replica { broker, ..Replica::default() });
+                replicas.len() - 1
+            });
+        &mut replicas[index]
+    }
+
+    fn record_service(&mut self, now: Instant, index: usize, state: &History, world: &World<Node>) {
+        let leader = state.kafka.partitions[index].confirmed_leader;
+        let leader = leader.map(|key| state.kafka.broker(key));
+        let leader = leader.filter(|broker| world.is_up(broker.node)).map(|broker| broker.id.0);
+        self.recording.partitions[index].served_by.set(now.as_micros(), leader);
+    }
+
+    // -- samples
+
+    pub(crate) fn sample(&mut self, now: Instant, state: &History) {
+        let at = now.as_micros();
+        while self.next_sample_at <= now {
+            self.next_sample_at += self.sample_interval.max(Duration::from_millis(1));
+        }
+        if self.recording.samples.last() != Some(&at) {
+            self.recording.samples.push(at);
+        }
+        let sample = self.recording.samples.len() - 1;
+        for (known, server) in self.recording.servers.iter_mut().zip(state.servers.values()) {
+            let zxid = i64::try_from(server.last_zxid().0).unwrap_or(i64::MAX);
+            known.zxid.set(sample, zxid);
+            let count = |zxid| server.history.count_up_to(zxid) as i64;
+            known.log_end.set(sample, count(server.last_zxid()));
+            known.committed.set(sample, count(server.last_processed));
+        }
+        for (known, node) in
+            self.recording.servers.iter_mut().rev().zip(self.controllers.iter().rev())
+        {
+            let replica = state.raft.replica(*node);
+            let end = replica.map_or(0, |replica| replica.log_end.0);
+            known.zxid.set(sample, end);
+            known.log_end.set(sample, end);
+            known.committed.set(
+                sample,
+                replica.and_then(|replica| replica.high_watermark).map_or(0, |offset| offset.0),
+            );
+        }
+        for (client, node) in self.recording.clients.iter_mut().zip(&self.clients) {
+            let kafka = state.kafka.client_on(*node).map(|observed| observed.counts);
+            client
+                .duplicated
+                .set(sample, kafka.map_or(0, |counts| counts.duplicated.cast_signed()));
+            // A consumer with an output topic has consumed at least as many records as it has
+            // produced.
+            let kafka = kafka.map(|counts| counts.acknowledged.max(counts.read));
+            let done =
+                kafka.or(state.clients.get(node).map(|observed| observed.acked)).unwrap_or(0);
+            client.done.set(sample, i64::try_from(done).unwrap_or(i64::MAX));
+        }
+        let partitions = self.recording.partitions.iter_mut().zip(&state.kafka.partitions);
+        for (number, (known, partition)) in partitions.enumerate() {
+            for replica in &mut known.replicas {
+                let Some(seen) = partition.replicas.get(replica.broker) else { continue };
+                replica.log_end.set(sample, seen.log.end().0);
+                replica.high_watermark.set(sample, seen.high_watermark.0);
+                let acknowledged = self.acknowledged.get(&(number, replica.broker));
+                replica.acknowledged.set(sample, acknowledged.copied().unwrap_or(0));
+            }
+        }
+    }
+
+    // -- the end
+
+    pub(crate) fn finish(
+        mut self,
+        end: Instant,
+        state: &History,
+        expected: Vec<ExpectedOutageWindow>,
+        timeline: &Timeline,
+    ) -> Recording {
+        self.sample(end, state);
+        let mut recording = self.recording;
+        recording.end = end.as_micros();
+        recording.events = Events::new(timeline);
+        for cut in &mut recording.cuts {
+            cut.until = cut.until.min(recording.end);
+        }
+        for (known, partition) in recording.partitions.iter_mut().zip(&state.kafka.partitions) {
+            known.is_internal = broker::topic_names::is_internal(&partition.name.topic);
+            known.min_insync_replicas = state.kafka.effective_min_isr(partition);
+        }
+        for loss in state.kafka.losses() {
+            let partition = state.kafka.partitions.iter().position(|partition| {
+                partition.name.topic == loss.topic && partition.name.partition == loss.partition
+            });
+            let partition = partition.and_then(|index| recording.partitions.get_mut(index));
+            if let Some(partition) = partition {
+                partition.losses.push(Loss {
+                    at: loss.detected_at.as_micros(),
+                    from: loss.first_offset.0,
+                    to: loss.last_offset.0 + 1,
+                    records: loss.records,
+                    allowed_by: loss.cause.map(|cause| cause.keyword().to_owned()),
+                });
+            }
+        }
+        recording.partitions.sort_by_key(|partition| partition.is_internal);
+        for ExpectedOutageWindow { service, from, to } in expected {
+            if let Some(client) =
+                recording.clients.iter_mut().find(|client| client.operation == service)
+            {
+                client.expected.push((from.as_micros(), to.as_micros().min(recording.end)));
+            }
+        }
+        for index in 0..recording.steps.len() {
+            recording.steps[index].until = end_of_step(&recording, &self.actions, index);
+        }
+        recording
+    }
+}
+
+fn step_kind(action: &ActionKind) -> StepKind {
+    match action {
+        ActionKind::Kill
+        | ActionKind::Stop
+        | ActionKind::Restart
+        | ActionKind::Pause
+        | ActionKind::PowerLoss
+        | ActionKind::Wipe => StepKind::Process,
+        ActionKind::Partition { .. } | ActionKind::Isolate => StepKind::Network,
+        _ if action.is_repair() => StepKind::Repair,
+        ActionKind::ForceStandalone
+        | ActionKind::Admin(_)
+        | ActionKind::Roll(_)
+        | ActionKind::ZooKeeperShell(_)
+        | ActionKind::Nothing => StepKind::Command,
+        _ => StepKind::Condition,
+    }
+}
+
+fn client_state(node: NodeId, world: &World<Node>) -> ClientState {
+    match world.exit_of(node) {
+        _ if world.is_up(node) || world.incarnation(node) == 0 => ClientState::Running,
+        _ if world.machine(node).is_some() => ClientState::Paused,
+        Some((0, _)) => ClientState::Ended,
+        _ => ClientState::Down,
+    }
+}
+
+/// Returns the time at which the fault injected by a step ended.
+fn end_of_step(recording: &Recording, actions: &[ActionKind], index: usize) -> u64 {
+    let step = &recording.steps[index];
+    if let ActionKind::Request { lasts, .. } = actions[index] {
+        return step.at.saturating_add(lasts.as_micros()).min(recording.end);
+    }
+    let repaired = |name: &String| {
+        let instances =
+            recording.instances.iter().map(|instance| (&instance.name, &instance.state));
+        let clients = recording.clients.iter().map(|client| (&client.name, &client.state));
+        if let Some((_, state)) = instances.chain(clients).find(|(known, _)| *known == name) {
+            return end_of(state, |state| *state != ClientState::Running, step.at, recording.end);
+        }
+        let server = recording.servers.iter().find(|server| server.name == *name);
+        let broker = recording.brokers.iter().find(|broker| broker.name == *name);
+        let is_down = |state: &_| matches!(state, ServerState::Down | ServerState::Paused);
+        let server =
+            server.and_then(|server| end_of(&server.state, is_down, step.at, recording.end));
+        let is_down = |state: &_| matches!(state, BrokerState::Down | BrokerState::Paused);
+        server.or(broker.and_then(|broker| end_of(&broker.state, is_down, step.at, recording.end)))
+    };
+    let undo = actions[index].undo();
+    let mut later = recording.steps.iter().zip(actions).skip(index + 1);
+    let undone =
+        later.find(|(other, action)| undo.as_ref() == Some(action) && other.nodes == step.nodes);
+    match step.kind {
+        StepKind::Repair | StepKind::Command => step.at,
+        StepKind::Process => step.nodes.iter().filter_map(repaired).max().unwrap_or(step.at),
+        StepKind::Network => {
+            let cuts = recording.cuts.iter().filter(|cut| cut.at == step.at);
+            cuts.map(|cut| cut.until).max().unwrap_or(step.at)
+        }
+        StepKind::Condition => undone.map_or(recording.end, |(other, _)| other.at),
+    }
+}
+
+/// Returns the end of the first matching state at or after `from`, or `None` if there is no such
+/// state.
+fn end_of<T: PartialEq>(
+    track: &Track<T>,
+    is_wanted: impl Fn(&T) -> bool,
+    from: u64,
+    end: u64,
+) -> Option<u64> {
+    let later = track.intervals(end).filter(|(_, to, _)| *to > from);
+    let mut later = later.skip_while(|(.., state)| !is_wanted(state)).peekable();
+    later.peek()?;
+    Some(later.find(|(.., state)| !is_wanted(state)).map_or(end, |(since, ..)| since))
+}

@@ -1,0 +1,122 @@
+//! Turns the events and the failed connections of nodes into timeline entries.
+
+use broker::event::BrokerEvent;
+use history::NodeEvent;
+use history::faults::FaultKind;
+use kraft::controller::ControllerEvent;
+use locales::{message, phrase};
+use machine::{CloseReason, Event, Instant};
+use report::timeline::{Aspect, TimelineEntry, TimelineKind};
+use world::NodeId;
+use zookeeper::event::QuorumPeerEvent;
+
+use crate::deploy::Deployment;
+use crate::observation::cluster_view::SimWorldQuery;
+
+pub(crate) fn of_event(
+    at: Instant,
+    kind: TimelineKind,
+    node: NodeId,
+    event: &NodeEvent,
+    deployment: &Deployment,
+) -> TimelineEntry {
+    let Deployment { history, world, release, .. } = deployment;
+    let mut entry = TimelineEntry {
+        rule: event.rule(),
+        aspect: event.aspect(),
+        peer: peer_of(node, event, deployment).map(|peer| world.name_of(peer).to_owned()),
+        partition: event.partition().map(ToString::to_string),
+        logger: Some(event.component().logger()),
+        ..TimelineEntry::new(at.as_micros(), kind, world.name_of(node), event.message(release))
+    };
+    if let NodeEvent::ZooKeeper(QuorumPeerEvent::SessionExpired { idle_ms, timeout_ms, .. }) = event
+    {
+        if let Some(owner) = &entry.peer {
+            entry.message = message!(
+                "session-of-node-expired",
+                "expires the session of {owner}: no heartbeat for {idle_ms} ms (timeout \
+                 {timeout_ms} ms)"
+            );
+        }
+        // A leader without a quorum cannot commit the expiry, which therefore explains nothing.
+        if history.leader(history.servers[&node].ensemble, &SimWorldQuery(world)) != Some(node) {
+            entry.aspect = None;
+        }
+    }
+    entry
+}
+
+fn peer_of(node: NodeId, event: &NodeEvent, deployment: &Deployment) -> Option<NodeId> {
+    let history = &deployment.history;
+    match event {
+        NodeEvent::ZooKeeper(QuorumPeerEvent::SessionExpired { session, .. }) => {
+            history.session_owner(*session)
+        }
+        NodeEvent::ZooKeeper(
+            QuorumPeerEvent::FollowerLost { follower, .. }
+            | QuorumPeerEvent::FollowerSyncStarted { follower, .. },
+        ) => history.node_by_server_id(history.servers[&node].ensemble, *follower),
+        NodeEvent::Broker(BrokerEvent::Controller(ControllerEvent::BrokerFenced {
+            broker,
+            ..
+        })) => history.kafka.node_of(*broker),
+        _ => None,
+    }
+}
+
+/// The entry belongs to no simulation step, because it sums up several attempts.
+pub(crate) fn of_connect_failure(
+    at: Instant,
+    node: NodeId,
+    address: &str,
+    reason: CloseReason,
+    deployment: &Deployment,
+) -> TimelineEntry {
+    let Deployment { world, servers, controllers, brokers, .. } = deployment;
+    let host = world.destination(node, address).map(|(host, _)| host);
+    let mut peers = [&servers[..], controllers, brokers].concat();
+    peers.retain(|peer| Some(world.host_of(*peer)) == host && *peer != node);
+    let has_since_opened =
+        reason == CloseReason::Refused && world.listener_at(node, address).is_some();
+    let is_explained = has_since_opened
+        || peers.iter().any(|peer| is_unavailable(*peer, node, reason, deployment));
+    let aspect = if is_explained { Aspect::PeerUnavailable } else { Aspect::CannotConnect };
+    let reason = match reason {
+        CloseReason::Refused => phrase!("connect-refused", "connection refused"),
+        CloseReason::UnknownHost => phrase!("connect-unknown-host", "unknown host"),
+        _ => phrase!("connect-no-response", "no response so far"),
+    };
+    let message = if deployment.step_admins.iter().any(|(_, tool)| *tool == node) {
+        message!("tool-cannot-connect", "(admin tool) cannot connect to {address}: {@reason}")
+    } else {
+        message!("cannot-connect", "cannot connect to {address}: {@reason}")
+    };
+    TimelineEntry {
+        aspect: Some(aspect),
+        peer: peers.first().map(|peer| world.name_of(*peer).to_owned()),
+        ..TimelineEntry::new(at.as_micros(), TimelineKind::Event, world.name_of(node), message)
+    }
+}
+
+/// Whether the state of `peer`, or of the link to it, accounts for a failed connection from `node`.
+fn is_unavailable(
+    peer: NodeId,
+    node: NodeId,
+    reason: CloseReason,
+    deployment: &Deployment,
+) -> bool {
+    let Deployment { history, world, .. } = deployment;
+    if !world.is_up(peer) {
+        return true;
+    }
+    if reason == CloseReason::Refused {
+        // A server's ports are closed while it starts or stops.
+        let is_stopping = history.kafka.broker_on(peer).is_some_and(|broker| broker.is_stopping);
+        return is_stopping || !history.has_started(peer);
+    }
+    let [own_host, host] = [node, peer].map(|node| world.host_of(node));
+    let mut faults = history.faults.active_on(node);
+    !world.reachable(own_host, host)
+        || !world.reachable(host, own_host)
+        || faults.any(|fault| matches!(fault, FaultKind::Latency(to, _) if to == host))
+}

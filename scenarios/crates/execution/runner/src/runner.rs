@@ -1,0 +1,936 @@
+//! The event loop of a run. It advances the simulated world, dispatches its events, and applies the
+//! faults requested by steps, rolling restarts, restart policies and the application.
+//!
+//! ```text
+//! next scheduled action ─┐
+//!                        ├─ the earlier one ─► world ─► events ─► history
+//! next step of the world ┘
+//!
+//! history ─► invariants, expectations, outages, timeline
+//! ```
+
+use std::sync::Arc;
+
+use application::{Bridge, Observation};
+use cluster::Cluster;
+use expectations::conditions::ConditionTracker;
+use history::{NodeEvent, RealEvent};
+use invariants::InvariantFailure;
+use kafka_proxy::RequestFault;
+use locales::{Message, message};
+use machine::{Duration, Event, Instant, Level};
+use report::metrics::Metrics;
+use report::run::{InconclusiveKind, Outage, Run};
+use report::run_data;
+use report::time::Micros;
+use report::timeline::{TimelineEntry, TimelineKind};
+use scenario::action::{Action, ActionKind};
+use scenario::plan::{Plan, PlannedStep};
+use world::{Fault, NodeId, Output};
+use zookeeper::event::QuorumPeerEvent;
+
+use crate::deploy::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
+use crate::deploy::{self, Deployment, Node, Processes};
+use crate::evaluation::evaluator::{Evaluation, Evaluator};
+use crate::evaluation::memory::MemoryWatch;
+use crate::observation::cluster_view::{ClusterView, SimWorldQuery, StepFiring};
+use crate::observation::impact;
+use crate::observation::outages;
+use crate::observation::run_log::RunLog;
+use crate::observation::scraper::ScrapeOptions;
+use crate::observation::service_log::ServiceLog;
+use crate::recording::recorder::{Recorder, RunObserver};
+use crate::recording::summary;
+use crate::recording::timeline_entries;
+use crate::recording::traffic::TrafficWindow;
+use crate::steps::application_run::{self, ApplicationOptions, ApplicationRun, TimelineProgress};
+use crate::steps::restart_manager::{self, RestartManager};
+use crate::steps::roller::{RollEffect, Rollers};
+use crate::steps::schedule::{Schedule, ScheduledAction};
+use crate::steps::step_executor::{self, PreparedStep, StepExecutor};
+
+/// Runs a plan on a cluster until it ends or there are too many violations. Consumes the callbacks
+/// and writers in `observer`.
+pub fn run(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Run {
+    run_with_deployment(plan, cluster, observer).0
+}
+
+/// Like [`run`], but also returns the deployment and its history. The simulation has advanced past
+/// the end of the scenario for the final read-back.
+pub fn run_with_deployment(
+    plan: &Plan,
+    cluster: &Cluster,
+    observer: &mut RunObserver<'_>,
+) -> (Run, Deployment) {
+    run_to_end(plan, cluster, observer, Processes::Simulated).finish(FinalReadBack::Run)
+}
+
+/// Like [`run`] without the final read-back, so that all nodes and their disks are returned as they
+/// are at the end of the scenario.
+pub fn run_for_final_state(
+    plan: &Plan,
+    cluster: &Cluster,
+    observer: &mut RunObserver<'_>,
+) -> (Run, Deployment) {
+    run_to_end(plan, cluster, observer, Processes::Simulated).finish(FinalReadBack::Skip)
+}
+
+/// Replays a recorded run to add the network traffic from shortly before its first outage or
+/// violation. Large clusters are skipped, because the diagram would be too crowded.
+pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
+    let Some(recording) = run_data::recording(run) else { return };
+    let failure_times = run
+        .impact
+        .outages
+        .iter()
+        .map(|outage| outage.from)
+        .chain(run.violations.iter().map(|violation| violation.at));
+    let Some(first) = failure_times.min() else { return };
+    if recording.servers.len() + recording.brokers.len() + recording.clients.len() > 30
+        || recording.partitions.len() > 300
+        || !run.is_reproducible()
+        || run.has_exceeded_memory()
+        || run.apache.is_some()
+    {
+        return;
+    }
+    let spacing = Duration::from_secs(1);
+    let from = Instant::from_micros(first.micros().saturating_sub(spacing.as_micros()));
+    let traffic = Some(TrafficWindow { from, messages_max: 3_000, spacing });
+    let mut observer = RunObserver { builds_recording: true, traffic, ..RunObserver::default() };
+    let mut replayed = self::run(plan, cluster, &mut observer);
+    *run_data::recording_mut(run) = run_data::recording_mut(&mut replayed).take();
+}
+
+/// Scrapes a run, and lets the cluster and its clients continue for `extension` after its end.
+/// Alerts with a long `for` need this to fire. Also returns the outages, including the extension.
+pub fn scrape_beyond_end(
+    plan: &Plan,
+    cluster: &Cluster,
+    options: ScrapeOptions,
+    extension: Duration,
+    on_progress: &mut dyn FnMut(Instant),
+) -> (Metrics, Vec<Outage>) {
+    let mut on_progress = |at| on_progress(at);
+    let mut observer = RunObserver {
+        scrapes: Some(options),
+        on_progress: Some(&mut on_progress),
+        ..RunObserver::default()
+    };
+    let mut runner = run_to_end(plan, cluster, &mut observer, Processes::Simulated);
+    let until = runner.now() + extension;
+    while runner.step_regardless(until) == StepOutcome::Progressed {}
+    runner.deployment.history.now = runner.now();
+    let (metrics, _) = runner.recorder.finish_monitoring(&runner.deployment);
+    let (outages, _) = outages::observed(&runner.plan, &runner.deployment);
+    (metrics.expect("the run was scraped"), outages)
+}
+
+pub(crate) fn run_to_end<'w>(
+    plan: &Plan,
+    cluster: &Cluster,
+    observer: &mut RunObserver<'w>,
+    processes: Processes,
+) -> Runner<'w> {
+    let mut runner =
+        Runner::new(Arc::new(plan.clone()), cluster, std::mem::take(observer), processes);
+    runner.boot_servers();
+    let end = runner.end_time();
+    while runner.step(end) == StepOutcome::Progressed {}
+    runner
+}
+
+/// Runs an application without evaluating it, and returns its results.
+fn run_baseline(
+    plan: &Plan,
+    cluster: &Cluster,
+    application: ApplicationOptions,
+) -> Result<Observation, String> {
+    let mut observer = RunObserver { application, ..RunObserver::default() };
+    let mut runner = run_to_end(plan, cluster, &mut observer, Processes::Simulated);
+    let Runner { deployment, evaluator, log, application, .. } = &mut runner;
+    evaluator.read_back(deployment, log, &mut Vec::new());
+    application.as_ref().expect("the plan has an application").observe(log, deployment)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FinalReadBack {
+    Run,
+    Skip,
+}
+
+/// How long an application may keep running after the scenario's `duration`.
+const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(4 * 3_600);
+/// A ZooKeeper ensemble without brokers has elected its first leader after this time.
+const ENSEMBLE_START_TIME: Duration = Duration::from_secs(3);
+/// A run is aborted after this many violations, not counting those caused by known issues.
+const VIOLATIONS_MAX: usize = 20;
+
+/// A run in progress.
+pub(crate) struct Runner<'w> {
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) deployment: Deployment,
+    schedule: Schedule,
+    setup: SetupPhase,
+    pub(crate) steps: StepExecutor,
+    pub(crate) evaluator: Evaluator,
+    restart_manager: RestartManager,
+    pub(crate) log: RunLog,
+    service: ServiceLog,
+    warnings: Vec<String>,
+    recorder: Recorder<'w>,
+    application: Option<Box<ApplicationRun>>,
+    rollers: Rollers,
+    memory: MemoryWatch,
+    /// In a real run: the faults that are still to be applied to the real processes.
+    pub(crate) real_faults: Option<Vec<Fault>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StepOutcome {
+    Progressed,
+    /// Nothing is due before the given time.
+    ReachedLimit,
+    /// The run is over: there are too many violations, or the cluster has recovered and the
+    /// scenario ends on recovery.
+    Finished,
+}
+
+impl<'w> Runner<'w> {
+    pub(crate) fn new(
+        plan: Arc<Plan>,
+        cluster: &Cluster,
+        observer: RunObserver<'w>,
+        processes: Processes,
+    ) -> Self {
+        let mut deployment = deploy::deploy(&plan, cluster, processes.clone());
+        let is_real = matches!(processes, Processes::Real);
+        if !observer.needs_io() {
+            deployment.world.record_only_exits();
+        }
+        if observer.scrapes.is_some() {
+            deployment.world.enable_monitoring();
+        }
+        let mut schedule = Schedule::default();
+        for (client, node) in plan.clients.iter().zip(&deployment.clients) {
+            // Kafka clients start after the setup.
+            if let (None, Some(start)) = (client.work.topic(), client.start) {
+                schedule.add(start, ScheduledAction::StartClient(*node));
+            }
+        }
+        schedule.add_steps(&plan);
+        for at in ConditionTracker::evaluation_times(&plan, |_| None) {
+            schedule.add(at, ScheduledAction::Evaluate);
+        }
+        let stops_at_memory_limit = observer.stops_at_memory_limit;
+        let mut log = RunLog::new(&plan, &deployment, observer.has_log());
+        if let Some(unlogged) = &mut log.unlogged {
+            let message = Message::verbatim(format!("starts with seed {}", plan.seed));
+            unlogged.push(TimelineEntry::new(0, TimelineKind::Event, &plan.scenario, message));
+        }
+        let application = deployment.site.clone().map(|site| {
+            Box::new(ApplicationRun::new(site, &plan, cluster, observer.application.clone()))
+        });
+        Self {
+            schedule,
+            setup: SetupPhase::new(&deployment),
+            steps: StepExecutor::default(),
+            evaluator: Evaluator::new(&plan, cluster, &processes),
+            restart_manager: RestartManager::new(
+                &deployment.containers,
+                cluster.hardware.liveness_probe,
+            ),
+            log,
+            service: ServiceLog::new(&plan, &deployment, is_real),
+            warnings: summary::warnings(cluster, &deployment),
+            recorder: Recorder::new(observer, &plan, cluster, &deployment),
+            application,
+            rollers: Rollers::default(),
+            memory: MemoryWatch::start(stops_at_memory_limit),
+            real_faults: is_real.then(Vec::new),
+            plan,
+            deployment,
+        }
+    }
+
+    /// Starts ZooKeeper servers, controllers and brokers.
+    pub(crate) fn boot_servers(&mut self) {
+        let Deployment { servers, controllers, brokers, .. } = &self.deployment;
+        for node in [&servers[..], controllers, brokers].concat() {
+            if self.deployment.new_nodes.contains(&node) {
+                continue;
+            }
+            self.restart_manager.started(node, Instant::ZERO);
+            self.apply_fault(&Fault::Boot { node });
+        }
+        self.sample_quorums(Instant::ZERO);
+        if self.setup == SetupPhase::Done {
+            self.start_guests(Instant::ZERO);
+            self.recorder.set_ready(Instant::ZERO + ENSEMBLE_START_TIME);
+        }
+    }
+
+    /// The latest time at which the run ends. A run with an application ends as soon as the
+    /// application has caught up.
+    pub(crate) fn end_time(&self) -> Instant {
+        let extension =
+            if self.plan.application.is_some() { CATCH_UP_TIME_MAX } else { Duration::ZERO };
+        Instant::ZERO + self.plan.duration + extension
+    }
+
+    pub(crate) fn now(&self) -> Instant {
+        self.deployment.world.now()
+    }
+
+    pub(crate) fn view(&self) -> ClusterView<'_> {
+        self.steps.view(&self.plan, &self.deployment)
+    }
+
+    /// The time of the next simulation step or scheduled action.
+    pub(crate) fn next_at(&self) -> Option<Instant> {
+        self.schedule.next_at().into_iter().chain(self.deployment.world.next_at()).min()
+    }
+
+    // -- the loop
+
+    /// Executes one simulation step or one scheduled action, whichever is due first, unless it is
+    /// due after `until`.
+    pub(crate) fn step(&mut self, until: Instant) -> StepOutcome {
+        if let Err(exceeded) = self.memory.count_step() {
+            self.evaluator.abort_for_memory(exceeded);
+        }
+        let is_over = match &self.application {
+            Some(application) => self.evaluator.is_cut_short() || application.is_done(),
+            None => self.evaluator.ends_early(),
+        };
+        if self.log.other_violations >= VIOLATIONS_MAX || is_over {
+            return StepOutcome::Finished;
+        }
+        self.step_regardless(until)
+    }
+
+    /// Like [`Self::step`], but also after the run is over.
+    fn step_regardless(&mut self, until: Instant) -> StepOutcome {
+        let due = self.schedule.next_at();
+        let limit = due.unwrap_or(until).min(until);
+        let scrape_at = self.recorder.next_scrape_at;
+        if self.step_world(limit.min(scrape_at)) {
+            return StepOutcome::Progressed;
+        }
+        self.deployment.world.advance_to(limit.min(scrape_at));
+        if scrape_at < limit {
+            self.recorder.scrape(&self.deployment);
+            return StepOutcome::Progressed;
+        }
+        if due.is_none_or(|at| at > until) {
+            return StepOutcome::ReachedLimit;
+        }
+        let action = self.schedule.pop().expect("an action is due");
+        self.run_scheduled(action);
+        StepOutcome::Progressed
+    }
+
+    #[inline(always)]
+    fn step_world(&mut self, limit: Instant) -> bool {
+        let world = &mut self.deployment.world;
+        let Some(step) = world.step_until(limit) else { return false };
+        let node = step.node;
+        let at = step.at;
+        let panicked = step.panicked.clone();
+        let exited = step.outputs.iter().any(|output| matches!(output, Output::Exited { .. }));
+        let is_quiet = step.events.is_empty() && panicked.is_none();
+        self.log.timeline.add_step(node.0, step.cause);
+        if self.recorder.records_io {
+            let step = step.clone();
+            self.recorder.record_io(&step, &self.deployment);
+        }
+        if is_quiet {
+            // Most simulation steps produce no events, so only the time limits need to be checked.
+            self.deployment.history.now = at;
+            if exited {
+                self.process_exited(node, at);
+                self.evaluate(at);
+            }
+            self.on_time_advanced(at);
+            return true;
+        }
+        self.deployment.history.now = at;
+        self.deployment.history.step = self.log.timeline.current_step();
+        let events = self.deployment.world.take_events();
+        for event in &events {
+            self.on_event(at, node, event);
+        }
+        self.recorder.sample(at, &self.deployment.history);
+        self.deployment.world.recycle_events(events);
+        if let Some(panic) = &panicked {
+            self.evaluator.node_panicked(node, panic, at, &self.deployment, &mut self.log);
+        }
+        if exited || panicked.is_some() {
+            self.process_exited(node, at);
+        }
+        self.evaluate(at);
+        true
+    }
+
+    pub(crate) fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
+        self.recorder.log_event(node, event, &mut self.log, &self.deployment);
+        let Deployment { history, world, trigger_nodes, .. } = &mut self.deployment;
+        history.apply_event(at, node, event);
+        self.recorder.notify_listener(node, event, history, world);
+        if let Some(coverage_point) = event.coverage_point() {
+            self.log.coverage_points.insert(coverage_point);
+            for step in self.schedule.mark_reached(coverage_point, at, &self.plan) {
+                trigger_nodes.insert(step.id.clone(), node);
+            }
+        }
+        let kind = match event.level() {
+            // Clients retry for ever, so each reason is only shown once.
+            Level::Debug
+                if let NodeEvent::ZooKeeper(QuorumPeerEvent::ClientRefused(reason)) = event
+                    && history.servers[&node].is_serving()
+                    && self.log.client_rejections.insert((node, reason)) =>
+            {
+                Some(TimelineKind::Event)
+            }
+            Level::Debug => None,
+            // A rolling restart reports the results of its own health checks.
+            _ if self.rollers.is_tool(node) => None,
+            Level::Info => Some(TimelineKind::Event),
+            Level::Notice | Level::Warning => Some(TimelineKind::KeyEvent),
+        };
+        if let Some(kind) = kind {
+            self.log.add_entry(timeline_entries::of_event(at, kind, node, event, &self.deployment));
+        }
+        self.service.on_event(at, node, event, &self.deployment, &self.log.steps);
+
+        let failures = self.evaluator.check_event(node, event, &self.deployment);
+        if let NodeEvent::KafkaClient(event) = event {
+            if let Some(application) = &mut self.application
+                && self.deployment.feeder == Some(node)
+            {
+                application.on_feeder_event(event);
+            }
+        } else if let NodeEvent::Real(RealEvent::Logged { level, text }) = event {
+            if *level > Level::Debug && self.recorder.builds_recording() {
+                self.log.add_java_line(at, self.deployment.world.name_of(node), text);
+            }
+        } else if let NodeEvent::Proxy(fired) = event {
+            self.steps.request_reached(
+                node,
+                fired,
+                at,
+                &self.plan,
+                &mut self.deployment,
+                &mut self.schedule,
+            );
+        }
+        if !failures.is_empty() {
+            self.add_failures(failures, at, true);
+        }
+        if kind.is_some() {
+            self.log.note_missing_controller(at, &self.steps.view(&self.plan, &self.deployment));
+            if event.partition().is_none() {
+                self.sample_quorums(at);
+            }
+            self.log.timeline.mark_notable(node.0);
+        }
+        self.recorder.on_event(at, node, event, &self.deployment);
+    }
+
+    #[inline(never)]
+    fn sample_quorums(&mut self, now: Instant) {
+        self.service.sample_quorums(now, &self.deployment, &self.log.steps);
+    }
+
+    pub(crate) fn add_failures(
+        &mut self,
+        failures: Vec<InvariantFailure>,
+        at: Instant,
+        is_event: bool,
+    ) {
+        self.evaluator.add_failures(failures, at, is_event, &self.deployment, &mut self.log);
+    }
+
+    /// Checks the time limits if any of them may have expired.
+    #[inline(always)]
+    fn on_time_advanced(&mut self, now: Instant) {
+        if self.evaluator.is_due(now) || self.recorder.is_progress_due(now) {
+            self.check_time_limits(now);
+        }
+    }
+
+    #[inline(never)]
+    fn check_time_limits(&mut self, now: Instant) {
+        let Self { plan, deployment, steps, evaluator, log, .. } = self;
+        let is_tick = evaluator.invariants.is_tick_due(now);
+        evaluator.check_time_limits(now, plan, deployment, steps, log);
+        evaluator.end_on_recovery(&steps.view(plan, deployment), &self.schedule, &self.service);
+        if is_tick {
+            for (node, address, reason) in deployment.world.take_connect_failures() {
+                // A guest's lines in the timeline are its own log.
+                if deployment.guests.contains(&node) {
+                    continue;
+                }
+                let entry =
+                    timeline_entries::of_connect_failure(now, node, &address, reason, deployment);
+                self.recorder.log_connect_failure(entry, log, deployment);
+            }
+            let rolls = Vec::from_iter(self.rollers.waiting().map(|index| &*plan.steps[index].id));
+            self.service.sample_stalls(
+                now,
+                &evaluator.invariants,
+                &rolls,
+                deployment,
+                &log.timeline,
+            );
+        }
+        self.sample_quorums(now);
+        self.recorder.report_progress(now);
+    }
+
+    /// Evaluates everything that depends on the state of the cluster.
+    #[inline]
+    pub(crate) fn evaluate(&mut self, now: Instant) {
+        self.on_time_advanced(now);
+        if self.setup != SetupPhase::Done
+            || self.schedule.has_triggers()
+            || self.evaluator.has_conditions()
+        {
+            self.evaluate_conditions(now);
+        }
+    }
+
+    #[inline(never)]
+    fn evaluate_conditions(&mut self, now: Instant) {
+        while let Some(step) = self.setup.advance(now, &self.deployment) {
+            match step {
+                SetupStep::CreateTopics(nodes) => {
+                    nodes.into_iter().for_each(|node| self.apply_fault(&Fault::Boot { node }));
+                }
+                SetupStep::StartClients => self.start_kafka_clients(now + FIRST_FETCH_BACKOFF),
+            }
+        }
+        let Self { plan, deployment, steps, schedule, evaluator, log, .. } = self;
+        let view = steps.view(plan, deployment);
+        schedule.check_triggers(now, &view);
+        evaluator.check_conditions(now, &view, log);
+    }
+
+    fn process_exited(&mut self, node: NodeId, now: Instant) {
+        if let Some((1.., reason)) = self.deployment.world.exit_of(node) {
+            self.service.process_failed(node, reason, now, &self.deployment);
+        }
+        self.service.process_ended(node, now, &self.deployment);
+        let Deployment { world, history, .. } = &mut self.deployment;
+        if let Some((_, reason)) = world.exit_of(node).filter(|(code, _)| *code != 0) {
+            if world.has_full_disk(node) {
+                history.faults.disk_filled(now, node);
+            }
+            history.process_fails(node, world.name_of(node), reason);
+        }
+        self.deployment.history.process_exited(node);
+        self.sample_quorums(now);
+        self.evaluator.process_exited(node, &self.plan, &self.deployment);
+        self.steps.effects.process_exited(node, &self.deployment);
+        if self.steps.effects.has_waiting_start(node) {
+            self.schedule(now, ScheduledAction::StartAfterExit(node));
+        }
+        self.recorder.after_fault(now, None, &self.deployment);
+        let world = &self.deployment.world;
+        // Kafka clients already report their exit through their own events.
+        let is_client =
+            matches!(world.machine(node), Some(Node::KafkaClient(_))) || self.rollers.is_tool(node);
+        if let Some((code, why)) = world.exit_of(node)
+            && !is_client
+        {
+            let message = message!("process-exited", "exits with code {code}: {why}");
+            let is_decisive = code != 0
+                && (self.deployment.clients.contains(&node)
+                    || self.deployment.instances.contains(&node));
+            let kind = if is_decisive { TimelineKind::KeyEvent } else { TimelineKind::Event };
+            self.log.add_line(now, kind, world.name_of(node), message);
+            if let Some(pause) = self.restart_manager.exited(node, code, now) {
+                self.schedule(now + pause, ScheduledAction::RestartContainer(node));
+            }
+        }
+    }
+
+    // -- scheduled actions
+
+    pub(crate) fn schedule(&mut self, at: Instant, action: ScheduledAction) {
+        self.schedule.add(at.max(self.now()), action);
+    }
+
+    fn start_guests(&mut self, at: Instant) {
+        for node in [&self.deployment.guests[..], &self.deployment.instances].concat() {
+            self.schedule(at, ScheduledAction::StartClient(node));
+        }
+        if let Some(application) = &mut self.application {
+            application.start(at);
+            self.schedule(at, ScheduledAction::PollApplication);
+        }
+    }
+
+    fn poll_application(&mut self, now: Instant) {
+        let timeline = TimelineProgress {
+            is_over: now >= Instant::ZERO + self.plan.duration || self.evaluator.ends_early(),
+            has_pending_steps: self.schedule.has_pending_steps(),
+            last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at.micros())),
+        };
+        application::assert_not_in_browser();
+        let application = self.application.as_mut().expect("the application has started");
+        let faults = application.poll(&timeline, &self.deployment, &self.restart_manager);
+        self.inject(&faults);
+        self.schedule(now + application_run::POLL_INTERVAL, ScheduledAction::PollApplication);
+    }
+
+    fn start_kafka_clients(&mut self, at: Instant) {
+        self.start_guests(at);
+        self.recorder.set_ready(at);
+        let plan = self.plan.clone();
+        for (client, node) in plan.clients.iter().zip(self.deployment.clients.clone()) {
+            if let (Some(_), Some(start)) = (client.work.topic(), client.start) {
+                self.schedule(start.max(at), ScheduledAction::StartClient(node));
+                self.evaluator.note_late_start(start, at, &plan, &self.log);
+            }
+        }
+    }
+
+    #[inline(never)]
+    pub(crate) fn run_scheduled(&mut self, action: ScheduledAction) {
+        let now = self.now();
+        self.deployment.history.now = now;
+        match action {
+            ScheduledAction::StartClient(node) => self.apply_fault(&Fault::Boot { node }),
+            ScheduledAction::RestartContainer(node) => {
+                if self.restart_manager.end_backoff(node, &self.deployment, &mut self.log) {
+                    self.apply_fault(&Fault::Restart { node });
+                }
+            }
+            ScheduledAction::KillContainer(node, incarnation) => {
+                if restart_manager::end_grace_period(
+                    node,
+                    incarnation,
+                    &mut self.deployment,
+                    &mut self.log,
+                ) {
+                    self.kill_before_restart(node, now);
+                    self.start_after_exit(node, now);
+                }
+            }
+            ScheduledAction::ProbeLiveness(node, incarnation) => {
+                let Self { restart_manager, deployment, schedule, log, .. } = self;
+                if restart_manager.probe_liveness(node, incarnation, deployment, schedule, log) {
+                    self.kill_before_restart(node, now);
+                    self.apply_fault(&Fault::Restart { node });
+                }
+            }
+            ScheduledAction::StartAfterExit(node) => self.start_after_exit(node, now),
+            ScheduledAction::RunStep(index) => self.run_step(index, now),
+            ScheduledAction::UndoStep(index, undo) => {
+                self.execute(&self.plan.clone().steps[index], Some(&undo), now);
+            }
+            ScheduledAction::Evaluate | ScheduledAction::RequestFaultEnds => {}
+            ScheduledAction::PollRoll(index) => self.poll_roll(index, now),
+            ScheduledAction::PollApplication => self.poll_application(now),
+        }
+        self.evaluate(now);
+    }
+
+    /// Expectations must see that the node is down, even if it restarts at the same instant.
+    fn kill_before_restart(&mut self, node: NodeId, now: Instant) {
+        self.apply_fault(&Fault::Kill { node });
+        self.sample_quorums(now);
+        let Self { plan, deployment, steps, evaluator, log, .. } = self;
+        evaluator.check_conditions(now, &steps.view(plan, deployment), log);
+    }
+
+    /// Performs a start that was deferred until the previous process exited.
+    fn start_after_exit(&mut self, node: NodeId, now: Instant) {
+        if self.steps.effects.take_waiting_start(node) {
+            let message = message!("restarted-after-exit", "is restarted after exiting");
+            let name = self.deployment.world.name_of(node);
+            self.log.add_line(now, TimelineKind::KeyEvent, name, message);
+            self.restart_manager.started(node, now);
+            self.apply_fault(&Fault::Restart { node });
+        }
+    }
+
+    fn run_step(&mut self, index: usize, now: Instant) {
+        let plan = self.plan.clone();
+        let step = &plan.steps[index];
+        let Evaluator { expectations, partitions, .. } = &mut self.evaluator;
+        self.steps.preview(step, &plan, &self.deployment, |view| {
+            expectations.before_step(step, view, partitions);
+        });
+        let is_left_out = plan.left_out.contains(&step.id);
+        let firing = if is_left_out {
+            step_executor::resolve(&step.action, now, &self.view())
+        } else {
+            self.execute(step, None, now)
+        };
+        let nodes: Vec<_> = firing
+            .targets
+            .iter()
+            .filter_map(|name| self.deployment.nodes.get(name).copied())
+            .collect();
+        if !is_left_out && let ActionKind::Request { fault, lasts } = step.action.kind {
+            let delay =
+                if let RequestFault::DelayResponse(by) = fault { by } else { Duration::ZERO };
+            self.deployment.history.faults.requests_held_up(now, lasts + delay);
+        }
+        let target = firing.targets.first().cloned().unwrap_or_default();
+        self.steps.record_firing(index, firing, &plan, &mut self.schedule);
+        // Start the admin tool, or restart it if it was already used.
+        let mut admins = self.deployment.step_admins.iter();
+        if !is_left_out && let Some((_, node)) = admins.find(|(step, _)| *step == index) {
+            let node = *node;
+            if let ActionKind::Roll(roll) = &step.action.kind {
+                self.rollers.start(index, step, roll, node, nodes, &mut self.deployment);
+                self.schedule(now, ScheduledAction::PollRoll(index));
+            } else if !step.action.kind.has_targets()
+                || self.deployment.choose_target(node, &target).is_some()
+            {
+                self.steps.effects.tool_starts(node);
+                self.apply_fault(&Fault::Restart { node });
+            }
+        }
+    }
+
+    fn poll_roll(&mut self, index: usize, now: Instant) {
+        let Self { plan, deployment, schedule, rollers, log, .. } = self;
+        match rollers.poll(index, &plan.steps[index], deployment, schedule, log) {
+            None => {}
+            Some(RollEffect::GiveUp(reason)) => {
+                self.service.roll_given_up(&plan.steps[index].id, &reason, now);
+            }
+            Some(RollEffect::Execute(step)) => {
+                self.service.roll_advanced(&step.id, now);
+                self.execute(&step, None, now);
+            }
+            Some(RollEffect::Apply(fault)) => self.apply_fault(&fault),
+        }
+    }
+
+    /// Applies a step's action, or the action that undoes it.
+    fn execute(&mut self, step: &PlannedStep, undo: Option<&Action>, now: Instant) -> StepFiring {
+        let Self { plan, deployment, schedule, steps, restart_manager, .. } = self;
+        let PreparedStep { id, firing, faults, text } =
+            steps.prepare(step, undo, plan, deployment, schedule, restart_manager);
+        if undo.is_none() {
+            self.evaluator.step_executed(&step.action);
+        }
+        let is_fault = undo.is_none() && step.action.kind.is_disturbance();
+        self.evaluator.expectations.action_executed(now, is_fault);
+        self.inject(&faults);
+        let nodes: Vec<_> = firing.targets.iter().chain(&firing.peers).cloned().collect();
+        self.recorder.on_step(now, &id, &text, &undo.unwrap_or(&step.action).kind, &nodes);
+        self.log.add_step(now, id, text, nodes);
+        self.sample_quorums(now);
+        self.log.note_missing_controller(now, &self.steps.view(&self.plan, &self.deployment));
+        firing
+    }
+
+    // -- faults
+
+    /// Applies faults from a step or from the application driver. They override restart policies.
+    fn inject(&mut self, faults: &[Fault]) {
+        for fault in faults {
+            let Self { restart_manager, deployment, rollers, schedule, .. } = self;
+            restart_manager.before_fault(fault, deployment, rollers, schedule);
+            self.apply_fault(fault);
+        }
+    }
+
+    pub(crate) fn apply_fault(&mut self, fault: &Fault) {
+        if let Fault::Boot { node } | Fault::Restart { node } = *fault
+            && self.deployment.world.would_change(fault)
+            && let Some(new_address) = self.deployment.apply_changes(node, &self.plan)
+        {
+            self.apply_fault(&new_address);
+        }
+        let now = self.now();
+        self.recorder.before_fault(now, fault);
+        let world = &self.deployment.world;
+        let on_host = |host| world.nodes().filter(move |node| world.host_of(*node) == host);
+        let killed: Vec<NodeId> = match fault {
+            Fault::Kill { node } | Fault::Wipe { node } => vec![*node],
+            Fault::PowerLoss { host } => on_host(*host).collect(),
+            _ => Vec::new(),
+        };
+        let started = match fault {
+            Fault::Boot { node } | Fault::Restart { node } => {
+                Some((*node, world.incarnation(*node)))
+            }
+            _ => None,
+        };
+        if let Some((node, _)) = started {
+            self.deployment.process_starts(node);
+        }
+        if let Fault::Wipe { node } = fault {
+            self.deployment.disk_wiped(*node);
+        }
+        if let Some(faults) = &mut self.real_faults {
+            faults.push(fault.clone());
+        }
+        let bridge = |node: &NodeId| self.deployment.world.machine(*node)?.bridge();
+        match fault {
+            Fault::Pause { node } => bridge(node).into_iter().for_each(Bridge::pause),
+            Fault::Resume { node } => bridge(node).into_iter().for_each(Bridge::resume),
+            _ => {}
+        }
+        self.deployment.world.apply(fault);
+        for node in &killed {
+            self.service.process_ended(*node, now, &self.deployment);
+        }
+        if let Fault::Pause { node } = fault {
+            self.service.process_paused(*node, now);
+        }
+        let Deployment { history: state, world, .. } = &mut self.deployment;
+        state.now = now;
+        for node in &killed {
+            state.process_exited(*node);
+            self.evaluator.process_killed(*node, state);
+        }
+        state.apply_fault(fault, &SimWorldQuery(world));
+        if let Some((node, before)) = started
+            && world.incarnation(node) != before
+        {
+            state.process_started(node);
+            self.evaluator.process_started(node, &self.plan, &self.deployment);
+            self.restart_manager.schedule_liveness_probe(
+                node,
+                &self.deployment,
+                &mut self.schedule,
+            );
+        }
+        self.recorder.after_fault(now, Some(fault), &self.deployment);
+    }
+
+    // -- the end
+
+    /// Whether the run reached the end of its scenario without being aborted.
+    fn is_complete(&self) -> bool {
+        let is_aborted =
+            self.evaluator.is_cut_short() || self.log.other_violations >= VIOLATIONS_MAX;
+        let is_over = self.now() >= Instant::ZERO + self.plan.duration
+            || self.evaluator.ends_early()
+            || self.application.as_ref().is_some_and(|application| application.is_done());
+        is_over && !is_aborted
+    }
+
+    pub(crate) fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
+        let end = self.now();
+        self.deployment.history.now = end;
+        let is_complete = self.is_complete();
+        let (metrics, requests) = self.recorder.finish_monitoring(&self.deployment);
+        let Self { plan, deployment, steps, evaluator, log, service, .. } = &mut self;
+        let violations_before_end = log.violations.len();
+        let Evaluation { mut expectations, exemptions, losses, metadata_loss, mut inconclusive } =
+            evaluator.finish(plan, deployment, steps, log, is_complete);
+        let clients = summary::clients(plan, deployment);
+        let readers = summary::readers(&deployment.history.kafka);
+        let (outages, entries) = outages::observed(plan, deployment);
+        entries.into_iter().for_each(|entry| log.add_to_timeline(entry));
+        let partitions = std::mem::take(&mut evaluator.partitions);
+        let mut impact =
+            impact::of(plan, &deployment.history, outages, partitions, &clients, &readers);
+        std::mem::take(service).finish(deployment, &mut impact);
+        let view = steps.view(plan, deployment);
+        expectations.extend(evaluator.expectations.finish_impact(
+            &view,
+            &mut impact,
+            &clients,
+            is_complete,
+            log,
+        ));
+        if let Some(exceeded) = evaluator.memory_exceeded {
+            inconclusive.insert(0, InconclusiveKind::MemoryLimit.with(exceeded.to_string()));
+            // The run stopped at an arbitrary time, so an outage or a wait that is still open then
+            // is no failure.
+            log.violations.truncate(violations_before_end);
+            expectations.clear();
+        }
+        if let Err(error) = self.recorder.write_trace() {
+            let message = format!("the trace could not be written: {error}");
+            inconclusive.push(InconclusiveKind::TraceNotWritten.with(message));
+        }
+        let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
+
+        let final_state = summary::final_state(&self.plan, &self.deployment);
+        let statistics = summary::statistics(end, self.deployment.world.step_count());
+        let unread = match read_back {
+            FinalReadBack::Run => {
+                self.evaluator.read_back(&mut self.deployment, &mut self.log, &mut inconclusive)
+            }
+            FinalReadBack::Skip => Vec::new(),
+        };
+        let application = self.application.map(|application| {
+            application::assert_not_in_browser();
+            application.finish(
+                end,
+                &self.deployment,
+                &mut self.log,
+                &mut inconclusive,
+                &run_baseline,
+            )
+        });
+        let view = self.steps.view(&self.plan, &self.deployment);
+        let recording = self.recorder.finish_recording(
+            end,
+            &view,
+            &self.evaluator.expectations.firings,
+            &self.log.timeline,
+        );
+        self.recorder.log_entries(&mut self.log);
+        let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed);
+        run.description.clone_from(&self.plan.description);
+        run.is_complete = is_complete;
+        run.fingerprint = fingerprint;
+        run.kafka_version = self.deployment.kafka_variant.map(|variant| variant.to_string());
+        run.violations = self.log.violations;
+        run.accepted = self.log.accepted;
+        run.inconclusive_reasons = inconclusive;
+        run.not_simulated = self.plan.not_simulated.clone();
+        run.warnings = self.warnings;
+        run.impact = impact;
+        run.clients = clients;
+        run.readers = readers;
+        run.application = application;
+        run.exemptions =
+            [summary::exemptions(&self.evaluator.invariants, &self.deployment), exemptions]
+                .concat();
+        run.exempt_periods =
+            [summary::exempt_periods(&self.evaluator.invariants, &self.deployment), unread]
+                .concat();
+        run.invariants =
+            summary::invariants(&self.evaluator.invariants, &run, &self.log.allowed_violations);
+        run.inconclusive_reasons.extend(summary::undecidable_limits(&self.evaluator.invariants));
+        run.inconclusive_reasons.extend(summary::changed_voter_address(&self.deployment));
+        run.steps = self.log.steps;
+        run.expectations = expectations;
+        run.coverage_points = self
+            .log
+            .coverage_points
+            .iter()
+            .map(|coverage_point| (*coverage_point).to_owned())
+            .collect();
+        run.final_state = final_state;
+        run.read_back = self.log.read_back;
+        run.topics = summary::describe_topics(&self.deployment, &|_| true);
+        run.losses = losses;
+        run.metadata_loss = metadata_loss;
+        run.remarks = std::mem::take(&mut self.deployment.notices);
+        run.statistics = statistics;
+        run.reproduce = self.recorder.into_reproduce_command();
+        *run_data::timeline_mut(&mut run) = self.log.timeline;
+        *run_data::recording_mut(&mut run) = recording;
+        *run_data::metrics_mut(&mut run) = metrics.map(Box::new);
+        *run_data::requests_mut(&mut run) = requests.map(Box::new);
+        if let Some(external) = &self.deployment.external {
+            external.finish(&mut run);
+        }
+        run.conclude();
+        (run, self.deployment)
+    }
+}

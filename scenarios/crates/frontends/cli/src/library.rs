@@ -1,0 +1,248 @@
+//! The built-in scenario library. Its scenarios can be listed, printed and run by name from any
+//! directory.
+
+use std::ffi::OsStr;
+use std::path::Path;
+
+use clap::Args;
+use clap_complete::engine::{
+    ArgValueCompleter, CompletionCandidate, PathCompleter, ValueCompleter,
+};
+use cluster::nearest_names;
+use import::Source;
+use lessons::LessonSource;
+use report::style::Paint;
+
+use crate::diagnostics;
+use crate::json::{self, ObjectType};
+use crate::terminal::{self, Exit};
+
+#[derive(Clone, Copy, Debug)]
+pub struct LibraryScenario {
+    /// The file name, without `.toml`.
+    pub name: &'static str,
+    /// The file contents.
+    pub source: &'static str,
+}
+
+/// All built-in scenarios, sorted by name.
+const LIBRARY: &[LibraryScenario] = include!(concat!(env!("OUT_DIR"), "/library.rs"));
+/// The files in `scenarios/lessons`, sorted by name, so each scenario is followed by its lesson.
+const LESSONS: &[LibraryScenario] = include!(concat!(env!("OUT_DIR"), "/lessons.rs"));
+
+/// The scenarios that `rehearsal library` shows by default, in the order in which to try them.
+const STARTERS: [&str; 12] = [
+    "lose-the-leader-broker",
+    "lose-two-of-three-zookeepers",
+    "lose-two-of-three-zookeepers-under-load",
+    "lose-the-active-controller",
+    "lose-two-of-three-controllers-then-brokers",
+    "lose-two-of-three-brokers",
+    "lose-the-leader-with-acks-1",
+    "unclean-election-on",
+    "duplicates-after-a-leader-failure",
+    "rolling-restart-too-fast",
+    "max-poll-interval-exceeded",
+    "grow-zookeeper-from-three-to-five",
+];
+
+const EXAMPLES: &str = "\
+Examples:
+  # List a dozen scenarios to start from, or all of them
+  rehearsal library
+  rehearsal library --all
+
+  # List the scenarios whose name or description contains both words
+  rehearsal library broker lose
+
+  # Copy a scenario to edit it, then use `rehearsal run mine.toml`
+  rehearsal library lose-the-leader-broker > mine.toml
+
+  # Print only the scenario names, for use in scripts
+  rehearsal library --json | jq -r .name";
+
+#[derive(Args, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct LibraryArgs {
+    /// Scenario to print, or words to search for in names and descriptions
+    #[arg(value_name = "NAME|WORD", add = ArgValueCompleter::new(complete_name))]
+    words: Vec<String>,
+    /// List every scenario, not only those to start from. Implied by --json
+    #[arg(long)]
+    all: bool,
+    /// Print results and errors as JSON, one object per line
+    #[arg(long)]
+    json: bool,
+}
+
+impl LibraryScenario {
+    /// The description on one line.
+    fn description(&self) -> String {
+        let scenario = scenario::parse(self.source, self.name);
+        let description = scenario.map_or_else(|_| String::new(), |scenario| scenario.description);
+        description.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    fn to_json(self) -> String {
+        let content = serde_json::json!({
+            "name": self.name,
+            "summary": self.summary(),
+            "description": self.description(),
+            "source": self.source,
+        });
+        json::line(ObjectType::LibraryScenario, &content)
+    }
+
+    /// The first sentence of the description.
+    fn summary(&self) -> String {
+        let description = self.description();
+        let end = description.find(". ").map_or(description.len(), |end| end + 1);
+        description[..end].to_owned()
+    }
+}
+
+/// The source text of all built-in scenarios.
+pub fn sources() -> Vec<String> {
+    LIBRARY.iter().map(|scenario| scenario.source.to_owned()).collect()
+}
+
+/// The built-in lessons.
+pub fn lessons() -> Vec<LessonSource> {
+    let source = |file: &LibraryScenario| Source {
+        name: format!("{}.toml", file.name),
+        text: file.source.to_owned(),
+    };
+    let pairs = LESSONS.as_chunks().0.iter();
+    pairs
+        .map(|[scenario, lesson]| LessonSource {
+            lesson: source(lesson),
+            scenario: source(scenario),
+        })
+        .collect()
+}
+
+/// Finds a scenario by name, with or without `.toml`.
+pub fn find_scenario(name: &str) -> Option<LibraryScenario> {
+    let name = name.strip_suffix(".toml").unwrap_or(name);
+    LIBRARY.iter().find(|scenario| scenario.name == name).copied()
+}
+
+/// The hint for an unknown scenario name.
+pub fn suggestion(name: &str) -> String {
+    terminal::did_you_mean(&similar_names(name))
+        .unwrap_or_else(|| "run `rehearsal library` to list the built-in scenarios".to_owned())
+}
+
+/// Returns up to three scenario names that are similar to `name` or contain all its words.
+pub fn similar_names(name: &str) -> Vec<&'static str> {
+    let name = name.strip_suffix(".toml").unwrap_or(name).to_lowercase();
+    let names = || LIBRARY.iter().map(|scenario| scenario.name);
+    let mut similar = nearest_names(&name, names());
+    if similar.is_empty() {
+        let words: Vec<_> = name.split(['-', '_', ' ']).collect();
+        similar = names().filter(|name| words.iter().all(|word| name.contains(word))).collect();
+    }
+    similar.truncate(3);
+    similar
+}
+
+/// Completes the names of library scenarios.
+fn complete_name(start: &OsStr) -> Vec<CompletionCandidate> {
+    let start = start.to_string_lossy();
+    let scenarios = LIBRARY.iter().filter(|scenario| scenario.name.starts_with(start.as_ref()));
+    let candidate = |scenario: &LibraryScenario| {
+        CompletionCandidate::new(scenario.name).help(Some(scenario.summary().into()))
+    };
+    scenarios.map(candidate).collect()
+}
+
+/// Completes the names of library scenarios, and scenario files.
+pub fn complete_scenario(start: &OsStr) -> Vec<CompletionCandidate> {
+    let is_scenario = |path: &Path| path.extension().is_some_and(|extension| extension == "toml");
+    let mut candidates = complete_name(start);
+    candidates.extend(PathCompleter::file().filter(is_scenario).complete(start));
+    candidates
+}
+
+pub fn library(args: &LibraryArgs) -> Exit {
+    if let [name] = &args.words[..]
+        && let Some(scenario) = find_scenario(name)
+    {
+        terminal::print(&if args.json { scenario.to_json() } else { scenario.source.to_owned() });
+        return Exit::Pass;
+    }
+    let words: Vec<_> = args.words.iter().map(|word| word.to_lowercase()).collect();
+    let matches = |scenario: &&LibraryScenario| {
+        words.iter().all(|word| {
+            scenario.name.contains(word) || scenario.description().to_lowercase().contains(word)
+        })
+    };
+    let lists_starters = words.is_empty() && !args.all && !args.json;
+    let found: Vec<_> = if lists_starters {
+        STARTERS.into_iter().filter_map(find_scenario).collect()
+    } else {
+        LIBRARY.iter().filter(matches).copied().collect()
+    };
+    if found.is_empty() {
+        let message = format!("no built-in scenario matches `{}`", args.words.join(" "));
+        diagnostics::print_message(&message, Some(&suggestion(&args.words.join("-"))));
+        return Exit::Unusable;
+    }
+    let style = terminal::stdout_style();
+    let width = found.iter().map(|scenario| scenario.name.len()).max().unwrap_or(0);
+    let line = |scenario: &LibraryScenario| {
+        if args.json {
+            return scenario.to_json();
+        }
+        let name = scenario.name;
+        let line = style.wrap_after(&format!("{name:width$}  "), &scenario.summary());
+        line.replacen(name, &style.paint(Paint::Bold, name), 1)
+    };
+    terminal::print(&found.iter().map(line).collect::<String>());
+    if lists_starters {
+        let others = LIBRARY.len() - found.len();
+        let hint = format!(
+            "Run one with `rehearsal run NAME`. `rehearsal library --all` lists {others} more, and \
+             `rehearsal library WORD` searches them."
+        );
+        terminal::print(&format!("\n{}", style.wrap_after("", &hint)));
+    }
+    Exit::Pass
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_built_in_scenario_matches_its_file_name_and_has_a_summary() {
+        let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../library");
+        let files = std::fs::read_dir(directory).expect("the library is in the repository");
+        assert_eq!(LIBRARY.len(), files.count());
+        for scenario in LIBRARY {
+            let parsed =
+                scenario::parse(scenario.source, scenario.name).expect("the scenario parses");
+            assert_eq!(parsed.name.value, scenario.name);
+            assert!(scenario.summary().ends_with('.'), "{}", scenario.name);
+        }
+    }
+
+    #[test]
+    fn every_starter_is_in_the_library() {
+        for name in STARTERS {
+            assert!(find_scenario(name).is_some(), "{name}");
+        }
+    }
+
+    #[test]
+    fn mistyped_names_get_suggestions() {
+        for (typo, expected) in [
+            ("lose-the-leader-brokr", "did you mean `lose-the-leader-broker`?"),
+            ("lose-controller.toml", "did you mean `lose-the-controller`?"),
+            ("steady_state", "did you mean `steady-state`?"),
+            ("zzz", "run `rehearsal library` to list the built-in scenarios"),
+        ] {
+            assert_eq!(suggestion(typo), expected);
+        }
+    }
+}

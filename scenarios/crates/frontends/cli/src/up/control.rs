@@ -1,0 +1,297 @@
+//! The HTTP interface for injecting faults into a running cluster: `GET status`, and `POST
+//! COMMAND/NODE` for the other `rehearsal ctl` commands. See `docs/how-to/local-cluster.md`.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use kafka_wire::messages::TopicName;
+use live::{LiveCluster, LiveHandle, NodeFaults};
+use local_cluster::client;
+use local_cluster::ready::Expected;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use zookeeper::id::SessionId;
+
+use crate::http::{Request, Response};
+
+/// The timeout of the `wait` command.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// One node in the response to `GET status`.
+#[derive(Deserialize, Serialize)]
+pub struct LiveNodeStatus {
+    pub node: String,
+    pub address: SocketAddr,
+    pub running: bool,
+    pub paused: bool,
+    pub isolated: bool,
+    /// The injected disk latency, in seconds.
+    pub disk_delay: f64,
+    /// `controller` for the active controller, or the mode of a reachable ZooKeeper server.
+    pub role: Option<String>,
+}
+
+impl LiveNodeStatus {
+    fn is_reachable(&self) -> bool {
+        self.running && !self.paused && !self.isolated
+    }
+}
+
+pub struct ControlInterface {
+    pub live: LiveHandle,
+    /// Node names: the KRaft controllers or ZooKeeper servers first, then the brokers.
+    pub names: Vec<String>,
+    pub expected: Expected,
+}
+
+/// The response to a request that conflicts with the current cluster state.
+fn conflict(message: &str) -> Response {
+    Response::error(409, message)
+}
+
+impl ControlInterface {
+    pub fn handle(&self, request: &Request) -> Response {
+        let path = request.path.replace("%28", "(").replace("%29", ")");
+        let words: Vec<_> = path.trim_end_matches('/').split('/').collect();
+        let result = match (request.method.as_str(), &words[..]) {
+            ("GET", ["status" | ""]) => self.status().map(|nodes| json!({ "nodes": nodes })),
+            ("POST", words) => self.execute(words).map(|nodes| json!({ "nodes": nodes })),
+            _ => Err(Response::error(405, "use GET for `status`, and POST for everything else")),
+        };
+        result.map_or_else(|error| error, |json| Response::json(&json))
+    }
+
+    /// Executes a command and returns the names of the affected nodes.
+    fn execute(&self, words: &[&str]) -> Result<Vec<String>, Response> {
+        let heal = |faults: &mut NodeFaults| {
+            faults.is_isolated = false;
+            faults.disk_delay = Duration::ZERO;
+        };
+        let node = match *words {
+            ["kill", node] => self.on_node(node, |live, name| {
+                live.kill(name).map(drop).ok_or_else(|| format!("{name} is not running"))
+            }),
+            ["restart", node] => self.on_node(node, |live, name| {
+                live.restart(name).map_err(|error| format!("cannot start {name}: {error}"))
+            }),
+            [verb @ ("pause" | "resume"), node] => {
+                let is_paused = verb == "pause";
+                self.on_node(node, move |live, name| {
+                    if !live.is_running(name) {
+                        return Err(format!("{name} is not running"));
+                    }
+                    live.change_faults(name, |faults| faults.is_paused = is_paused);
+                    Ok(())
+                })
+            }
+            ["isolate", node] => self.change_faults(node, |faults| faults.is_isolated = true),
+            ["heal", node] => self.change_faults(node, heal),
+            ["heal"] => {
+                return self.names.iter().map(|name| self.change_faults(name, heal)).collect();
+            }
+            ["slow-disk", node] => return self.execute(&["slow-disk", node, "1s"]),
+            ["slow-disk", node, delay] => {
+                let invalid =
+                    || Response::error(400, &format!("`{delay}` is not a duration such as 500ms"));
+                let delay = scenario::time::parse_duration(delay).ok_or_else(invalid)?;
+                let delay = Duration::from_micros(delay.as_micros());
+                self.change_faults(node, move |faults| faults.disk_delay = delay)
+            }
+            ["expire-session", owner] if self.expected.is_kraft => self.fence(owner),
+            ["expire-session", owner] => self.expire_session(owner),
+            ["wait"] => return self.wait().map(|()| Vec::new()),
+            _ => {
+                let help = "see `rehearsal ctl --help`";
+                Err(Response::error(404, &format!("unknown command `{}`; {help}", words.join("/"))))
+            }
+        }?;
+        tracing::warn!(node, "ctl {}", words.join(" "));
+        Ok(vec![node])
+    }
+
+    fn call<R: Send + 'static>(
+        &self,
+        run: impl FnOnce(&mut LiveCluster) -> R + Send + 'static,
+    ) -> Result<R, Response> {
+        self.live.call(run).ok_or_else(|| Response::error(503, "the cluster is shutting down"))
+    }
+
+    fn on_node(
+        &self,
+        selector: &str,
+        run: impl FnOnce(&mut LiveCluster, &str) -> Result<(), String> + Send + 'static,
+    ) -> Result<String, Response> {
+        let name = self.resolve(selector)?;
+        self.call(move |live| run(live, &name).map(|()| name))?.map_err(|why| conflict(&why))
+    }
+
+    fn change_faults(
+        &self,
+        selector: &str,
+        change: impl FnOnce(&mut NodeFaults) + Send + 'static,
+    ) -> Result<String, Response> {
+        self.on_node(selector, |live, name| {
+            live.change_faults(name, change);
+            Ok(())
+        })
+    }
+
+    /// Returns the status of all nodes, with `role` unset.
+    fn nodes(&self) -> Result<Vec<LiveNodeStatus>, Response> {
+        let addresses = self.expected.servers.iter().chain(self.expected.brokers.values());
+        let addresses: Vec<_> = addresses.copied().collect();
+        let nodes = self.names.clone().into_iter().zip(addresses);
+        self.call(|live| {
+            let status = |(node, address): (String, _)| {
+                let running = live.is_running(&node);
+                let faults = live.faults(&node);
+                LiveNodeStatus {
+                    node,
+                    address,
+                    running,
+                    paused: running && faults.is_paused,
+                    isolated: faults.is_isolated,
+                    disk_delay: faults.disk_delay.as_millis() as f64 / 1e3,
+                    role: None,
+                }
+            };
+            nodes.map(status).collect()
+        })
+    }
+
+    fn status(&self) -> Result<Vec<LiveNodeStatus>, Response> {
+        let controller = self.resolve("controller").ok();
+        let mut nodes = self.nodes()?;
+        for node in &mut nodes {
+            if Some(&node.node) == controller.as_ref() {
+                node.role = Some("controller".to_owned());
+            } else if !self.expected.is_kraft
+                && node.is_reachable()
+                && self.expected.servers.contains(&node.address)
+            {
+                node.role = client::server_mode(node.address);
+            }
+        }
+        Ok(nodes)
+    }
+
+    fn wait(&self) -> Result<(), Response> {
+        if let Some(LiveNodeStatus { node, .. }) =
+            self.nodes()?.iter().find(|status| !status.is_reachable())
+        {
+            return Err(conflict(&format!("{node} is down, paused or isolated")));
+        }
+        self.expected.wait_until_in_sync(WAIT_TIMEOUT).map_err(|why| Response::error(503, &why))
+    }
+
+    fn zk_leader(&self) -> Result<LiveNodeStatus, Response> {
+        let mut servers = self.nodes()?.into_iter().take(self.expected.servers.len());
+        let leader = servers.find(|server| {
+            let mode = server.is_reachable().then(|| client::server_mode(server.address));
+            matches!(mode.flatten().as_deref(), Some("leader" | "standalone"))
+        });
+        leader.ok_or_else(|| conflict("no ZooKeeper leader is reachable"))
+    }
+
+    fn active_controller(&self) -> Result<LiveNodeStatus, Response> {
+        let mut controllers = self.nodes()?.into_iter().take(self.expected.servers.len());
+        let leader = controllers
+            .find(|node| node.is_reachable() && client::caught_up_voters(node.address).is_some());
+        leader.ok_or_else(|| conflict("no active controller is reachable"))
+    }
+
+    /// The leader of a partition, according to the first broker that knows one.
+    fn leader_in_metadata(&self, topic: &str, partition: &str) -> Result<String, Response> {
+        let brokers = self.nodes()?.into_iter().skip(self.expected.servers.len());
+        let leader = brokers.filter(LiveNodeStatus::is_reachable).find_map(|broker| {
+            let topics = client::metadata(broker.address)?.topics;
+            let is_topic = |name: &TopicName| name.as_str() == topic;
+            let topic = topics.iter().find(|entry| entry.name.as_ref().is_some_and(is_topic))?;
+            let found = topic
+                .partitions
+                .iter()
+                .find(|entry| partition.parse() == Ok(entry.partition_index))?;
+            Some(format!("kafka-{}", found.leader_id.0)).filter(|name| self.names.contains(name))
+        });
+        leader.ok_or_else(|| conflict(&format!("no leader found for {topic}-{partition}")))
+    }
+
+    /// Fences a broker. If the broker is still running, its next heartbeat unfences it.
+    fn fence(&self, broker: &str) -> Result<String, Response> {
+        let name = self.resolve(broker)?;
+        let id = name.strip_prefix("kafka-").and_then(|id| id.parse().ok());
+        let id = id.ok_or_else(|| {
+            Response::error(400, "expected a broker; controllers have no sessions")
+        })?;
+        if client::fence_broker(self.active_controller()?.address, id) {
+            Ok(name)
+        } else {
+            Err(conflict(&format!("the active controller did not fence {name}")))
+        }
+    }
+
+    fn query_zookeeper<R>(
+        &self,
+        query: impl Fn(SocketAddr) -> io::Result<R>,
+    ) -> Result<R, Response> {
+        let LiveNodeStatus { node, address, .. } = self.zk_leader()?;
+        query(address).map_err(|error| conflict(&format!("{node} is not responding: {error}")))
+    }
+
+    /// Resolves a selector to a node name. In ZooKeeper mode, broker roles are read from ZooKeeper.
+    fn resolve(&self, selector: &str) -> Result<String, Response> {
+        let partition = selector.strip_prefix("leader(").and_then(|rest| rest.strip_suffix(')'));
+        let is_kraft = self.expected.is_kraft;
+        let (path, key) = match (selector, partition.and_then(|name| name.rsplit_once('-'))) {
+            _ if self.names.iter().any(|name| name == selector) => return Ok(selector.to_owned()),
+            ("controller" | "controller.leader" | "zk.leader", _) if is_kraft => {
+                return Ok(self.active_controller()?.node);
+            }
+            (_, Some((topic, partition))) if is_kraft => {
+                return self.leader_in_metadata(topic, partition);
+            }
+            ("zk.leader", _) => return Ok(self.zk_leader()?.node),
+            ("controller", _) => ("/controller".to_owned(), "brokerid"),
+            (_, Some((topic, partition))) => {
+                (format!("/brokers/topics/{topic}/partitions/{partition}/state"), "leader")
+            }
+            _ => {
+                let known = self.names.join(", ")
+                    + if is_kraft { "" } else { ", zk.leader" }
+                    + ", controller or leader(TOPIC-0)";
+                return Err(Response::error(
+                    404,
+                    &format!("unknown node `{selector}`; expected {known}"),
+                ));
+            }
+        };
+        let znode = self.query_zookeeper(|server| client::read_znode(server, &path))?;
+        let name = znode.map(|(json, _)| format!("kafka-{}", json[key]));
+        let name = name.filter(|name| self.names.contains(name));
+        name.ok_or_else(|| conflict(&format!("no node currently matches `{selector}`")))
+    }
+
+    /// Closes the session from another connection. Its owner cannot distinguish this from session
+    /// expiry.
+    fn expire_session(&self, owner: &str) -> Result<String, Response> {
+        let (name, session) = match owner.strip_prefix("0x").map(|id| u64::from_str_radix(id, 16)) {
+            Some(Ok(id)) => (owner.to_owned(), SessionId(id.cast_signed())),
+            _ => {
+                let name = self.resolve(owner)?;
+                let invalid = || {
+                    Response::error(400, "expected a broker, or a session id such as 0x10a2b0000")
+                };
+                let path =
+                    format!("/brokers/ids/{}", name.strip_prefix("kafka-").ok_or_else(invalid)?);
+                let znode = self.query_zookeeper(|server| client::read_znode(server, &path))?;
+                (name, znode.map_or(SessionId::NONE, |(_, stat)| stat.ephemeral_owner))
+            }
+        };
+        let close = |server| client::use_and_close_session(server, session, &[]);
+        if session == SessionId::NONE || self.query_zookeeper(close)?.is_none() {
+            return Err(conflict(&format!("{name} has no open session")));
+        }
+        Ok(name)
+    }
+}
