@@ -44,8 +44,14 @@ fn manifest(path: &Path) -> toml::Table {
 fn is_default_member(package: &Path) -> bool {
     let workspace = manifest(&root().join("Cargo.toml"));
     let members = workspace["workspace"]["default-members"].as_array().expect("it is a list");
-    let names = [relative_path(package), relative_path(&package.with_file_name("*"))];
-    members.iter().any(|member| names.iter().any(|name| member.as_str() == Some(name)))
+    let path = relative_path(package);
+    members.iter().filter_map(toml::Value::as_str).any(|pattern| {
+        pattern.split('/').count() == path.split('/').count()
+            && pattern
+                .split('/')
+                .zip(path.split('/'))
+                .all(|(want, part)| want == "*" || want == part)
+    })
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn the_reference_lists_every_invariant() {
         "# Invariants\n\n\
          Every simulated run is evaluated against these invariants. `rehearsal explain NAME` \
          prints the\ndescription of one invariant. This page is generated from the declarations \
-         in\n`scenarios/crates/evaluation/invariants`. In the KRaft invariants, names such as SingleLeader \
+         in\nthe `invariants` crate. In the KRaft invariants, names such as SingleLeader \
          refer to the\ncorresponding properties in Kafka's `RaftEventSimulationTest` or in \
          Jack Vanlightly's TLA+ models of\nKIP-853 and KIP-996.\n",
     );

@@ -16,7 +16,7 @@ fn the_reference_lists_every_step() {
     let steps = tables_of(&schema["properties"]["timeline"]["properties"]["steps"]);
     let common = keys_of_verb("nothing", &steps);
     let mut page = heading("Steps", "the-timeline");
-    page += "\nEvery step has these keys, and those of its verb.\n";
+    page += "\nEvery step has these keys, and those of its verb. A fault also takes `for`.\n";
     page += &table(common);
     page += "\n`request` and `response` have these keys.\n";
     page += &table(tables_of(&common["request"])[0]);
@@ -24,6 +24,8 @@ fn the_reference_lists_every_step() {
     for verb in scenario::VERBS {
         page += &format!("\n## {}\n\n{}", verb.name, STYLE.wrap_after("", verb.description));
         let mut keys = keys_of_verb(verb.name, &steps).clone();
+        // The schema allows `for` on some verbs that cannot be undone.
+        keys.remove("for");
         keys.retain(|key, schema| key != "do" && common.get(key) != Some(schema));
         if let Some((first, _)) = described.iter().find(|(_, same)| *same == keys) {
             page += &format!("\nThe keys are those of [`{first}`](#{first}).\n");

@@ -204,6 +204,7 @@ pub const CONSUMER_PROPERTIES: &[Property] = &[
     MAX_POLL_RECORDS,
     MAX_POLL_INTERVAL,
     METADATA_MAX_AGE,
+    FETCH_MAX_WAIT,
 ];
 
 pub const RETRIES: Property = Property {
@@ -283,6 +284,12 @@ pub const COMMIT_INTERVAL: Property = Property {
     key: "commit-interval",
     values: PropertyValues::PositiveTime,
     description: "the time between two commits (default: 5s)",
+};
+pub const FETCH_MAX_WAIT: Property = Property {
+    name: "fetch.max.wait.ms",
+    key: "fetch-max-wait",
+    values: PropertyValues::PositiveTime,
+    description: "how long a broker holds a fetch that has no records (default: 500ms)",
 };
 pub const MAX_POLL_RECORDS: Property = Property {
     name: "max.poll.records",
@@ -389,7 +396,10 @@ impl ConsumerWorkload {
             from_beginning: self.from_beginning,
             read_committed: self.read_committed,
             output: self.output.as_ref().map(|output| Box::new(output.config(release))),
-            fetch_wait_max: Duration::from_millis(500),
+            fetch_wait_max: self
+                .properties
+                .time(&FETCH_MAX_WAIT)
+                .unwrap_or(Duration::from_millis(500)),
             request_timeout: self
                 .properties
                 .time(&REQUEST_TIMEOUT)

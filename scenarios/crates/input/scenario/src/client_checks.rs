@@ -164,7 +164,7 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
         if has_load {
             let message = "an `output` cannot set its own load, because it writes one \
                          record per record consumed";
-            let report = fields.cx.error("E0101", &fields.span, message);
+            let report = fields.cx.error("E0101", &fields.value_span("output"), message);
             report.help("remove `rate`, `every`, `records`, `batches` and `max-block`");
         }
     }

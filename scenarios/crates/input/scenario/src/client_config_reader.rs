@@ -2,6 +2,7 @@
 //! simulated property is translated to the equivalent key of the scenario language before the
 //! client is parsed.
 
+use machine::SortedSet;
 use report::not_simulated::NotSimulated;
 use serde_json::json;
 use toml::Spanned;
@@ -30,9 +31,7 @@ pub(crate) const PRODUCER: &PropertyNames = &PropertyNames {
         ("transaction.timeout.ms", "transaction-timeout"),
         ("transactional.id", "transactional-id"),
     ],
-    of_java: "
-        compression.gzip.level compression.lz4.level compression.type compression.zstd.level
-        max.request.size metadata.max.idle.ms",
+    of_java: "max.request.size metadata.max.idle.ms",
 };
 
 pub(crate) const CONSUMER: &PropertyNames = &PropertyNames {
@@ -49,8 +48,7 @@ pub(crate) const CONSUMER: &PropertyNames = &PropertyNames {
     ],
     of_java: "
         allow.auto.create.topics check.crcs default.api.timeout.ms exclude.internal.topics
-        fetch.max.bytes fetch.max.wait.ms fetch.min.bytes max.partition.fetch.bytes
-        retry.backoff.ms",
+        fetch.max.bytes fetch.min.bytes max.partition.fetch.bytes retry.backoff.ms",
 };
 
 /// The properties that both Java clients receive, but that the model does not simulate.
@@ -105,17 +103,22 @@ impl PropertyNames {
             } else if !self.contains(name) {
                 cx.error("E0101", span, format!("no engine uses the property `{name}` here"))
                     .suggest(name, self.all());
-            } else if value.contains(char::is_control) {
-                cx.error("E0105", span, format!("`{name}` contains a control character"));
+            } else if fields.entries().is_empty() {
+                // The parser has checked the values of a table, at their own positions.
+                check_java_value(name, &fields.locate(name, value.to_owned()), cx);
             }
         }
     }
 }
 
-/// The properties that no engine uses. Their values are not kept, because they may be secrets. The
-/// first are those that name a class or another cluster, or that the workload decides. Only
-/// librdkafka has the others.
+/// The properties that no engine uses. Their values are not kept, because they may be secrets.
+///
+/// Generated records compress far better than real ones, so compression would hide size limits. The
+/// second group names classes or another cluster, or is decided by the workload. Only librdkafka
+/// has the third.
 const IGNORED: &str = "
+    compression.gzip.level compression.lz4.level compression.type compression.zstd.level
+
     bootstrap.servers client.id config.providers enable.auto.commit interceptor.classes
     key.deserializer key.serializer metric.reporters partitioner.adaptive.partitioning.enable
     partitioner.availability.timeout.ms partitioner.class partitioner.ignore.keys security.protocol
@@ -185,11 +188,13 @@ pub(crate) fn read_with<T>(
     for (name, value) in settings(config, "`config`", cx, ["false", "true"], &|_, _| {}) {
         let Some(key) = properties.key_of(&name) else {
             if properties.contains(&name) {
+                check_java_value(&name, &value, cx);
+                cx.mention(&name, &value.span);
                 for_java.set(&name, value.value);
             } else if is_ignored(&name) {
                 ignored.push(Located { value: name, span: value.span });
             } else {
-                report_unknown(&name, &value.span, properties, cx);
+                report_unknown(&name, &value.span, cx);
             }
             continue;
         };
@@ -263,10 +268,23 @@ pub(crate) fn read_with<T>(
         .read_all(|fields| read(fields, for_java))
 }
 
-fn report_unknown(name: &str, span: &Span, properties: &PropertyNames, cx: &FileContext) {
+/// Each of these properties takes a number or a single word. The Java client checks the rest.
+fn check_java_value(name: &str, value: &Located<String>, cx: &FileContext) {
+    let is_number = [".ms", ".bytes", ".size"].iter().any(|unit| name.ends_with(unit));
+    if is_number && value.parse::<i64>().is_err() {
+        cx.error("E0103", &value.span, format!("`{name}` must be an integer"));
+    } else if !is_number
+        && !value.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+    {
+        cx.error("E0103", &value.span, format!("`{name}` must be a single word"));
+    }
+}
+
+fn report_unknown(name: &str, span: &Span, cx: &FileContext) {
+    let known = PRODUCER.all().chain(CONSUMER.all()).chain(IGNORED.split_whitespace());
     cx.error("E0101", span, format!("`{name}` is not a Kafka client property"))
         .label("unknown property")
-        .suggest(name, properties.all().chain(IGNORED.split_whitespace()));
+        .suggest(name, SortedSet::from_iter(known));
 }
 
 /// A value of the scenario language.

@@ -129,7 +129,8 @@ fn client_properties(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     for client in &lint.scenario.clients {
         for name in client.work.properties_not_simulated() {
             names.insert(name.to_owned());
-            first_span.get_or_insert_with(|| client.id.span.clone());
+            let written = lint.scenario.source.mentions.get(name).and_then(|spans| spans.first());
+            first_span.get_or_insert_with(|| written.unwrap_or(&client.id.span).clone());
         }
     }
     let value = NotSimulated::JavaClientProperties { properties: names.into_iter().collect() };

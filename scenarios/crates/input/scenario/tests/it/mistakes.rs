@@ -159,23 +159,23 @@ fn codes_in(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn every_diagnostic_code_is_documented_and_every_scenario_rule_is_used() {
-    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let known: SortedSet<_> = all_rules().map(|rule| rule.code).collect();
     let mut used = SortedSet::new();
     let mut directories = [
-        "cluster",
-        "import",
-        "scenario",
-        "history",
-        "invariants",
-        "runner",
-        "explore",
-        "inspect",
-        "what-if",
-        "operations",
-        "lessons",
-        "web",
-        "rehearsal",
+        "input/cluster",
+        "input/import",
+        "input/scenario",
+        "evaluation/history",
+        "evaluation/invariants",
+        "execution/runner",
+        "analysis/explore",
+        "analysis/inspect",
+        "analysis/what-if",
+        "analysis/operations",
+        "analysis/lessons",
+        "frontends/web",
+        "frontends/rehearsal",
     ]
     .map(|name| crates.join(name).join("src"))
     .to_vec();
