@@ -12,7 +12,7 @@ use crate::client::{
 use crate::file_context::NOWHERE;
 use crate::time::TimeSpan;
 
-/// An entry of `[[clients]]`; see [`client`].
+/// An entry of `[[clients]]`; see [`client()`].
 #[derive(Clone, Debug)]
 pub struct Client {
     id: String,
