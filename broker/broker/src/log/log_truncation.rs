@@ -89,6 +89,7 @@ impl Log {
         cx: &mut BrokerContext<'_>,
     ) -> Result<Offset, DiskError> {
         let active = self.active_segment();
+        assert!(active.base_offset <= to, "{}: later segments are deleted first", self.partition);
         let (size, end) = match active.translate_offset(to, cx).map_err(to_disk_error)? {
             Some((at, batch)) => (at, to.min(batch.base_offset.max(active.base_offset))),
             None => (active.size, to),

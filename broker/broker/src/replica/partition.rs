@@ -723,6 +723,7 @@ impl Partition {
     }
 
     fn update_isr(&mut self, isr: Vec<BrokerId>, partition_epoch: i32, cx: &mut BrokerContext<'_>) {
+        assert!(self.leader().is_some(), "{}: only the leader changes the ISR", self.id);
         self.partition_epoch = partition_epoch;
         cx.emit(BrokerEvent::IsrUpdated {
             partition: self.id.clone(),

@@ -1115,6 +1115,10 @@ impl KafkaRaftClient {
     /// Truncates the log to the point of divergence. Applied records cannot be undone, so the
     /// server exits if the leader does not have them (KAFKA-12460).
     fn truncate(&mut self, leader: DivergingEpoch) {
+        assert!(
+            matches!(self.quorum.state, EpochState::Follower(_)),
+            "only a follower truncates the metadata log"
+        );
         let offset = leader.end_offset.min(self.log.end_offset_for_epoch(leader.epoch).offset);
         let committed = self.committed_offset();
         defect!(self.config.mechanisms, TruncatesBelowHighWatermark => {

@@ -496,6 +496,7 @@ impl Follower {
                 self.stage = Synchronising;
             }
             QuorumPacket::Trunc { zxid } => {
+                assert!(self.stage != Serving, "a follower truncates only while it synchronises");
                 self.stage = Truncating;
                 self.truncate_to = zxid;
                 server.db.storage.truncate(zxid, cx);
