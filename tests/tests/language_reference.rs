@@ -51,6 +51,35 @@ fn the_reference_lists_every_client_key() {
     assert_generated("docs/reference/workloads.md", &page);
 }
 
+#[test]
+fn the_reference_lists_every_other_key() {
+    let schema = scenario::schema::schema();
+    let top_level = tables_of(&schema)[0];
+    let mut page = heading("Scenario keys", "the-scenario-language");
+    page += "[Steps](steps.md) and [workloads](workloads.md) have their own pages.\n";
+    page += &table(top_level);
+    for (name, schema) in top_level {
+        if name != "timeline" && name != "clients" {
+            add_sections(name, schema, &mut page);
+        }
+    }
+    assert_generated("docs/reference/keys.md", &page);
+}
+
+/// Adds a section for a table, and one for each table in it.
+fn add_sections(path: &str, schema: &Value, page: &mut String) {
+    // Kafka and ZooKeeper document their own settings, and the schema lists the mechanisms.
+    if path.ends_with("config") || path.ends_with("-mechanisms") {
+        return;
+    }
+    for keys in tables_of(schema) {
+        *page += &format!("\n## {path}\n{}", table(keys));
+        for (name, schema) in keys {
+            add_sections(&format!("{path}.{name}"), schema, page);
+        }
+    }
+}
+
 fn heading(title: &str, section: &str) -> String {
     format!(
         "# {title}\n\nThis page is generated. See also [the language](language.md#{section}).\n"

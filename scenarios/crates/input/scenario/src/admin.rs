@@ -1,22 +1,6 @@
 //! Admin tools used by steps: the command, its expected output and its expected exit code.
 //!
 //! The command is run by a short-lived client named after the step, with the tool's real timeouts.
-//!
-//! | verb | keys |
-//! |---|---|
-//! | `create-topic` | `topic`, and the keys of a topic in `[cluster]` |
-//! | `delete-topic` | `topic` |
-//! | `describe-topic` | `topic` (default: all topics) |
-//! | `add-partitions` | `topic`, `partitions` (the new number) |
-//! | `reassign-partitions` | `topic`, `replicas` (broker ids by partition) or `cancel`; `partition` (the first); `admin-client` or `throttle`; or only `verify` |
-//! | `alter-config` | `config`, and `topic`, `nodes` (one broker) or `cluster-wide` |
-//! | `elect-leaders` | `topic` or `partitions` (`["orders-0"]`); all partitions by default; `unclean` |
-//! | `delete-group` | `group` |
-//! | `list-topics`, `describe-quorum`, `read-back` | |
-//! | `add-voter`, `remove-voter` | `nodes` (one controller) |
-//! | `unregister-broker` | `nodes` (one broker) |
-//! | `upgrade-features` | `release`, `all` |
-//! | all of the above | `bootstrap` (addresses), `timeout`, `expect-exit`, `expect-output` (a string or an array) |
 
 use kafka_client::Command;
 use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
@@ -31,6 +15,7 @@ use toml::de::DeValue;
 use crate::client_checks::check_bootstrap;
 use crate::client_reader::read_bootstrap;
 use crate::file_context::Located;
+use crate::keys::Keys;
 use crate::limits;
 use crate::node_change::{check_release, read_release};
 use crate::selector::partition_named;
@@ -237,7 +222,7 @@ impl From<&AdminToolCommand> for Command {
             AdminToolCommand::VerifyReassignment { topic } => Self::VerifyReassignment { topic },
             AdminToolCommand::AlterConfig { topic, config } => Self::AlterConfig { topic, config },
             AdminToolCommand::AlterBrokerConfig { config, is_cluster_wide } => {
-                let broker = (!is_cluster_wide).then_some(BrokerId::NONE);
+                let broker = if is_cluster_wide { None } else { Some(BrokerId::NONE) };
                 Self::AlterBrokerConfig { broker, config }
             }
             AdminToolCommand::ElectLeaders { partitions, unclean, .. } => {
@@ -338,21 +323,30 @@ impl AdminToolCommand {
     }
 }
 
+/// The keys that every admin step has.
+fn common_keys(admin: &mut AdminAction, keys: &mut Keys<'_, '_>) {
+    keys.key("timeout", "The timeout of the command").duration(&mut admin.timeout);
+    keys.key("expect-exit", "The exit code that the command must return")
+        .number(&mut admin.expect_exit, 0..=255);
+    keys.key(
+        "expect-output",
+        "A string, or an array of strings, that the command's output must contain",
+    )
+    .collection(&mut admin.expected_output, read_expected_output, |texts| Value::texts(texts));
+}
+
 /// Reads the admin command of a step with this verb.
 pub fn read(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminAction> {
-    let bootstrap = read_bootstrap(fields).unwrap_or_default();
-    let timeout =
-        fields.duration("timeout", "The timeout of the command").map(|timeout| timeout.value);
-    let expect_exit =
-        fields.number("expect-exit", "The exit code that the command must return", 0..=255);
-    let expect_exit = expect_exit.map(|code: u8| i32::from(code));
-    let expected_output = read_expected_output(fields);
-    let command = if expect_exit.is_some_and(|code| code != 0) {
+    // The command is read last, because a command that must fail may name what does not exist.
+    let mut admin = AdminAction::new(AdminToolCommand::ListTopics);
+    admin.bootstrap = read_bootstrap(fields).unwrap_or_default();
+    Keys::read(common_keys, &mut admin, fields);
+    admin.command = if admin.is_expected_to_fail() {
         fields.cx.without_mentions(|| read_command(verb, fields))?
     } else {
         read_command(verb, fields)?
     };
-    Some(AdminAction { command, bootstrap, timeout, expect_exit, expected_output })
+    Some(admin)
 }
 
 /// Validates a command that was built in code rather than read from a file.
@@ -397,10 +391,17 @@ pub(crate) fn check(admin: &AdminAction, fields: &TableReader<'_>) {
     }
 }
 
-fn read_expected_output(fields: &mut TableReader<'_>) -> Vec<String> {
-    let schema = || json!({ "type": ["string", "array"], "items": { "type": "string" } });
-    let description = "A string, or an array of strings, that the command's output must contain";
-    let Some(value) = fields.value("expect-output", description, schema) else { return Vec::new() };
+fn read_expected_output(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Vec<String> {
+    let value = fields.value(
+        key,
+        about,
+        || json!({ "type": ["string", "array"], "items": { "type": "string" } }),
+    );
+    let Some(value) = value else { return Vec::new() };
     let values = match value.get_ref() {
         DeValue::Array(_) => list(value, "`expect-output`", fields.cx),
         _ => vec![value],
@@ -461,28 +462,28 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
     }
     let topic = topic.map(|topic| topic.value);
     // A missing or invalid `topic` has already been reported, so any placeholder value works.
-    let name = || topic.clone().unwrap_or_default();
+    let name = topic.clone().unwrap_or_default();
     Some(match verb {
         "create-topic" => {
-            let name = name().parse().or_else(|_| "placeholder".parse()).ok();
+            let name = name.parse().or_else(|_| "placeholder".parse()).ok();
             AdminToolCommand::CreateTopic(topic::read_options(name, fields)?)
         }
-        "delete-topic" => AdminToolCommand::DeleteTopic { topic: name() },
+        "delete-topic" => AdminToolCommand::DeleteTopic { topic: name },
         "describe-topic" => AdminToolCommand::DescribeTopic { topic },
         "add-partitions" => {
             let description = "The new number of partitions";
             fields.require("partitions", "add the new partition count, such as `partitions = 6`");
             let partitions = fields.number("partitions", description, limits::PARTITIONS)?;
-            AdminToolCommand::AddPartitions { topic: name(), partitions }
+            AdminToolCommand::AddPartitions { topic: name, partitions }
         }
-        "reassign-partitions" => read_reassignment(name(), fields)?,
+        "reassign-partitions" => read_reassignment(name, fields)?,
         "alter-config" => {
             fields.require(
                 "config",
                 "add the topic configs, such as `config = { \"retention.ms\" = 60000 }`",
             );
             AdminToolCommand::AlterConfig {
-                topic: name(),
+                topic: name,
                 config: topic::read_config(fields, SettingsOf::Topics),
             }
         }
@@ -496,12 +497,12 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
                 "The partitions to elect leaders for, such as `[\"orders-0\"]`",
             );
             fields.not_both("topic", "partitions");
-            let partition = |name: &Located<String>| {
+            let partitions = partitions.iter().filter_map(|name| {
                 fields.cx.mention(name, &name.span);
                 partition_named(&Located { value: name, span: name.span.clone() }, fields.cx)
-            };
-            let partitions = partitions.iter().filter_map(partition).collect();
-            let partitions = fields.has("partitions").then_some(partitions);
+            });
+            let partitions =
+                if fields.has("partitions") { Some(partitions.collect()) } else { None };
             AdminToolCommand::ElectLeaders { topic, partitions, unclean }
         }
     })
@@ -590,7 +591,5 @@ pub(crate) fn write(admin: &AdminAction, table: &mut Table) {
         _ => {}
     }
     table.unless_empty("bootstrap", Value::texts(&admin.bootstrap));
-    table.optional("timeout", admin.timeout);
-    table.optional("expect-exit", admin.expect_exit);
-    table.unless_empty("expect-output", Value::texts(&admin.expected_output));
+    Keys::write(common_keys, admin, table);
 }

@@ -12,10 +12,12 @@ use crate::application_io::{
     CALL_ACTIONS, CallFault, Dependency, HttpInput, InvalidSyntax, Sample,
 };
 use crate::file_context::{FileContext, Located, NOWHERE};
+use crate::keys::Keys;
 use crate::limits;
-use crate::table_reader::{self, TableReader};
+use crate::table_reader::{self, TableReader, keyword_of};
+use crate::table_writer::{Table, Value};
 
-/// The `[application]` table. The `read` function in this module describes each key.
+/// The `[application]` table. The `keys` function in this module describes each field.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Application {
     pub name: String,
@@ -118,6 +120,10 @@ pub const RESTART_POLICIES: [(&str, RestartPolicy); 3] = [
     ("never", RestartPolicy::No),
 ];
 
+const DEFAULT_RECORDS_PER_SECOND: u64 = 20;
+const DEFAULT_RECOVERY_TIME: Duration = Duration::from_secs(120);
+const DEFAULT_SAMPLE: &str = r#"{"id":{id}}"#;
+
 impl Application {
     /// An application with all defaults. It still needs a command and a topic.
     pub fn new(name: &str) -> Self {
@@ -140,7 +146,7 @@ impl Application {
             call_fault: None,
             input: None,
             http_input: None,
-            samples: vec![r#"{"id":{id}}"#.into()],
+            samples: vec![DEFAULT_SAMPLE.into()],
             keys: None,
             schema: None,
             key_schema: None,
@@ -149,7 +155,7 @@ impl Application {
             has_tombstones: false,
             has_malformed_record: false,
             records: None,
-            records_per_second: 20,
+            records_per_second: DEFAULT_RECORDS_PER_SECOND,
             has_transactional_input: false,
             output: None,
             dead_letters: None,
@@ -162,7 +168,7 @@ impl Application {
             is_in_order: false,
             allows_at_risk: false,
             sends: None,
-            recovers_within: Duration::from_secs(120),
+            recovers_within: DEFAULT_RECOVERY_TIME,
         }
     }
 
@@ -177,8 +183,7 @@ impl Application {
     }
 
     pub fn has_real_dependency(&self) -> bool {
-        let is_stub = |entry: &String| entry.ends_with("=stub") || entry.contains("=stub:");
-        !self.dependencies.iter().all(is_stub)
+        !self.dependencies.iter().all(|entry| entry.ends_with("=stub") || entry.contains("=stub:"))
     }
 
     /// The node names of the application's instances.
@@ -222,6 +227,159 @@ impl ApplicationOverrides<'_> {
     }
 }
 
+/// All keys except `name`.
+fn keys(application: &mut Application, keys: &mut Keys<'_, '_>) {
+    process_keys(application, keys);
+    input_keys(application, keys);
+    result_keys(application, keys);
+}
+
+fn process_keys(application: &mut Application, keys: &mut Keys<'_, '_>) {
+    keys.key("command", "The program and its arguments").texts(&mut application.command);
+    keys.key("env", "Environment variables for all commands, each as NAME=VALUE")
+        .texts(&mut application.env);
+    keys.key("reset", "A shell command to execute before each run").text(&mut application.reset);
+    keys.key(
+        "bootstrap-variable",
+        "An additional environment variable that is set to the broker addresses",
+    )
+    .text(&mut application.bootstrap_variable);
+    keys.key("instances", "The number of instances (default: 1)").number_or(
+        &mut application.instances,
+        1,
+        limits::INSTANCES,
+    );
+    keys.key("clock", "The clock that the application runs on (default: `simulated`)").word_or(
+        &mut application.has_real_clock,
+        false,
+        &[("simulated", false), ("real", true)],
+    );
+    keys.key("restart", "The restart policy (default: `on-failure`)").word_or(
+        &mut application.restart,
+        RESTART_POLICIES[0].1,
+        &RESTART_POLICIES,
+    );
+    keys.key(
+        "session-timeout",
+        "Override the application's session.timeout.ms by rewriting its requests",
+    )
+    .duration(&mut application.session_timeout);
+    keys.key(
+        "first-effect-takes",
+        "Delay the application's first `done` report, to simulate a slow side effect",
+    )
+    .duration(&mut application.first_effect_takes);
+    keys.key("tls", "Accept TLS connections to the brokers").flag(&mut application.has_tls);
+    keys.key("users", "The SASL users, each as NAME:PASSWORD").texts(&mut application.users);
+    keys.key("security", "Broker `ssl.` and `sasl.` settings, each as KEY=VALUE")
+        .texts(&mut application.security);
+    keys.key(
+        "dependencies",
+        "The services that the application may reach, such as postgres://db:5432",
+    )
+    .texts(&mut application.dependencies);
+    keys.key("call-fault", "A fault in one call to a dependency, or in one change to a file")
+        .table(&mut application.call_fault, read_call_fault, write_call_fault);
+}
+
+fn input_keys(application: &mut Application, keys: &mut Keys<'_, '_>) {
+    keys.key("http-input", "Send the samples as HTTP requests, such as `POST :8080/orders`")
+        .text(&mut application.http_input);
+    keys.key("input", "The input topic, to which the simulator produces numbered records").custom(
+        &mut application.input,
+        read_topic,
+        |topic| topic.into(),
+    );
+    keys.key(
+        "samples",
+        "Templates for the input, used in rotation. `{id}` is replaced by the record's id",
+    )
+    .with_default(&mut application.samples, vec![DEFAULT_SAMPLE.into()], |key, samples| {
+        key.custom(samples, read_samples, |samples| Value::list(samples.iter().map(write_sample)));
+    });
+    keys.key("keys", "The number of distinct input keys (default: no key repeats)")
+        .number(&mut application.keys, limits::INPUT_RECORDS);
+    keys.key("schema", "An .avsc, .proto or .json schema for the input values")
+        .text(&mut application.schema);
+    keys.key("key-schema", "A schema file for the input keys").text(&mut application.key_schema);
+    keys.key("schema-id", "The id of `schema` in your own schema registry")
+        .number(&mut application.schema_id, 0..=u32::MAX.into());
+    keys.key("unframed", "Encode the input without Schema Registry framing")
+        .flag(&mut application.is_unframed);
+    keys.key("tombstones", "Make some input records tombstones")
+        .flag(&mut application.has_tombstones);
+    keys.key("malformed", "Make one input record malformed")
+        .flag(&mut application.has_malformed_record);
+    keys.key(
+        "records",
+        "The number of input records. The run ends when all records and steps are complete",
+    )
+    .number(&mut application.records, limits::INPUT_RECORDS);
+    keys.key("rate", "Input records per second (default: 20)").number_or(
+        &mut application.records_per_second,
+        DEFAULT_RECORDS_PER_SECOND,
+        limits::INPUT_RATE,
+    );
+    keys.key("transactional-input", "Write the input in transactions, some of which are aborted")
+        .flag(&mut application.has_transactional_input);
+}
+
+fn result_keys(application: &mut Application, keys: &mut Keys<'_, '_>) {
+    keys.key("output", "The topic to which the application writes its results").custom(
+        &mut application.output,
+        read_topic,
+        |topic| topic.into(),
+    );
+    keys.key("dead-letters", "A dead-letter topic. A record in this topic also counts as a result")
+        .custom(&mut application.dead_letters, read_topic, |topic| topic.into());
+    keys.key(
+        "other-topics",
+        "The cluster's topics to create in addition to the application's topics. Its other \
+         topics are not created",
+    )
+    .custom(&mut application.other_topics, read_other_topics, |topics| Value::texts(topics));
+    keys.key("results", "Shell commands that print one result per line")
+        .texts(&mut application.results);
+    keys.key("ignore", "The outputs and fields that are not verified")
+        .texts(&mut application.ignore);
+    keys.key(
+        "match",
+        "Where an output record holds the id of its input record: key, value, header:NAME or \
+         json:FIELD",
+    )
+    .custom(&mut application.id_location, read_id_location, |location| Value::text(location));
+    keys.key("one-result-per-input", "Fail if an input has no result, even in a fault-free run")
+        .flag(&mut application.has_one_result_per_input);
+    keys.key("guarantee", "The processing guarantee to verify (default: `at-least-once`)").word_or(
+        &mut application.is_exactly_once,
+        false,
+        &[("at-least-once", false), ("exactly-once", true)],
+    );
+    keys.key("in-order", "Require results to preserve the order of their input partition")
+        .flag(&mut application.is_in_order);
+    keys.key(
+        "allow-at-risk",
+        "Allow offsets to be committed before their results are acknowledged",
+    )
+    .flag(&mut application.allows_at_risk);
+    keys.key(
+        "sends",
+        "For an application without `input`: the minimum number of records that it must send",
+    )
+    .number(&mut application.sends, 0..=u64::MAX);
+    keys.key(
+        "recovers-within",
+        "How long the application may go without progress after the faults (default: 120s)",
+    )
+    .duration_or(&mut application.recovers_within, DEFAULT_RECOVERY_TIME);
+}
+
+pub(crate) fn write(application: &Application) -> Table {
+    let mut table = Table::from_iter([("name", &application.name)]);
+    Keys::write(keys, application, &mut table);
+    table
+}
+
 pub(crate) fn read(
     fields: &mut TableReader<'_>,
     overrides: Option<ApplicationOverrides<'_>>,
@@ -233,147 +391,16 @@ pub(crate) fn read(
             "The application name. Its instances are the nodes NAME-1, NAME-2, …",
         ),
     };
-    let default = Application::new("");
-    let clocks = [("simulated", false), ("real", true)];
-    let promises = [("at-least-once", false), ("exactly-once", true)];
-    let other_topics = texts(
-        fields,
-        "other-topics",
-        "The cluster's topics to create in addition to the application's topics. Its other \
-         topics are not created",
-    );
-    let mut application = Application {
-        command: texts(fields, "command", "The program and its arguments"),
-        env: texts(fields, "env", "Environment variables for all commands, each as NAME=VALUE"),
-        reset: text(fields, "reset", "A shell command to execute before each run"),
-        bootstrap_variable: text(
-            fields,
-            "bootstrap-variable",
-            "An additional environment variable that is set to the broker addresses",
-        ),
-        instances: fields
-            .number("instances", "The number of instances (default: 1)", limits::INSTANCES)
-            .unwrap_or(default.instances),
-        allowed_hosts: Vec::new(),
-        has_real_clock: fields
-            .word("clock", "The clock that the application runs on (default: `simulated`)", &clocks)
-            .unwrap_or(false),
-        restart: fields
-            .word("restart", "The restart policy (default: `on-failure`)", &RESTART_POLICIES)
-            .unwrap_or(default.restart),
-        session_timeout: fields
-            .duration(
-                "session-timeout",
-                "Override the application's session.timeout.ms by rewriting its requests",
-            )
-            .map(|timeout| timeout.value),
-        first_effect_takes: fields
-            .duration(
-                "first-effect-takes",
-                "Delay the application's first `done` report, to simulate a slow side effect",
-            )
-            .map(|delay| delay.value),
-        has_tls: fields.flag("tls", "Accept TLS connections to the brokers"),
-        users: texts(fields, "users", "The SASL users, each as NAME:PASSWORD"),
-        security: texts(
-            fields,
-            "security",
-            "Broker `ssl.` and `sasl.` settings, each as KEY=VALUE",
-        ),
-        dependencies: texts(
-            fields,
-            "dependencies",
-            "The services that the application may reach, such as postgres://db:5432",
-        ),
-        call_fault: fields.table(
-            "call-fault",
-            "A fault in one call to a dependency, or in one change to a file",
-            read_call_fault,
-        ),
-        http_input: text(
-            fields,
-            "http-input",
-            "Send the samples as HTTP requests, such as `POST :8080/orders`",
-        ),
-        keys: fields.number(
-            "keys",
-            "The number of distinct input keys (default: no key repeats)",
-            limits::INPUT_RECORDS,
-        ),
-        schema: text(fields, "schema", "An .avsc, .proto or .json schema for the input values"),
-        key_schema: text(fields, "key-schema", "A schema file for the input keys"),
-        schema_id: fields.number(
-            "schema-id",
-            "The id of `schema` in your own schema registry",
-            0..=u32::MAX.into(),
-        ),
-        is_unframed: fields.flag("unframed", "Encode the input without Schema Registry framing"),
-        has_tombstones: fields.flag("tombstones", "Make some input records tombstones"),
-        has_malformed_record: fields.flag("malformed", "Make one input record malformed"),
-        input: topic(
-            fields,
-            "input",
-            "The input topic, to which the simulator produces numbered records",
-        ),
-        samples: read_samples(fields).unwrap_or(default.samples),
-        records: fields.number(
-            "records",
-            "The number of input records. The run ends when all records and steps are complete",
-            limits::INPUT_RECORDS,
-        ),
-        records_per_second: fields
-            .number("rate", "Input records per second (default: 20)", limits::INPUT_RATE)
-            .unwrap_or(default.records_per_second),
-        has_transactional_input: fields.flag(
-            "transactional-input",
-            "Write the input in transactions, some of which are aborted",
-        ),
-        output: topic(fields, "output", "The topic to which the application writes its results"),
-        dead_letters: topic(
-            fields,
-            "dead-letters",
-            "A dead-letter topic. A record in this topic also counts as a result",
-        ),
-        other_topics: fields.has("other-topics").then_some(other_topics),
-        results: texts(fields, "results", "Shell commands that print one result per line"),
-        ignore: texts(fields, "ignore", "The outputs and fields that are not verified"),
-        id_location: read_id_location(fields),
-        has_one_result_per_input: fields.flag(
-            "one-result-per-input",
-            "Fail if an input has no result, even in a fault-free run",
-        ),
-        is_exactly_once: fields
-            .word(
-                "guarantee",
-                "The processing guarantee to verify (default: `at-least-once`)",
-                &promises,
-            )
-            .unwrap_or(false),
-        is_in_order: fields
-            .flag("in-order", "Require results to preserve the order of their input partition"),
-        allows_at_risk: fields.flag(
-            "allow-at-risk",
-            "Allow offsets to be committed before their results are acknowledged",
-        ),
-        sends: fields.number(
-            "sends",
-            "For an application without `input`: the minimum number of records that it must send",
-            0..=u64::MAX,
-        ),
-        recovers_within: fields
-            .duration(
-                "recovers-within",
-                "How long the application may go without progress after the faults (default: 120s)",
-            )
-            .map_or(default.recovers_within, |limit| limit.value),
-        name: name.as_ref()?.value.clone(),
-    };
+    let mut application = Application::new("");
+    Keys::read(keys, &mut application, fields);
+    // These two are shorthands, which are saved as parts of each sample.
     let key = text(fields, "key", "The record key of the samples that have none");
-    let headers = texts(fields, "headers", "Headers for all samples, each as NAME=VALUE");
+    let headers = fields.plain_texts("headers", "Headers for all samples, each as NAME=VALUE");
     for sample in &mut application.samples {
         sample.key = sample.key.take().or(key.clone());
         sample.headers.extend_from_slice(&headers);
     }
+    application.name = name.as_ref()?.value.clone();
     if let Some(overrides) = overrides {
         (overrides.apply)(&mut application);
     }
@@ -382,9 +409,7 @@ pub(crate) fn read(
 }
 
 pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
-    fields.check_range("instances", Some(application.instances), limits::INSTANCES);
-    fields.check_range("records", application.records, limits::INPUT_RECORDS);
-    fields.check_range("rate", Some(application.records_per_second), limits::INPUT_RATE);
+    Keys::check(keys, application, fields);
     if application.samples.is_empty() {
         fields.report_missing("samples").help("add at least one sample value");
     }
@@ -430,7 +455,7 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
                 .help(format!("add `{required}`, or remove `{key}`"));
         }
     }
-    fields.check_range("keys", application.keys, limits::INPUT_RECORDS);
+
     let nth = application.call_fault.as_ref().map(|fault| fault.nth);
     fields.check_range("nth", nth, limits::POSITIVE);
     check_syntax(application, fields);
@@ -448,17 +473,15 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
 }
 
 fn check_syntax(application: &Application, fields: &TableReader<'_>) {
-    // The message omits the value, which may contain a password.
-    let report = |key: &str, error: Option<InvalidSyntax>| {
-        if let Some(InvalidSyntax(help)) = error {
-            let message = format!("invalid value for `{key}`");
-            fields.cx.error("E0106", &fields.value_span(key), message).help(help);
-        }
-    };
-    let http_input = application.http_input.as_ref();
-    report("http-input", http_input.and_then(|text| text.parse::<HttpInput>().err()));
+    if let Some(text) = &application.http_input
+        && let Err(error) = text.parse::<HttpInput>()
+    {
+        report_syntax("http-input", error, fields);
+    }
     let mut literal = application.dependencies.iter().filter(|text| !text.contains("{env:"));
-    report("dependencies", literal.find_map(|text| text.parse::<Dependency>().err()));
+    if let Some(error) = literal.find_map(|text| text.parse::<Dependency>().err()) {
+        report_syntax("dependencies", error, fields);
+    }
     let headers = application.samples.iter().flat_map(|sample| sample.headers.clone()).collect();
     for (key, entries, separator, help) in [
         ("env", &application.env, '=', "write each entry as NAME=VALUE"),
@@ -466,9 +489,16 @@ fn check_syntax(application: &Application, fields: &TableReader<'_>) {
         ("users", &application.users, ':', "write each entry as NAME:PASSWORD"),
         ("samples", &headers, '=', "write each header as NAME=VALUE"),
     ] {
-        let is_invalid = entries.iter().any(|entry| entry.find(separator).unwrap_or(0) == 0);
-        report(key, is_invalid.then_some(InvalidSyntax(help)));
+        if entries.iter().any(|entry| !entry.contains(separator) || entry.starts_with(separator)) {
+            report_syntax(key, InvalidSyntax(help), fields);
+        }
     }
+}
+
+/// The message omits the value, which may contain a password.
+fn report_syntax(key: &str, InvalidSyntax(help): InvalidSyntax, fields: &TableReader<'_>) {
+    let message = format!("invalid value for `{key}`");
+    fields.cx.error("E0106", &fields.value_span(key), message).help(help);
 }
 
 fn read_call_fault(fields: &mut TableReader<'_>) -> Option<CallFault> {
@@ -480,15 +510,22 @@ fn read_call_fault(fields: &mut TableReader<'_>) -> Option<CallFault> {
     Some(CallFault { call: call?.value, nth: nth.unwrap_or(1), action: action? })
 }
 
+fn write_call_fault(fault: &CallFault) -> Table {
+    let mut table = Table::from_iter([("call", &fault.call)]);
+    table.set("nth", fault.nth);
+    table.set("do", keyword_of(&CALL_ACTIONS, &fault.action));
+    table
+}
+
 fn text(fields: &mut TableReader<'_>, key: &'static str, description: &str) -> Option<String> {
     fields.text(key, description).map(|text| text.value)
 }
 
-fn texts(fields: &mut TableReader<'_>, key: &'static str, description: &str) -> Vec<String> {
-    fields.texts(key, description).into_iter().map(|text| text.value).collect()
-}
-
-fn topic(fields: &mut TableReader<'_>, key: &'static str, description: &str) -> Option<String> {
+fn read_topic(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    description: &str,
+) -> Option<String> {
     let name = fields.text(key, description)?;
     fields.cx.mention(&name, &name.span);
     Some(name.value)
@@ -496,33 +533,60 @@ fn topic(fields: &mut TableReader<'_>, key: &'static str, description: &str) -> 
 
 fn read_sample(fields: &mut TableReader<'_>) -> Option<Sample> {
     let key = text(fields, "key", "The record key (default: `{key}`)");
-    let headers = texts(fields, "headers", "The headers, each as NAME=VALUE");
+    let headers = fields.plain_texts("headers", "The headers, each as NAME=VALUE");
     Some(Sample { value: fields.required_text("value", "The record value")?.value, key, headers })
 }
 
-fn read_samples(fields: &mut TableReader<'_>) -> Option<Vec<Sample>> {
+fn write_sample(sample: &Sample) -> Value {
+    let mut table = Table::default();
+    table.optional("key", sample.key.as_ref());
+    table.unless_empty("headers", Value::texts(&sample.headers));
+    if table.is_empty() {
+        return Value::text(&sample.value);
+    }
+    table.set("value", &sample.value);
+    table.into()
+}
+
+fn read_samples(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Option<Vec<Sample>> {
     let cx = fields.cx;
-    let forms = || [table_reader::string(), table_reader::describe("", read_sample)];
     let samples = fields.list(
-        "samples",
-        "Templates for the input, used in rotation. `{id}` is replaced by the record's id",
-        || serde_json::json!({ "anyOf": forms() }),
+        key,
+        about,
+        || table_reader::string_or_table(read_sample),
         |value| match value.get_ref().as_str() {
             Some(text) => Some(text.into()),
             None => TableReader::read(value, "this sample", cx, read_sample),
         },
     );
     let samples: Vec<_> = samples.into_iter().flatten().collect();
-    (!samples.is_empty()).then_some(samples)
+    if samples.is_empty() { None } else { Some(samples) }
 }
 
-fn read_id_location(fields: &mut TableReader<'_>) -> Option<IdLocation> {
-    let description = "Where an output record holds the id of its input record: key, value, \
-         header:NAME or json:FIELD";
-    let text = fields.text("match", description)?;
-    let report = |error: InvalidSyntax| {
-        let message = format!("invalid value `{}` for `match`", text.value);
+/// An empty list differs from a missing key, which keeps all topics.
+fn read_other_topics(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Option<Vec<String>> {
+    let topics = fields.plain_texts(key, about);
+    if fields.has(key) { Some(topics) } else { None }
+}
+
+fn read_id_location(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Option<IdLocation> {
+    let text = fields.text(key, about)?;
+    let location = text.parse::<IdLocation>();
+    if let Err(error) = &location {
+        let message = format!("invalid value `{}` for `{key}`", text.value);
         fields.cx.error("E0106", &text.span, message).help(error.to_string());
-    };
-    text.parse().map_err(report).ok()
+    }
+    location.ok()
 }

@@ -1,19 +1,14 @@
 //! The `[chaos]` table: which random faults `--chaos` may inject.
 //!
-//! | key | meaning |
-//! |---|---|
-//! | `faults` | the kinds of faults, named like step actions; by default all that a cluster must survive |
-//! | `nodes` | a selector for the target nodes: by default all servers and brokers |
-//! | `failure-domain` | what fails together: a `host`, a `zone`, or any part of the `cluster` |
-//! | `at-once` | the maximum number of failure domains (for `cluster`: nodes) that are faulty at the same time |
-//! | `lasts` | the longest fault |
-//!
 //! The seed decides which of these kinds are used at all, how often, and when.
 
 use machine::Duration;
 
+use crate::keys::Keys;
+use crate::limits;
 use crate::selector::{self, Selector};
-use crate::table_reader::{TableReader, keyword_of, text};
+use crate::table_reader::{TableReader, keyword_of, keywords_schema, text};
+use crate::table_writer::{Table, Value};
 
 /// The `[chaos]` table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -155,11 +150,7 @@ impl ChaosFault {
     ];
 
     pub fn keyword(self) -> &'static str {
-        Self::ALL
-            .into_iter()
-            .find(|(_, fault)| *fault == self)
-            .expect("every fault kind is in `ALL`")
-            .0
+        keyword_of(&Self::ALL, &self)
     }
 
     /// Whether this fault can lose acknowledged data. Such faults are only injected if the scenario
@@ -184,31 +175,62 @@ impl ChaosFault {
     }
 }
 
-/// Reads the `[chaos]` table.
+fn keys(section: &mut ChaosSection, keys: &mut Keys<'_, '_>) {
+    keys.key("faults", "The kinds of faults to inject (the default depends on `failure-domain`)")
+        .collection(&mut section.faults, read_faults, |faults| {
+            Value::texts(faults.iter().map(|fault| fault.keyword()))
+        });
+    keys.key("nodes", "The target nodes, by name, host or zone (default: all servers and brokers)")
+        .custom(&mut section.nodes, selector::read, |nodes| Value::text(nodes));
+    keys.key(
+        "failure-domain",
+        "What fails together (default with expectations: `zone` if the cluster has several, \
+         otherwise `host`; without: `cluster`)",
+    )
+    .word(&mut section.domain, &FailureDomain::ALL);
+    keys.key(
+        "at-once",
+        "The maximum number of failure domains that are faulty at the same time (default: 1); \
+         for `cluster`, of nodes (default: all)",
+    )
+    .number(&mut section.at_once, limits::SERVERS);
+    keys.key(
+        "lasts",
+        "The longest fault (default: 15s more than the outage limit, and at least 30s); for \
+         `cluster`, how long faults are injected (default: 30s)",
+    )
+    .duration(&mut section.lasts);
+}
+
 pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<ChaosSection> {
+    let mut section = ChaosSection::default();
+    Keys::read(keys, &mut section, fields);
+    Some(section)
+}
+
+pub(crate) fn write(section: &ChaosSection) -> Table {
+    let mut table = Table::default();
+    Keys::write(keys, section, &mut table);
+    table
+}
+
+fn read_faults(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Vec<ChaosFault> {
     let cx = fields.cx;
-    let keywords = || ChaosFault::ALL.into_iter().map(|(keyword, _)| keyword);
-    let schema = || serde_json::json!({ "enum": keywords().collect::<Vec<_>>() });
-    let read_fault = |value| {
-        let word = text(value, "each entry of `faults`", cx)?;
-        let found = ChaosFault::ALL.into_iter().find(|(keyword, _)| *keyword == word.value);
-        if found.is_none() {
-            let message = format!("unknown fault kind `{}`", word.value);
-            cx.error("E0106", &word.span, message).suggest(&word, keywords());
+    let words = fields.list(
+        key,
+        about,
+        || keywords_schema(&ChaosFault::ALL),
+        |value| text(value, "each entry of `faults`", cx),
+    );
+    let mut faults = Vec::new();
+    for word in words.into_iter().flatten() {
+        match ChaosFault::ALL.into_iter().find(|(keyword, _)| *keyword == word.value) {
+            Some((_, fault)) => faults.push(fault),
+            None => {
+                cx.error("E0106", &word.span, format!("unknown fault kind `{}`", word.value))
+                    .suggest(&word, ChaosFault::ALL.map(|(keyword, _)| keyword));
+            }
         }
-        found.map(|(_, fault)| fault)
-    };
-    let description = "The kinds of faults to inject (the default depends on `failure-domain`)";
-    let faults = fields.list("faults", description, schema, read_fault);
-    let faults = faults.into_iter().collect::<Option<Vec<_>>>()?;
-    let nodes =
-        selector::read(fields, "nodes", "The target nodes (default: all servers and brokers)");
-    let description = "What fails together (default with expectations: `zone` if the cluster has \
-         several, otherwise `host`; without: `cluster`)";
-    let domain = fields.word("failure-domain", description, &FailureDomain::ALL);
-    let description = "The maximum number of failure domains that are faulty at the same time";
-    let at_once = fields.number("at-once", description, 1..=99);
-    let lasts =
-        fields.duration("lasts", "The longest fault (default: 30s, or beyond `max-outage`)");
-    Some(ChaosSection { faults, nodes, domain, at_once, lasts: lasts.map(|lasts| lasts.value) })
+    }
+    faults
 }

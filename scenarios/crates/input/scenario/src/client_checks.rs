@@ -44,11 +44,8 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
                 check_producer(output, fields);
             }
         }
-        ClientWorkload::Write { path, bytes, .. } => {
-            fields.check_range("bytes", Some(*bytes), limits::BYTES);
-            check_znode(path);
-        }
-        ClientWorkload::Read { path, .. }
+        ClientWorkload::Write { path, .. }
+        | ClientWorkload::Read { path, .. }
         | ClientWorkload::Lock { path, .. }
         | ClientWorkload::Watch { path, .. }
         | ClientWorkload::Sequence { path, .. }
@@ -58,7 +55,6 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
 
 /// Checks a producer's load settings, which a consumer's `output` does not have.
 pub fn check_load(produce: &ProducerWorkload, fields: &TableReader<'_>) {
-    fields.check_range("records", Some(produce.records), limits::BATCH_RECORDS);
     let total = u64::from(produce.records).saturating_mul(produce.bytes as u64);
     if total > limits::BATCH_BYTES_MAX {
         let message = format!(
@@ -68,7 +64,6 @@ pub fn check_load(produce: &ProducerWorkload, fields: &TableReader<'_>) {
         let help = format!("keep `records` × `bytes` within {} MiB", limits::BATCH_BYTES_MAX >> 20);
         fields.cx.error("E0105", &fields.value_span("records"), message).help(help);
     }
-    fields.check_range("batches", produce.batches, limits::POSITIVE);
     if produce.every == Duration::ZERO {
         let message = "`every` must be greater than zero";
         fields.cx.error("E0105", &fields.text_span("every"), message);
@@ -83,10 +78,6 @@ pub fn check_load(produce: &ProducerWorkload, fields: &TableReader<'_>) {
 pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
     let cx = fields.cx;
     PRODUCER.check(&produce.properties, fields);
-    fields.check_range("bytes", Some(produce.bytes), limits::BYTES);
-    fields.check_range("partition", produce.partition, limits::PARTITION_NUMBER);
-    fields.check_range("keys", produce.keys, limits::KEYS);
-    fields.check_range("tombstone-every", produce.tombstone_every, limits::KEYS);
     if produce.tombstone_every.is_some() && produce.keys.is_none() && !fields.has("keys") {
         fields
             .report_missing("keys")
@@ -103,12 +94,6 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
         }
         fields.check_interval("transaction-timeout", transactions.timeout);
         fields.check_interval("commit-after", transactions.duration);
-        fields.check_range("abort-every", transactions.abort_every, limits::POSITIVE);
-        fields.check_range(
-            "transaction-version",
-            transactions.version,
-            limits::TRANSACTION_VERSION,
-        );
     }
     check_delivery(produce, fields);
     let needs_idempotence = produce.idempotent == Some(true) || produce.transactions.is_some();
@@ -154,7 +139,6 @@ fn check_delivery(produce: &ProducerWorkload, fields: &TableReader<'_>) {
 
 pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
     let cx = fields.cx;
-    fields.check_range("members", consume.members, limits::MEMBERS);
     CONSUMER.check(&consume.properties, fields);
     if let Some(output) = &consume.output {
         let has_load = output.every > Duration::ZERO

@@ -1,4 +1,4 @@
-//! Reads clients from the `[[clients]]` table, or from Kafka client properties.
+//! The keys of the `[[clients]]` table. Also reads clients from Kafka client properties.
 
 use cluster::diagnostic::Diagnostic;
 use kafka_client::{GroupProtocol, TransactionConfig};
@@ -9,9 +9,11 @@ use toml::de::{DeTable, DeValue};
 
 use crate::client_config_reader::{CONSUMER, PRODUCER, PropertyNames, read_with};
 use crate::client_properties::ClientProperties;
-use crate::file_context::{FileContext, NOWHERE, Span};
+use crate::file_context::{FileContext, NOWHERE};
+use crate::keys::Keys;
 use crate::selector::{self};
 use crate::table_reader::{TableReader, describe, int32};
+use crate::table_writer::{Table, Value};
 use crate::{client_checks, limits, topic};
 
 use crate::client::{
@@ -23,8 +25,8 @@ use crate::client_checks::{check_addresses, check_path};
 
 /// The schema of a client: one alternative per workload.
 pub fn schema() -> Json {
-    let alternative = |work: &str| describe(&format!("{work} = {{}}"), read);
-    json!({ "anyOf": workload_names().map(alternative).collect::<Vec<_>>() })
+    let alternatives = workload_names().map(|work| describe(&format!("{work} = {{}}"), read));
+    json!({ "anyOf": Vec::from_iter(alternatives) })
 }
 
 pub fn read(fields: &mut TableReader<'_>) -> Option<ClientEntry> {
@@ -47,8 +49,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClientEntry> {
         return None;
     };
     fields.require(work, "");
-    let read_work = |fields: &mut TableReader<'_>| read_workload(work, fields);
-    let workload = fields.table(work, description, read_work);
+    let workload = fields.table(work, description, |fields| read_workload(work, fields));
     fields.name = format!("this `{work}` client");
     let (servers, timeout) = if matches!(work, "produce" | "consume") {
         let addresses = read_bootstrap(fields);
@@ -79,44 +80,170 @@ fn read_workload(work: &str, fields: &mut TableReader<'_>) -> Option<ClientWorkl
         "consume" => return read_with(CONSUMER, fields, read_consume).map(ClientWorkload::Consume),
         _ => {}
     }
-    let path = read_path(fields);
-    let every = if matches!(work, "lock" | "watch") {
-        None
-    } else {
-        fields.duration("every", "The interval between operations (default: 100ms)")
+    let valid_path = read_path(fields);
+    // The other keys are checked even if the path is invalid.
+    let path = valid_path.clone().unwrap_or_default();
+    let every = INTERVAL;
+    let mut workload = match work {
+        "write" => ClientWorkload::Write { path, every, bytes: ZNODE_BYTES, checked: false },
+        "read" => ClientWorkload::Read { path, every, sync: false },
+        "lock" => ClientWorkload::Lock { path, queued: false, gives_up: Default::default() },
+        "watch" => ClientWorkload::Watch { path, children: false },
+        "sequence" => ClientWorkload::Sequence { path, every },
+        _ => ClientWorkload::Multi { path, every },
     };
-    let every = every.map_or(INTERVAL, |every| every.value).max(ZNODE_INTERVAL_MIN);
-    Some(match work {
-        "write" => {
-            let description =
-                "The size of the data in bytes (default: 32). A znode holds less than 1 MiB";
-            let bytes = fields.number("bytes", description, limits::BYTES).unwrap_or(ZNODE_BYTES);
-            let checked = fields.flag(
+    Keys::read(znode_keys, &mut workload, fields);
+    valid_path.and(Some(workload))
+}
+
+/// The keys of the ZooKeeper workloads, except `path`.
+fn znode_keys(workload: &mut ClientWorkload, keys: &mut Keys<'_, '_>) {
+    match workload {
+        ClientWorkload::Write { every, bytes, checked, .. } => {
+            interval_key(every, keys);
+            keys.key(
                 "checked",
                 "Make each write conditional on the last known version (compare and set)",
-            );
-            ClientWorkload::Write { path: path?, every, bytes, checked }
+            )
+            .flag(checked);
+            keys.key(
+                "bytes",
+                "The size of the data in bytes (default: 32). A znode holds less than 1 MiB",
+            )
+            .number_or(bytes, ZNODE_BYTES, limits::BYTES);
         }
-        "read" => {
-            let sync = fields.flag("sync", "Call sync before every read");
-            ClientWorkload::Read { path: path?, every, sync }
+        ClientWorkload::Read { every, sync, .. } => {
+            interval_key(every, keys);
+            keys.key("sync", "Call sync before every read").flag(sync);
         }
-        "lock" => {
-            let description =
-                "Queue for the lock with sequential znodes instead of racing to create one znode";
-            let queued = fields.flag("queued", description);
-            let description = "When a holder that has lost its connection gives up the lock \
-                 (default: `before-expiry`)";
-            let gives_up = fields.word("gives-up", description, &GIVES_UP).unwrap_or_default();
-            ClientWorkload::Lock { path: path?, queued, gives_up }
+        ClientWorkload::Lock { queued, gives_up, .. } => {
+            keys.key(
+                "queued",
+                "Queue for the lock with sequential znodes instead of racing to create one znode",
+            )
+            .flag(queued);
+            keys.key(
+                "gives-up",
+                "When a holder that has lost its connection gives up the lock (default: \
+                 `before-expiry`)",
+            )
+            .word_or(gives_up, Default::default(), &GIVES_UP);
         }
-        "watch" => {
-            let children = fields.flag("children", "Also watch the znode's children");
-            ClientWorkload::Watch { path: path?, children }
+        ClientWorkload::Watch { children, .. } => {
+            keys.key("children", "Also watch the znode's children").flag(children);
         }
-        "sequence" => ClientWorkload::Sequence { path: path?, every },
-        _ => ClientWorkload::Multi { path: path?, every },
-    })
+        ClientWorkload::Sequence { every, .. } | ClientWorkload::Multi { every, .. } => {
+            interval_key(every, keys)
+        }
+        ClientWorkload::Produce(_) | ClientWorkload::Consume(_) => {}
+    }
+}
+
+fn interval_key(every: &mut Duration, keys: &mut Keys<'_, '_>) {
+    keys.key("every", "The interval between operations (default: 100ms)")
+        .duration_or(every, INTERVAL);
+    *every = ZNODE_INTERVAL_MIN.max(*every);
+}
+
+/// The keys that a consumer's `output` lacks, besides the rate.
+fn load_keys(produce: &mut ProducerWorkload, keys: &mut Keys<'_, '_>) {
+    keys.key("records", "The number of records per batch (default: 1)").number_or(
+        &mut produce.records,
+        1,
+        limits::BATCH_RECORDS,
+    );
+    keys.key("batches", "Stop after sending this many batches")
+        .number(&mut produce.batches, limits::POSITIVE);
+}
+
+fn record_keys(produce: &mut ProducerWorkload, keys: &mut Keys<'_, '_>) {
+    keys.key("bytes", "The size of a record value in bytes (default: 100)").number_or(
+        &mut produce.bytes,
+        RECORD_BYTES,
+        limits::BYTES,
+    );
+    keys.key("partition", "Produce only to this partition")
+        .number(&mut produce.partition, limits::PARTITION_NUMBER);
+    keys.key("keys", "The number of distinct record keys").number(&mut produce.keys, limits::KEYS);
+    keys.key("tombstone-every", "Make every nth record a tombstone")
+        .number(&mut produce.tombstone_every, limits::KEYS);
+}
+
+fn transaction_keys(config: &mut TransactionConfig, keys: &mut Keys<'_, '_>) {
+    keys.key("transaction-timeout", "transaction.timeout.ms (default: 60s)")
+        .duration_or(&mut config.timeout, TRANSACTIONS.timeout);
+    keys.key("commit-after", "How long each transaction stays open (default: 100ms)")
+        .duration_or(&mut config.duration, TRANSACTIONS.duration);
+    keys.key("abort-every", "Abort every nth transaction")
+        .number(&mut config.abort_every, limits::POSITIVE);
+    keys.key(
+        "transaction-version",
+        "The transaction protocol version. Kafka 4 uses version 2 (KIP-890); set 1 for an older \
+         client",
+    )
+    .number(&mut config.version, limits::TRANSACTION_VERSION);
+}
+
+fn subscription_keys(consume: &mut ConsumerWorkload, keys: &mut Keys<'_, '_>) {
+    keys.key(
+        "from",
+        "auto.offset.reset: where to start without a valid committed offset (default: `earliest`)",
+    )
+    .word_or(&mut consume.from_beginning, true, &[("earliest", true), ("latest", false)]);
+    keys.key("isolation-level", "isolation.level").word_or(
+        &mut consume.read_committed,
+        false,
+        &[("read_uncommitted", false), ("read_committed", true)],
+    );
+    keys.key("partitions", "Consume only these partitions").custom(
+        &mut consume.partitions,
+        |fields, key, about| read_partitions(&consume.topic, fields, key, about),
+        |partitions| Value::list(partitions.iter().copied()),
+    );
+    keys.key("group-id", "group.id: the consumer group to join").text(&mut consume.group);
+    keys.key("members", "The number of identical group members: ID-1, ID-2, …")
+        .number(&mut consume.members, limits::MEMBERS);
+}
+
+fn processing_keys(consume: &mut ConsumerWorkload, keys: &mut Keys<'_, '_>) {
+    keys.key(
+        "processing-time",
+        "The time that the application takes to process one record (default: 0s)",
+    )
+    .duration(&mut consume.processing_time);
+    keys.key("rack", "client.rack: fetch from a follower in this rack, if the brokers select one")
+        .text(&mut consume.rack);
+    keys.key("output", "A producer that writes one record for each record consumed").table(
+        &mut consume.output,
+        |fields| read_with(PRODUCER, fields, read_producer).map(Box::new),
+        |output| write_producer(output),
+    );
+}
+
+/// Checks a client that was not read from a file.
+pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
+    let producer = match &client.work {
+        ClientWorkload::Produce(produce) => {
+            Keys::check(load_keys, produce, fields);
+            Some(produce)
+        }
+        ClientWorkload::Consume(consume) => {
+            Keys::check(subscription_keys, consume, fields);
+            Keys::check(processing_keys, consume, fields);
+            consume.output.as_deref()
+        }
+        workload => {
+            Keys::check(znode_keys, workload, fields);
+            None
+        }
+    };
+    if let Some(producer) = producer {
+        Keys::check(record_keys, producer, fields);
+        if let Some(transactions) = &producer.transactions {
+            Keys::check(transaction_keys, transactions, fields);
+        }
+    }
+    client_checks::check(client, fields);
 }
 
 fn read_path(fields: &mut TableReader<'_>) -> Option<String> {
@@ -150,16 +277,24 @@ fn read_topic(fields: &mut TableReader<'_>) -> Option<String> {
     Some(topic.value)
 }
 
-fn mention_partition(
-    topic: Option<&String>,
-    partition: i32,
-    span: &Span,
-    fields: &TableReader<'_>,
-) {
-    if let Some(topic) = topic {
-        let name = format!("{topic}-{partition}");
-        fields.cx.mention(&name, span);
-    }
+fn read_partitions(
+    topic: &str,
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Option<Vec<i32>> {
+    let cx = fields.cx;
+    let partitions = fields.list(
+        key,
+        about,
+        || json!({ "type": "integer", "minimum": 0 }),
+        |value| {
+            let partition = int32(value, "each entry of `partitions`", cx)?;
+            cx.mention(&format!("{topic}-{partition}"), &value.span());
+            Some(partition)
+        },
+    );
+    if fields.has(key) { partitions.into_iter().collect() } else { None }
 }
 
 fn read_produce(
@@ -168,15 +303,10 @@ fn read_produce(
 ) -> Option<ProducerWorkload> {
     let producer = read_producer(fields, properties);
     let every = read_rate(fields, "every");
-    let records = fields.number(
-        "records",
-        "The number of records per batch (default: 1)",
-        limits::BATCH_RECORDS,
-    );
-    let batches =
-        fields.number("batches", "Stop after sending this many batches", limits::POSITIVE);
-    let produce =
-        ProducerWorkload { every: every?, records: records.unwrap_or(1), batches, ..producer? };
+    let mut load = ProducerWorkload::default();
+    Keys::read(load_keys, &mut load, fields);
+    let ProducerWorkload { records, batches, .. } = load;
+    let produce = ProducerWorkload { every: every?, records, batches, ..producer? };
     client_checks::check_load(&produce, fields);
     Some(produce)
 }
@@ -184,51 +314,29 @@ fn read_produce(
 /// Reads a producer's settings, except those that define its load.
 fn read_producer(
     fields: &mut TableReader<'_>,
-    mut properties: ClientProperties,
+    properties: ClientProperties,
 ) -> Option<ProducerWorkload> {
     let topic = read_topic(fields);
-
-    let bytes =
-        fields.number("bytes", "The size of a record value in bytes (default: 100)", limits::BYTES);
+    let mut produce = ProducerWorkload { records: 1, properties, ..Default::default() };
+    Keys::read(record_keys, &mut produce, fields);
     let acks = read_acks(fields);
-    let idempotent =
+    let is_idempotent =
         fields.flag("idempotent", "enable.idempotence: retries cause no duplicates or reordering");
-    let written_idempotent = fields.has("idempotent").then_some(idempotent);
-    let transactions = read_transactions(fields);
-    let partition =
-        fields.number("partition", "Produce only to this partition", limits::PARTITION_NUMBER);
-    if let Some(partition) = partition {
-        mention_partition(topic.as_ref(), partition, &fields.key_span("partition"), fields);
+    produce.transactions = read_transactions(fields);
+    // Without the key and without transactions, the default depends on the Kafka version.
+    if fields.has("idempotent") {
+        produce.idempotent = Some(is_idempotent);
+    } else if produce.transactions.is_some() {
+        produce.idempotent = Some(true);
     }
-    properties.read(PRODUCER_PROPERTIES, fields);
-    let produce = ProducerWorkload {
-        keys: fields.number("keys", "The number of distinct record keys", limits::KEYS),
-        tombstone_every: fields.number(
-            "tombstone-every",
-            "Make every nth record a tombstone",
-            limits::KEYS,
-        ),
-        batches: None,
-        topic: topic?,
-        every: Duration::ZERO,
-        records: 1,
-        bytes: bytes.unwrap_or(RECORD_BYTES),
-        acks: acks?,
-        idempotent: written_idempotent.or(transactions.is_some().then_some(true)),
-        transactions,
-        partition,
-        properties,
-    };
+    produce.properties.read(PRODUCER_PROPERTIES, fields);
+    produce.topic = topic?;
+    produce.acks = acks?;
+    if let Some(partition) = produce.partition {
+        fields.cx.mention(&format!("{}-{partition}", produce.topic), &fields.key_span("partition"));
+    }
     client_checks::check_producer(&produce, fields);
     Some(produce)
-}
-
-fn read_duration(
-    fields: &mut TableReader<'_>,
-    key: &'static str,
-    description: &str,
-) -> Option<Duration> {
-    fields.duration(key, description).map(|span| span.value)
 }
 
 /// Reads the transaction settings; `None` for a non-transactional producer.
@@ -240,23 +348,10 @@ fn read_transactions(fields: &mut TableReader<'_>) -> Option<TransactionConfig> 
         "transactional.id: the newest producer with this id fences older ones",
     );
     fields.not_both("transactional", "transactional-id");
-    let timeout =
-        read_duration(fields, "transaction-timeout", "transaction.timeout.ms (default: 60s)");
-    let description = "How long each transaction stays open (default: 100ms)";
-    let duration = read_duration(fields, "commit-after", description);
-    let abort_every = fields.number("abort-every", "Abort every nth transaction", limits::POSITIVE);
-    let description = "The transaction protocol version. Kafka 4 uses version 2 (KIP-890); set 1 \
-         for an older client";
-    let version: Option<u8> =
-        fields.number("transaction-version", description, limits::TRANSACTION_VERSION);
-    if is_transactional || id.is_some() {
-        return Some(TransactionConfig {
-            id: id.map(|id| id.value),
-            timeout: timeout.unwrap_or(TRANSACTIONS.timeout),
-            duration: duration.unwrap_or(TRANSACTIONS.duration),
-            abort_every,
-            version,
-        });
+    let mut config = TransactionConfig { id: id.map(|id| id.value), ..TRANSACTIONS };
+    Keys::read(transaction_keys, &mut config, fields);
+    if is_transactional || config.id.is_some() {
+        return Some(config);
     }
     let key = ["transaction-timeout", "commit-after", "abort-every", "transaction-version"]
         .into_iter()
@@ -299,9 +394,10 @@ fn parse_rate(text: &str) -> Option<Duration> {
 
 /// Reads `"all"`, -1, 1 or 0.
 fn read_acks(fields: &mut TableReader<'_>) -> Option<Acks> {
-    let schema = || json!({ "enum": ["all", "1", "0", "-1", 0, 1, -1] });
     let description = "Which replicas must have a batch before it is acknowledged";
-    let Some(value) = fields.value("acks", description, schema) else {
+    let value =
+        fields.value("acks", description, || json!({ "enum": ["all", "1", "0", "-1", 0, 1, -1] }));
+    let Some(value) = value else {
         return Some(Acks::default());
     };
     let written = match value.get_ref() {
@@ -323,34 +419,15 @@ fn read_acks(fields: &mut TableReader<'_>) -> Option<Acks> {
 
 fn read_consume(
     fields: &mut TableReader<'_>,
-    mut properties: ClientProperties,
+    properties: ClientProperties,
 ) -> Option<ConsumerWorkload> {
     let topic = read_topic(fields);
-    let words = [("earliest", true), ("latest", false)];
-    let description =
-        "auto.offset.reset: where to start without a valid committed offset (default: `earliest`)";
-    let from_beginning = fields.word("from", description, &words).unwrap_or(true);
-    let levels = [("read_uncommitted", false), ("read_committed", true)];
-    let read_committed = fields.word("isolation-level", "isolation.level", &levels);
-    let output = fields.table(
-        "output",
-        "A producer that writes one record for each record consumed",
-        |fields| read_with(PRODUCER, fields, read_producer),
-    );
-    let cx = fields.cx;
-    let schema = || json!({ "type": "integer", "minimum": 0 });
-    let partitions = fields.list("partitions", "Consume only these partitions", schema, |value| {
-        let partition = int32(value, "each entry of `partitions`", cx)?;
-        Some((partition, value.span()))
-    });
-    let group = fields.text("group-id", "group.id: the consumer group to join");
-
-    properties.read(CONSUMER_PROPERTIES, fields);
-    let members = fields.number(
-        "members",
-        "The number of identical group members: ID-1, ID-2, …",
-        limits::MEMBERS,
-    );
+    let mut consume = ConsumerWorkload {
+        topic: topic.clone().unwrap_or_default(),
+        properties,
+        ..Default::default()
+    };
+    Keys::read(subscription_keys, &mut consume, fields);
     let is_static = fields.flag(
         "static",
         "Use static membership (group.instance.id), so that a restart causes no rebalance",
@@ -358,35 +435,12 @@ fn read_consume(
     let instance_id =
         fields.text("instance-id", "group.instance.id, if it is not the client's name");
     fields.not_both("instance-id", "static");
-    let protocol = read_protocol(fields);
-    let processing_time = fields.duration(
-        "processing-time",
-        "The time that the application takes to process one record (default: 0s)",
-    );
-    let rack = fields
-        .text("rack", "client.rack: fetch from a follower in this rack, if the brokers select one");
-    let partitions: Vec<_> = partitions.into_iter().collect::<Option<_>>()?;
-    for (partition, span) in &partitions {
-        mention_partition(topic.as_ref(), *partition, span, fields);
-    }
-    let is_limited = fields.has("partitions");
-    let consume = ConsumerWorkload {
-        topic: topic?,
-        from_beginning,
-        read_committed: read_committed.unwrap_or(false),
-        output: output.map(Box::new),
-        partitions: is_limited.then(|| partitions.into_iter().map(|(number, _)| number).collect()),
-        group: group.map(|group| group.value),
-        members,
-        is_static: is_static || instance_id.is_some(),
-        instance_id: instance_id.map(|id| id.value),
-        protocol,
-
-        processing_time: processing_time.map(|span| span.value),
-
-        rack: rack.map(|rack| rack.value),
-        properties,
-    };
+    consume.is_static = is_static || instance_id.is_some();
+    consume.instance_id = instance_id.map(|id| id.value);
+    consume.protocol = read_protocol(fields);
+    consume.properties.read(CONSUMER_PROPERTIES, fields);
+    Keys::read(processing_keys, &mut consume, fields);
+    consume.topic = topic?;
     client_checks::check_consumer(&consume, fields);
     Some(consume)
 }
@@ -406,10 +460,14 @@ fn read_protocol(fields: &mut TableReader<'_>) -> Option<GroupProtocol> {
     if is_new {
         return Some(GroupProtocol::Consumer { assignor: assignor.map(str::to_owned) });
     }
-    if let Some(foreign @ "uniform") = assignor {
-        client_checks::report_assignor("classic", foreign, fields);
+    match assignor? {
+        "cooperative-sticky" => Some(GroupProtocol::Cooperative),
+        "uniform" => {
+            client_checks::report_assignor("classic", "uniform", fields);
+            None
+        }
+        _ => None,
     }
-    (assignor == Some("cooperative-sticky")).then_some(GroupProtocol::Cooperative)
 }
 
 impl ProducerWorkload {
@@ -439,10 +497,9 @@ fn read_properties<T>(
     read: fn(&mut TableReader<'_>, ClientProperties) -> Option<T>,
 ) -> Result<T, Vec<Diagnostic>> {
     fn table<'a>(entries: impl Iterator<Item = (&'a str, DeValue<'a>)>) -> DeTable<'a> {
-        let entry = |(key, value): (&'a str, _)| {
-            (Spanned::new(NOWHERE, key.into()), Spanned::new(NOWHERE, value))
-        };
-        entries.map(entry).collect()
+        entries
+            .map(|(key, value)| (Spanned::new(NOWHERE, key.into()), Spanned::new(NOWHERE, value)))
+            .collect()
     }
     let config = table(lines.iter().map(|(key, text)| (key, DeValue::String(text.into()))));
     let entries = [("topic", DeValue::String(topic.into())), ("config", DeValue::Table(config))];
@@ -450,12 +507,96 @@ fn read_properties<T>(
     let cx = FileContext::new("", "");
     let mut fields = TableReader::new(&cx, &workload, NOWHERE, "this client");
     let mut found = None;
-    let subject = || "the client settings".to_owned();
-    cx.about(subject, || found = read_with(properties, &mut fields, read));
+    cx.about(
+        || "the client settings".to_owned(),
+        || found = read_with(properties, &mut fields, read),
+    );
     // A workload has no way to pass approximations on to the report, so ignored properties are
     // errors here.
     for ignored in cx.to_source().approximations {
         cx.error("E0101", &NOWHERE, ignored.value.to_string()).help("remove these properties");
     }
     cx.finish(found)
+}
+
+pub fn write(client: &ClientEntry) -> Table {
+    assert!(client.member_of.is_none(), "groups are saved as they were declared");
+    let mut table = Table::from_iter([("id", &client.id.value)]);
+    table.set(client.work.keyword(), write_workload(&client.work));
+    table.unless_default("start", client.start.unwrap_or_default(), Duration::ZERO);
+    table.unless_default("session-timeout", client.session_timeout, SESSION_TIMEOUT);
+    match &client.servers {
+        KnownServers::All => {}
+        KnownServers::ConnectString(connect) => table.set("connect", connect),
+        KnownServers::Selected(servers) => table.set("servers", Value::text(servers)),
+        KnownServers::BootstrapServers(addresses) => {
+            table.set("bootstrap", Value::texts(addresses));
+        }
+    }
+    table
+}
+
+fn write_workload(work: &ClientWorkload) -> Table {
+    let mut table = Table::default();
+    match work {
+        ClientWorkload::Produce(produce) => return write_producer(produce),
+        ClientWorkload::Consume(consume) => return write_consumer(consume),
+        ClientWorkload::Write { path, .. }
+        | ClientWorkload::Read { path, .. }
+        | ClientWorkload::Lock { path, .. }
+        | ClientWorkload::Watch { path, .. }
+        | ClientWorkload::Sequence { path, .. }
+        | ClientWorkload::Multi { path, .. } => table.set("path", path),
+    }
+    Keys::write(znode_keys, work, &mut table);
+    table
+}
+
+fn write_producer(produce: &ProducerWorkload) -> Table {
+    let mut table = Table::from_iter([("topic", &produce.topic)]);
+    // A consumer's `output` producer has no interval.
+    if ![Duration::ZERO, INTERVAL].contains(&produce.every) {
+        if let Some(rate) = crate::time::format_rate(produce.every) {
+            table.set("rate", Value::text(rate));
+        } else {
+            table.set("every", produce.every);
+        }
+    }
+    Keys::write(load_keys, produce, &mut table);
+    Keys::write(record_keys, produce, &mut table);
+    match produce.acks {
+        // acks=all is the default, but is always written because it determines which records the
+        // run may lose.
+        Acks::All => table.set("acks", "all"),
+        Acks::Leader => table.set("acks", 1),
+        Acks::None => table.set("acks", 0),
+    }
+    match &produce.transactions {
+        None => table.optional("idempotent", produce.idempotent),
+        Some(transactions) => {
+            table.flag("transactional", transactions.id.is_none());
+            table.optional("transactional-id", transactions.id.as_ref());
+            Keys::write(transaction_keys, transactions, &mut table);
+        }
+    }
+    produce.properties.write(PRODUCER_PROPERTIES, &mut table);
+    table
+}
+
+fn write_consumer(consume: &ConsumerWorkload) -> Table {
+    let mut table = Table::from_iter([("topic", &consume.topic)]);
+    Keys::write(subscription_keys, consume, &mut table);
+    table.flag("static", consume.is_static && consume.instance_id.is_none());
+    table.optional("instance-id", consume.instance_id.as_ref());
+    match &consume.protocol {
+        None | Some(GroupProtocol::Eager) => {}
+        Some(GroupProtocol::Cooperative) => table.set("assignor", "cooperative-sticky"),
+        Some(GroupProtocol::Consumer { assignor }) => {
+            table.set("protocol", "consumer");
+            table.optional("assignor", assignor.as_ref());
+        }
+    }
+    consume.properties.write(CONSUMER_PROPERTIES, &mut table);
+    Keys::write(processing_keys, consume, &mut table);
+    table
 }

@@ -6,7 +6,9 @@
 use cluster::{Cluster, ImportOptions, LivenessProbe, StartTime, Topic, is_node_specific_key};
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, WorkTime};
-use serde_json::json;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value as Json, json};
 use zookeeper::release::ZooKeeperRelease;
 
 pub use crate::generated_nodes::{ControllerLayout, ServerLists, add_voters, client_address};
@@ -15,8 +17,10 @@ pub use crate::mechanisms::MechanismOverrides;
 use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::{self, set_property};
 use crate::kafka_variant::KafkaVariant;
+use crate::keys::Keys;
 use crate::selector::matches_pattern;
-use crate::table_reader::{self, TableReader};
+use crate::table_reader::{self, TableReader, keyword_of};
+use crate::table_writer::{Table, Value};
 use crate::time::{self, DurationRange};
 use crate::topic::{self, SettingsOf};
 use crate::{limits, quorum_changes, versions, zoo_cfg};
@@ -151,47 +155,20 @@ impl ClusterSection {
 
     /// The keys that have no effect in this cluster's Kafka version and mode.
     pub fn ignored_keys(&self, cluster: &Cluster) -> Vec<&'static str> {
-        let is_ignored = |key: &&str| match *key {
-            "kafka-version" => self.version_on(cluster).is_none(),
-            _ if cluster.is_migrating() => false,
-            key => ZOOKEEPER_KEYS.contains(&key) == cluster.is_kraft(),
-        };
-        variant_keys().filter(|key| self.has(key)).filter(is_ignored).collect()
-    }
-
-    /// Whether this key differs from its default. Only supports the keys that are not valid for
-    /// every kind of cluster.
-    fn has(&self, key: &str) -> bool {
-        let (lists, layout) = match self.source {
-            ServerSource::Inline { lists, .. } => (lists, ControllerLayout::default()),
-            ServerSource::Controllers { layout, .. } => (ServerLists::Correct, layout),
-            ServerSource::Files(_) => (ServerLists::Correct, ControllerLayout::default()),
-        };
-        match key {
-            "zookeeper" => matches!(self.source, ServerSource::Inline { .. }),
-            "controllers" => matches!(self.source, ServerSource::Controllers { .. }),
-            "from" => matches!(&self.source, ServerSource::Files(files) if !files.is_empty()),
-            "only" => self.only.is_some(),
-            "variables" => !self.variables.is_empty(),
-            "assumed-brokers" => self.assumed_brokers.is_some(),
-            "server-entries" => lists != ServerLists::Correct,
-            "zookeeper-version" => self.zookeeper_version.is_some(),
-            "zookeeper-config" => !self.zookeeper_config.is_empty(),
-            "zookeeper-mechanisms" => !self.zookeeper_mechanisms.is_empty(),
-            "zookeeper-start-time" => self.zookeeper_start_time.is_some(),
-            "combined" => layout.is_combined,
-            "voters" => layout.is_dynamic,
-            "spare-controllers" => layout.spares > 0,
-            "controller-config" => !self.controller_config.is_empty(),
-            "kraft-mechanisms" => !self.kraft_mechanisms.is_empty(),
-            "controller-start-time" => self.controller_start_time.is_some(),
-            "kafka-version" => self.kafka_version.is_some(),
-            "kafka-config" => !self.kafka_config.is_empty(),
-            "kafka-mechanisms" => !self.kafka_mechanisms.is_empty(),
-            "topics" => !self.topics.is_empty(),
-            "migrate-to" => self.migrate_to.is_some(),
-            other => unreachable!("no validation queries `{other}`"),
+        let written = write_without_topics(self);
+        let mut ignored = Vec::new();
+        for key in variant_keys().filter(|key| written.has(key)) {
+            let is_ignored = match key {
+                "kafka-version" => self.version_on(cluster).is_none(),
+                // A migrating cluster has both kinds of quorum.
+                _ if cluster.is_migrating() => false,
+                _ => ZOOKEEPER_KEYS.contains(&key) == cluster.is_kraft(),
+            };
+            if is_ignored {
+                ignored.push(key);
+            }
         }
+        ignored
     }
 
     /// Takes the cluster from these files instead of generating its nodes.
@@ -321,18 +298,14 @@ impl ClusterSection {
         hardware.disk_speed = self.disk_speed.unwrap_or(hardware.disk_speed);
         hardware.dns_cache = self.dns_cache.unwrap_or(hardware.dns_cache);
         hardware.catch_up_time = self.catch_up_time.unwrap_or(hardware.catch_up_time);
-        let bounds = |range: DurationRange| {
-            let min = range.min.unwrap_or_default();
-            StartTime::Always(min, range.max.unwrap_or(min))
-        };
         if let Some(range) = self.zookeeper_start_time {
-            hardware.zookeeper_start_time = bounds(range);
+            hardware.zookeeper_start_time = start_time(range);
         }
         if let Some(range) = self.broker_start_time {
-            hardware.broker_start_time = bounds(range);
+            hardware.broker_start_time = start_time(range);
         }
         if let Some(range) = self.controller_start_time {
-            hardware.controller_start_time = bounds(range);
+            hardware.controller_start_time = start_time(range);
         }
         if let Some(range) = self.work_time {
             let shortest = range.min.unwrap_or_default();
@@ -370,6 +343,11 @@ impl ClusterSection {
     }
 }
 
+fn start_time(range: DurationRange) -> StartTime {
+    let min = range.min.unwrap_or_default();
+    StartTime::Always(min, range.max.unwrap_or(min))
+}
+
 /// The keys that only apply to some Kafka versions or modes.
 fn variant_keys() -> impl Iterator<Item = &'static str> {
     ZOOKEEPER_KEYS.into_iter().chain(LAYOUT_KEYS).chain(KRAFT_KEYS).chain(["kafka-version"])
@@ -400,44 +378,41 @@ pub fn share_zone<'p>(cluster: &mut Cluster, machine: impl Iterator<Item = &'p s
 /// Checks a table that was not read from a file.
 pub(crate) fn check(section: &ClusterSection, fields: &TableReader<'_>) {
     let cx = fields.cx;
-    let has = |key: &str| section.has(key);
-    check_source_keys(&has, fields);
+    let written = write_without_topics(section);
+    check_source_keys(&|key| written.has(key), fields);
+    Keys::check(keys, section, fields);
     match section.source {
         ServerSource::Inline { zookeepers, .. } => {
             fields.check_range("zookeeper", Some(zookeepers), limits::SERVERS);
         }
         ServerSource::Controllers { voters, layout } => {
             fields.check_range("controllers", Some(voters), limits::SERVERS);
-            fields.check_range("spare-controllers", Some(layout.spares), limits::NODES);
+            Keys::check(layout_keys, &layout, fields);
             check_spares(layout, fields);
         }
         ServerSource::Files(_) => {}
     }
-    fields.check_range("brokers", Some(section.brokers), limits::NODES);
+
     check_brokers(section.brokers, Some(&section.source), fields);
-    check_needs_brokers(section.brokers, &has, fields);
-    fields.check_range("assumed-brokers", section.assumed_brokers, limits::ASSUMED_BROKERS);
-    fields.check_range("racks", section.racks, limits::RACKS);
+    let has_topics = !section.topics.is_empty();
+    check_needs_brokers(
+        section.brokers,
+        &|key| written.has(key) || (key == "topics" && has_topics),
+        fields,
+    );
     fields.not_both_set(("racks", section.racks.is_some()), ("zones", !section.zones.is_empty()));
     if let Some(version) = section.kafka_version {
         check_version(version, &section.source, fields);
     }
-    let key_of = |(key, value): (&String, &Located<String>)| Located {
-        value: key.clone(),
-        span: value.span.clone(),
-    };
-    for key in section.zookeeper_config.iter().map(key_of) {
-        zoo_cfg::check_key(&key, cx);
+    for (key, value) in &section.zookeeper_config {
+        zoo_cfg::check_key(&Located { value: key.clone(), span: value.span.clone() }, cx);
     }
-    for key in section.kafka_config.iter().chain(&section.controller_config).map(key_of) {
-        SettingsOf::Brokers.check_key(&key, cx);
+    for (key, value) in section.kafka_config.iter().chain(&section.controller_config) {
+        SettingsOf::Brokers
+            .check_key(&Located { value: key.clone(), span: value.span.clone() }, cx);
     }
     check_topic_names(&section.topics, cx);
-    fields.check_range("link-speed", section.link_speed, limits::SPEED);
-    fields.check_range("disk-speed", section.disk_speed, limits::SPEED);
-    fields.check_range("host-speed", section.host_speed, limits::SPEED);
     fields.check_range("disk-size", section.disk_size, limits::DISK_SIZE);
-    fields.check_range("add-brokers", Some(section.added_brokers), limits::NODES);
     let added_voters = section.added_voters.as_ref().map(|count| count.value);
     fields.check_range("add-voters", added_voters, limits::SERVERS);
     if let Some(probe) = section.liveness_probe {
@@ -447,13 +422,14 @@ pub(crate) fn check(section: &ClusterSection, fields: &TableReader<'_>) {
     }
     let migration_controllers = section.migrate_to.as_ref().map(|target| target.0);
     fields.check_range("migrate-to", migration_controllers, limits::MIGRATION_CONTROLLERS);
-    section.work_time.iter().for_each(|range| range.check(&fields.span, cx));
 }
 
 /// Reports keys that are not valid for this kind of cluster.
 fn check_source_keys(has: &dyn Fn(&str) -> bool, fields: &TableReader<'_>) {
     let not_both = |key, other| fields.not_both_set((key, has(key)), (other, has(other)));
-    IMPORT_KEYS.into_iter().for_each(|key| not_both("zookeeper", key));
+    for key in IMPORT_KEYS {
+        not_both("zookeeper", key);
+    }
     for key in ["zookeeper", "from"].into_iter().chain(IMPORT_KEYS).chain(ZOOKEEPER_KEYS) {
         not_both("controllers", key);
     }
@@ -464,7 +440,11 @@ fn check_source_keys(has: &dyn Fn(&str) -> bool, fields: &TableReader<'_>) {
     if !has("from") && !has("migrate-to") {
         keys.extend(KRAFT_KEYS);
     }
-    keys.into_iter().filter(|key| has(key)).for_each(|key| report_no_controllers(key, fields));
+    for key in keys {
+        if has(key) {
+            report_no_controllers(key, fields);
+        }
+    }
     not_both("zookeeper", "from");
     not_both("from", "server-entries");
     if !has("from") && !has("zookeeper") {
@@ -556,182 +536,330 @@ fn check_brokers(brokers: u64, source: Option<&ServerSource>, fields: &TableRead
     }
 }
 
+/// All keys except those of the [`ServerSource`], and `topics`.
+fn keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
+    import_keys(section, keys);
+    keys.key("brokers", "The number of brokers: kafka-1, kafka-2, …").number_or(
+        &mut section.brokers,
+        0,
+        limits::NODES,
+    );
+    keys.key("racks", "The number of racks (a, b, …), assigned to the brokers round-robin")
+        .number(&mut section.racks, limits::RACKS);
+    keys.key(
+        "zones",
+        "Zones, each with the names or patterns of its brokers, controllers and ZooKeeper \
+         servers. Brokers that are not imported also get their zone as `broker.rack`",
+    )
+    .collection(&mut section.zones, read_zones, |zones| write_node_lists(zones).into());
+    version_keys(section, keys);
+    keys.key(
+        "migrate-to",
+        "KRaft controllers for a migration from ZooKeeper. They stay down until a step starts them",
+    )
+    .table(&mut section.migrate_to, read_migration_target, write_migration_target);
+    keys.key("new-nodes", "Nodes that do not run until a step starts them")
+        .located_texts(&mut section.new_nodes);
+    setting_keys(section, keys);
+    hardware_keys(section, keys);
+    keys.key(
+        "add-brokers",
+        "The number of brokers to add. They copy the last broker's settings, and stay down until \
+         a step starts them",
+    )
+    .number_or(&mut section.added_brokers, 0, limits::NODES);
+    keys.key(
+        "add-voters",
+        "The number of ZooKeeper servers or static controllers to add. They list all voters and \
+         stay down until a step starts them. The other nodes do not list them",
+    )
+    .custom(&mut section.added_voters, read_added_voters, |count| count.value.into());
+    keys.key("leave-out", "Brokers to remove from the cluster, to scale it down. Voters are kept")
+        .located_texts(&mut section.left_out);
+    keys.key("only-these-topics", "Ignore the topics in the imported files")
+        .flag(&mut section.has_only_own_topics);
+}
+
+fn import_keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
+    keys.key(
+        "only",
+        "If the files describe several Kafka clusters, use the one that contains this node",
+    )
+    .custom(
+        &mut section.only,
+        |fields, key, about| fields.text(key, about),
+        |node| Value::text(node),
+    );
+    keys.key(
+        "variables",
+        "Values for `${NAME}` in the imported files. They override the shell environment, and \
+         `--env` overrides them",
+    )
+    .collection(&mut section.variables, read_variables, |values| write_settings(values, true));
+    keys.key(
+        "assumed-brokers",
+        "The number of brokers, if they all share one `server.properties`, like `--brokers`",
+    )
+    .number(&mut section.assumed_brokers, limits::ASSUMED_BROKERS);
+}
+
+fn version_keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
+    let is_kraft = matches!(section.source, ServerSource::Controllers { .. });
+    keys.key("kafka-version", "The Kafka version").custom(
+        &mut section.kafka_version,
+        |fields, key, about| {
+            let (stated, release) = versions::read_kafka(fields, key, about, is_kraft, |_| true)?;
+            fields.cx.kafka_versions.borrow_mut().of_cluster = Some(stated);
+            Some(release)
+        },
+        |release| release.name().into(),
+    );
+    keys.key("zookeeper-version", "The ZooKeeper version").custom(
+        &mut section.zookeeper_version,
+        versions::read_zookeeper,
+        |release| release.name().into(),
+    );
+    // This comes after `kafka-version`, because it replaces the stated version.
+    keys.key(
+        "run-on",
+        "Run the scenario on another Kafka version and mode, like `--kafka-version`",
+    )
+    .custom(&mut section.kafka_variant, read_run_on, |variant| Value::text(variant));
+}
+
+fn setting_keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
+    keys.key("zookeeper-config", "zoo.cfg settings for every ZooKeeper server").collection(
+        &mut section.zookeeper_config,
+        |fields, _, about| zoo_cfg::read(fields, about),
+        // `zoo.cfg` uses `yes` and `no` for booleans.
+        |config| write_settings(config, false),
+    );
+    keys.key(
+        "kafka-config",
+        "server.properties settings for every Kafka node. Dedicated controllers do not get ids, \
+         listeners and directories",
+    )
+    .collection(&mut section.kafka_config, read_settings, |config| write_settings(config, true));
+    keys.key("controller-config", "server.properties settings for KRaft controllers only")
+        .collection(&mut section.controller_config, read_settings, |config| {
+            write_settings(config, true)
+        });
+    keys.key(
+        "zookeeper-mechanisms",
+        "Overrides of version-specific ZooKeeper behaviour, and injected bugs",
+    )
+    .collection(&mut section.zookeeper_mechanisms, ZooKeeperOverrides::read, write_mechanisms);
+    keys.key(
+        "kraft-mechanisms",
+        "Overrides of version-specific KRaft behaviour, and injected bugs",
+    )
+    .collection(&mut section.kraft_mechanisms, KRaftOverrides::read, write_mechanisms);
+    keys.key(
+        "kafka-mechanisms",
+        "Overrides of version-specific broker behaviour, and injected bugs",
+    )
+    .collection(&mut section.kafka_mechanisms, KafkaOverrides::read, write_mechanisms);
+}
+
+fn hardware_keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
+    keys.key(
+        "link-speed",
+        "The bandwidth between two hosts, in bytes per second (default: 125000000, or 1 Gbit/s)",
+    )
+    .number(&mut section.link_speed, limits::SPEED);
+    keys.key(
+        "host-speed",
+        "A node's total bandwidth, in bytes per second in each direction (default: unlimited)",
+    )
+    .number(&mut section.host_speed, limits::SPEED);
+    keys.key("disk-speed", "The throughput of each disk, in bytes per second (default: 200000000)")
+        .number(&mut section.disk_speed, limits::SPEED);
+    keys.key(
+        "dns-cache",
+        "The DNS TTL: how long a node's name resolves to its old address after `new-address` \
+         (default: 30s)",
+    )
+    .duration(&mut section.dns_cache);
+    keys.key(
+        "disk-size",
+        "The size of each broker's disk, such as `100GB` (default: from the imported files, or \
+         unlimited). A broker whose disk is full halts",
+    )
+    .custom(&mut section.disk_size, topic::read_size, |bytes| topic::write_size(*bytes));
+    keys.key(
+        "liveness-probe",
+        "Kill and restart a broker that does not start or stops responding: it is paused, its \
+         disk is stalled, or all its request handlers are blocked",
+    )
+    .table(&mut section.liveness_probe, read_liveness_probe, write_liveness_probe);
+    keys.key(
+        "broker-stop-time",
+        "The time that a stopping broker needs to flush and close its logs (default: 0s). If a \
+         grace period expires first, the broker is killed and must recover its logs",
+    )
+    .duration(&mut section.broker_stop_time);
+    keys.key(
+        "zookeeper-start-time",
+        "The startup time of a ZooKeeper server (default for restarts: `1s..2s`)",
+    )
+    .duration_range(&mut section.zookeeper_start_time);
+    keys.key("broker-start-time", "The startup time of a broker (default for restarts: `2s..5s`)")
+        .duration_range(&mut section.broker_start_time);
+    keys.key(
+        "controller-start-time",
+        "The startup time of a dedicated controller (default for restarts: `2s..4s`)",
+    )
+    .duration_range(&mut section.controller_start_time);
+    keys.key(
+        "work-time",
+        "The time that a server takes for one internal task (default: `5ms..70ms`). A role \
+         change counts as one or two tasks, and starting or stopping a service as ten",
+    )
+    .duration_range(&mut section.work_time);
+    keys.key(
+        "catch-up-time",
+        "How long a restarted broker replicates no records, representing load that is not \
+         simulated (default: 0s)",
+    )
+    .duration(&mut section.catch_up_time);
+}
+
 /// Reads the `[cluster]` table.
 pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let cx = fields.cx;
     let source = read_source(fields);
-    let description =
-        "If the files describe several Kafka clusters, use the one that contains this node";
-    let only = fields.text("only", description);
-    let schema =
-        || json!({ "type": "object", "additionalProperties": { "$ref": "#/$defs/setting" } });
-    let variables = fields.value(
-        "variables",
-        "Values for `${NAME}` in the imported files, like `--env`",
-        schema,
-    );
-    let variables = variables.map(|value| {
-        table_reader::settings(value, "`variables`", cx, ["false", "true"], &|_, _| {})
-    });
-    let description =
-        "The number of brokers, if they all share one `server.properties`, like `--brokers`";
-    let assumed_brokers = fields.number("assumed-brokers", description, limits::ASSUMED_BROKERS);
+    let mut section =
+        ClusterSection { source: source.clone().unwrap_or_default(), ..Default::default() };
+    Keys::read(keys, &mut section, fields);
 
-    let zookeeper_version = versions::read_zookeeper(fields);
-    let zookeeper_config = zoo_cfg::read(fields, "zoo.cfg settings for every ZooKeeper server");
-    let description = "Overrides of version-specific ZooKeeper behaviour, and injected bugs";
-    let zookeeper_mechanisms =
-        MechanismOverrides::read(fields, "zookeeper-mechanisms", description);
-
-    let brokers = read_brokers(fields, source.as_ref());
-    let racks = fields.number(
-        "racks",
-        "The number of racks (a, b, …), assigned to the brokers round-robin",
-        limits::RACKS,
-    );
-    let description =
-        "Zones, each with the names or patterns of its brokers, controllers and ZooKeeper servers";
-    let zones = fields.node_lists("zones", "zone", description);
-    let zones = zones.into_iter().map(|(zone, nodes)| (zone.value, nodes)).collect();
-    fields.not_both("racks", "zones");
-    let is_kraft = matches!(source, Some(ServerSource::Controllers { .. }));
-    let (stated, kafka_version) =
-        versions::read_kafka(fields, "kafka-version", "The Kafka version", is_kraft, |_| true)
-            .unzip();
-    fields.cx.kafka_versions.borrow_mut().of_cluster = stated;
-    if let (Some(version), Some(source)) = (kafka_version, &source) {
-        check_version(version, source, fields);
+    // Combined nodes are brokers, even if `brokers` does not say so.
+    if fields.has("brokers") {
+        check_brokers(section.brokers, source.as_ref(), fields);
     }
-    let kafka_variant = read_run_on(fields);
-    let mut settings = |key, description| {
-        let value =
-            fields.value(key, description, || json!({ "$ref": "#/$defs/broker-settings" }))?;
-        Some(SettingsOf::Brokers.read(value, &format!("`{key}`"), cx))
-    };
-    let kafka_config = settings("kafka-config", "server.properties settings for every Kafka node");
-    let controller_config =
-        settings("controller-config", "server.properties settings for KRaft controllers only");
-    let description = "Overrides of version-specific KRaft behaviour, and injected bugs";
-    let kraft_mechanisms = MechanismOverrides::read(fields, "kraft-mechanisms", description);
-    let description = "Overrides of version-specific broker behaviour, and injected bugs";
-    let kafka_mechanisms = MechanismOverrides::read(fields, "kafka-mechanisms", description);
-    let topics = fields.tables("topics", "Topics that exist before the clients start", topic::read);
-    // Stop if a topic is invalid: otherwise every reference to it would be reported as unknown.
-    let entries: Vec<_> = topics.into_iter().collect::<Option<_>>()?;
-    let best_effort = entries.iter().filter(|entry| entry.is_best_effort);
-    let best_effort_topics = best_effort.map(|entry| entry.topic.name.to_string()).collect();
-    let topics: Vec<_> = entries.into_iter().map(|entry| entry.topic).collect();
-    check_topic_names(&topics, cx);
-    let mut speed = |key, description| fields.number(key, description, limits::SPEED);
-    let link_speed = speed(
-        "link-speed",
-        "The bandwidth between two hosts, in bytes per second (default: 125000000, or 1 Gbit/s)",
-    );
-    let disk_speed = speed(
-        "disk-speed",
-        "The throughput of each disk, in bytes per second (default: 200000000)",
-    );
-    let host_speed =
-        speed("host-speed", "The bandwidth of each node's network interface, in bytes per second");
-    let description = "The size of each broker's disk, such as `100GB` (default: unlimited)";
-    let disk_size = topic::read_size(fields, "disk-size", description);
-    fields.check_range("disk-size", disk_size, limits::DISK_SIZE);
-    let description = "The time that a stopping broker needs to flush and close its logs, \
-         representing data that is not simulated (default: 0s)";
-    let broker_stop_time =
-        fields.duration("broker-stop-time", description).map(|duration| duration.value);
-    let description = "Kill and restart a broker that does not start or stops responding";
-    let liveness_probe = fields.table("liveness-probe", description, read_liveness_probe);
-    let description = "The DNS TTL: how long a node's name resolves to its old address after \
-         `new-address` (default: 30s)";
-    let dns_cache = fields.duration("dns-cache", description).map(|duration| duration.value);
-    let mut time_range =
-        |key, description| Some(fields.time(key, description, time::duration_range)?.value);
-    let description = "The startup time of a ZooKeeper server (default for restarts: `1s..2s`)";
-    let zookeeper_start_time = time_range("zookeeper-start-time", description);
-    let description = "The startup time of a broker (default for restarts: `2s..5s`)";
-    let broker_start_time = time_range("broker-start-time", description);
-    let description = "The startup time of a dedicated controller";
-    let controller_start_time = time_range("controller-start-time", description);
-    let description = "The time that a server takes for one internal task, such as a role change \
-         (default: `5ms..70ms`)";
-    let work_time = time_range("work-time", description);
-    let description = "The extra time that a restarted broker takes to catch up, representing \
-         load that is not simulated (default: 0s)";
-    let catch_up_time =
-        fields.duration("catch-up-time", description).map(|duration| duration.value);
-    let description =
-        "KRaft controllers for a migration from ZooKeeper. They stay down until a step starts them";
-    let migrate_to = fields.table("migrate-to", description, read_migration_target);
-    let new_nodes = fields.texts("new-nodes", "Nodes that do not run until a step starts them");
-    new_nodes.iter().for_each(|node| cx.mention(node, &node.span));
-    let description = "The number of brokers to add. They copy the last broker's settings, and \
-         stay down until a step starts them";
-    let added_brokers = fields.number("add-brokers", description, limits::NODES).unwrap_or(0);
-    let description = "The number of ZooKeeper servers or static controllers to add. They list \
-         all voters and stay down until a step starts them. The other nodes do not list them";
-    let added_voters = fields.number("add-voters", description, limits::SERVERS);
-    let added_voters =
-        added_voters.map(|value| Located { value, span: fields.value_span("add-voters") });
-    let description = "Brokers to remove from the cluster, to scale it down. Voters are kept";
-    let left_out = fields.texts("leave-out", description);
-    let has_only_own_topics =
-        fields.flag("only-these-topics", "Ignore the topics in the imported files");
-    check_needs_brokers(brokers, &|key| fields.has(key), fields)?;
+    section.brokers = section.brokers.max(section.source.combined_nodes());
+    fields.not_both("racks", "zones");
+    fields.check_range("disk-size", section.disk_size, limits::DISK_SIZE);
+    if let Some(version) = section.kafka_version {
+        check_version(version, &section.source, fields);
+    }
+
+    for entry in fields.tables("topics", "Topics that exist before the clients start", topic::read)
+    {
+        // Stop if a topic is invalid. Otherwise every reference to it would be reported as unknown.
+        let entry = entry?;
+        if entry.is_best_effort {
+            section.best_effort_topics.push(entry.topic.name.to_string());
+        }
+        section.topics.push(entry.topic);
+    }
+    check_topic_names(&section.topics, cx);
+    check_needs_brokers(section.brokers, &|key| fields.has(key), fields)?;
+
+    // Later checks need these positions.
+    for node in &section.new_nodes {
+        cx.mention(node, &node.span);
+    }
     for key in variant_keys().filter(|key| fields.has(key)) {
         cx.mention(key, &fields.key_span(key));
     }
-    Some(ClusterSection {
-        source: source?,
-        kafka_variant,
-        racks,
-        zones,
-        controller_config: controller_config.unwrap_or_default(),
-        kraft_mechanisms,
-        controller_start_time,
-        work_time,
-        catch_up_time,
-        migrate_to,
-        new_nodes,
-        added_brokers,
-        added_voters,
-        left_out,
-        has_only_own_topics,
-        only,
-        variables: variables.unwrap_or_default(),
-        assumed_brokers,
-        zookeeper_version,
-        zookeeper_config,
-        zookeeper_mechanisms,
-        brokers,
-        kafka_version,
-        kafka_config: kafka_config.unwrap_or_default(),
-        kafka_mechanisms,
-        topics,
-        best_effort_topics,
-        link_speed,
-        host_speed,
-        disk_size,
-        liveness_probe,
-        broker_stop_time,
-        disk_speed,
-        dns_cache,
-        zookeeper_start_time,
-        broker_start_time,
-    })
+    Some(ClusterSection { source: source?, ..section })
+}
+
+pub(crate) fn write(section: &ClusterSection) -> Table {
+    let mut table = write_without_topics(section);
+    let topics = section.topics.iter().map(|topic| {
+        topic::write(topic, section.best_effort_topics.iter().any(|name| topic.name == *name))
+    });
+    table.unless_empty("topics", Value::list(topics));
+    table
+}
+
+fn write_without_topics(section: &ClusterSection) -> Table {
+    let mut table = Table::default();
+    write_source(&section.source, &mut table);
+    Keys::write(keys, section, &mut table);
+    table
+}
+
+type Settings = SortedMap<String, Located<String>>;
+type NodeLists = SortedMap<String, Vec<Located<String>>>;
+
+fn read_variables(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Settings {
+    let value = fields.value(
+        key,
+        about,
+        || json!({ "type": "object", "additionalProperties": { "$ref": "#/$defs/setting" } }),
+    );
+    let Some(value) = value else { return Settings::new() };
+    table_reader::settings(value, "`variables`", fields.cx, ["false", "true"], &|_, _| {})
+}
+
+fn read_settings(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Settings {
+    match fields.value(key, about, || json!({ "$ref": "#/$defs/broker-settings" })) {
+        Some(value) => SettingsOf::Brokers.read(value, &format!("`{key}`"), fields.cx),
+        None => Settings::new(),
+    }
+}
+
+fn write_settings(settings: &Settings, has_flags: bool) -> Value {
+    let entries = settings.iter().map(|(key, value)| (key, Value::setting(value, has_flags)));
+    Table::from_iter(entries).into()
+}
+
+fn write_mechanisms<M: Serialize + DeserializeOwned + Default>(
+    overrides: &MechanismOverrides<M>,
+) -> Value {
+    let mut table = Table::default();
+    for (key, keywords) in overrides.keywords() {
+        match keywords {
+            Json::Array(words) => {
+                table.set(&key, Value::texts(words.iter().filter_map(Json::as_str)))
+            }
+            word => table.set(&key, word.as_str().unwrap_or_default()),
+        }
+    }
+    table.into()
+}
+
+fn read_zones(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> NodeLists {
+    let zones = fields.node_lists(key, "zone", about);
+    zones.into_iter().map(|(zone, nodes)| (zone.value, nodes)).collect()
+}
+
+/// Writes a table of hosts or zones, each with its nodes.
+pub(crate) fn write_node_lists(lists: &NodeLists) -> Table {
+    lists.iter().map(|(name, nodes)| (name, Value::texts(nodes))).collect()
+}
+
+fn read_added_voters(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Option<Located<u64>> {
+    let value = fields.number(key, about, limits::SERVERS)?;
+    Some(Located { value, span: fields.value_span(key) })
 }
 
 fn read_liveness_probe(fields: &mut TableReader<'_>) -> Option<LivenessProbe> {
     fields.require("fails-after", "add a timeout, such as `fails-after = \"40s\"`");
-    let mut read = |key, description| {
-        let limit = fields.duration(key, description)?;
-        check_probe(&limit, fields.cx);
-        Some(limit.value)
-    };
-    let fails_after = read("fails-after", "How long a broker may be unresponsive");
-    let startup_timeout =
-        read("startup-timeout", "How long a broker may take to start (default: `fails-after`)");
-    Some(LivenessProbe { fails_after: fails_after?, startup_timeout })
+    let fails_after = fields.duration("fails-after", "How long a broker may be unresponsive");
+    let startup_timeout = fields.duration(
+        "startup-timeout",
+        "How long a broker may take to start (default: `fails-after`)",
+    );
+    for limit in fails_after.iter().chain(&startup_timeout) {
+        check_probe(limit, fields.cx);
+    }
+    Some(LivenessProbe {
+        fails_after: fails_after?.value,
+        startup_timeout: startup_timeout.map(|limit| limit.value),
+    })
+}
+
+fn write_liveness_probe(probe: &LivenessProbe) -> Table {
+    let mut table = Table::from_iter([("fails-after", probe.fails_after)]);
+    table.optional("startup-timeout", probe.startup_timeout);
+    table
 }
 
 fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
@@ -749,7 +877,9 @@ fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
     );
     let description = "The number of KRaft voters: controller-1, controller-2, …";
     let voters = fields.number("controllers", description, limits::SERVERS);
-    let layout = read_layout(fields);
+    let mut layout = ControllerLayout::default();
+    Keys::read(layout_keys, &mut layout, fields);
+    check_spares(layout, fields);
     fields.needs_one_of(&["zookeeper", "controllers", "from"]);
     check_source_keys(&|key| fields.has(key), fields);
     if fields.has("controllers") {
@@ -761,17 +891,27 @@ fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
     Some(ServerSource::Inline { zookeepers: zookeepers?, lists: lists.unwrap_or_default() })
 }
 
+fn write_source(source: &ServerSource, table: &mut Table) {
+    match source {
+        ServerSource::Inline { zookeepers, lists } => {
+            table.set("zookeeper", *zookeepers);
+            table.unless_default("server-entries", keyword_of(&SERVER_LISTS, lists), "correct");
+        }
+        ServerSource::Controllers { voters, layout } => {
+            table.set("controllers", *voters);
+            Keys::write(layout_keys, layout, table);
+        }
+        ServerSource::Files(files) => table.unless_empty("from", Value::texts(files)),
+    }
+}
+
 fn read_migration_target(fields: &mut TableReader<'_>) -> Option<Located<(u64, ControllerLayout)>> {
     fields.require(
         "controllers",
         "add the number of controllers, as in `migrate-to = { controllers = 3 }`",
     );
-    let is_dynamic = fields.word(
-        "voters",
-        "The kind of KRaft quorum (default: `static`)",
-        &[("static", false), ("dynamic", true)],
-    );
-    let layout = ControllerLayout { is_dynamic: is_dynamic == Some(true), ..Default::default() };
+    let mut layout = ControllerLayout::default();
+    Keys::read(voters_key, &mut layout, fields);
     let count = fields.number(
         "controllers",
         "The number of controllers: controller-1, controller-2, …",
@@ -780,38 +920,48 @@ fn read_migration_target(fields: &mut TableReader<'_>) -> Option<Located<(u64, C
     Some(Located { value: (count, layout), span: fields.span.clone() })
 }
 
-fn read_layout(fields: &mut TableReader<'_>) -> ControllerLayout {
-    let is_combined = fields
-        .flag("combined", "Run the first brokers in combined mode, as both broker and controller");
-    let description = "The kind of KRaft quorum: `static` (the default), or `dynamic` to add and \
-         remove voters (KIP-853)";
-    let is_dynamic = fields.word("voters", description, &[("static", false), ("dynamic", true)]);
-    let description = "The number of additional controllers, which are observers until a step \
-         adds them as voters";
-    let spares = fields.number("spare-controllers", description, limits::NODES).unwrap_or(0);
-    let layout = ControllerLayout { is_combined, is_dynamic: is_dynamic == Some(true), spares };
-    check_spares(layout, fields);
-    layout
+fn write_migration_target(target: &Located<(u64, ControllerLayout)>) -> Table {
+    let (count, layout) = target.value;
+    let mut table = Table::from_iter([("controllers", count)]);
+    Keys::write(voters_key, &layout, &mut table);
+    table
 }
 
-fn read_brokers(fields: &mut TableReader<'_>, source: Option<&ServerSource>) -> u64 {
-    let combined = source.map_or(0, ServerSource::combined_nodes);
-    let brokers =
-        fields.number("brokers", "The number of brokers: kafka-1, kafka-2, …", limits::NODES);
-    let brokers = brokers.unwrap_or(combined);
-    check_brokers(brokers, source, fields);
-    brokers.max(combined)
+fn layout_keys(layout: &mut ControllerLayout, keys: &mut Keys<'_, '_>) {
+    keys.key(
+        "combined",
+        "The first brokers are also the controllers. `brokers` includes them, and may be omitted",
+    )
+    .flag(&mut layout.is_combined);
+    voters_key(layout, keys);
+    keys.key(
+        "spare-controllers",
+        "The number of additional controllers, which are observers until a step adds them as \
+         voters",
+    )
+    .number_or(&mut layout.spares, 0, limits::NODES);
 }
 
-fn read_run_on(fields: &mut TableReader<'_>) -> Option<KafkaVariant> {
-    let description = "Run the scenario on another Kafka version and mode, like `--kafka-version`";
-    let schema = || {
+fn voters_key(layout: &mut ControllerLayout, keys: &mut Keys<'_, '_>) {
+    keys.key(
+        "voters",
+        "The kind of KRaft quorum: `static` (the default), or `dynamic` to add and remove voters \
+         (KIP-853)",
+    )
+    .word_or(&mut layout.is_dynamic, false, &[("static", false), ("dynamic", true)]);
+}
+
+fn read_run_on(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Option<KafkaVariant> {
+    let cx = fields.cx;
+    let value = fields.value(key, about, || {
         let models: Vec<_> = KafkaVariant::all().map(|variant| variant.to_string()).collect();
         json!({ "type": "string", "examples": models })
-    };
-    let cx = fields.cx;
-    let text =
-        crate::table_reader::text(fields.value("run-on", description, schema)?, "`run-on`", cx)?;
+    })?;
+    let text = table_reader::text(value, "`run-on`", cx)?;
     let variant = text.parse::<KafkaVariant>().map_err(|help| {
         cx.error("E0107", &text.span, format!("`{}` is not a valid `run-on`", text.value))
             .help(help);

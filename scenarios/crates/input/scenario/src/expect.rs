@@ -1,19 +1,5 @@
 //! The `[expect]` table: the expected results of a run.
 //!
-//! | key | meaning |
-//! |---|---|
-//! | `outage` | `operation` (`write(w1)`, `session(*)`, `produce(orders)`), `begins` or `may-begin`, `ends`, `lasts` |
-//! | `eventually` | `condition`, and `within` (`40s after up`) or `by` |
-//! | `never`, `always` | a condition, or `condition` and `during` |
-//! | `finally` | conditions at the end |
-//! | `sometimes` | coverage points that at least one run must reach |
-//! | `allowed-losses` | `records` (`acked(orders)` or `metadata`), `rule` (`unclean-election` … `external-damage`, `acks=1`): a loss that Kafka's rules allow |
-//! | `no-data-loss`, `no-duplicates` | `true` |
-//! | `max-outage` | the longest acceptable outage |
-//! | `recovers` | a time after the last step, or `within` (`60s after up`), `nodes` (all), `ends-run` |
-//! | `recovery-phase` | `within`, `nodes`, `ends-run`, `probes`: when the `recovery` invariant applies |
-//! | `known-issues` | the names of known Kafka issues that do not fail the run, or `*` for all |
-//!
 //! `allowed-losses`, `recovery-phase` and `known-issues` configure the invariants. They never
 //! change the result of an expectation.
 
@@ -25,10 +11,12 @@ use serde_json::json;
 use crate::client::{workload_named, workload_names};
 use crate::condition::{self, StatedCondition};
 use crate::file_context::{FileContext, Located};
+use crate::keys::Keys;
 use crate::known_issue::KnownIssue;
 use crate::lexer::{Lexer, Parse, SyntaxError, parse_text};
 use crate::selector::{self, Selector, parse_clients};
-use crate::table_reader::{TableReader, Value, describe, string, text};
+use crate::table_reader::{TableReader, keyword_of, string_or_table, text};
+use crate::table_writer::{Table, Value};
 use crate::time::{self, DurationRange, TimePoint, Window};
 
 /// A condition and the window in which it is expected.
@@ -79,10 +67,18 @@ impl Expectations {
     /// A short text for each claim. Entries that merely allow something are not claims.
     pub fn claims(&self) -> Vec<String> {
         let mut claims = Vec::new();
-        claims.extend(self.denies_data_loss.then(|| "no-data-loss".to_owned()));
-        claims.extend(self.denies_duplicates.then(|| "no-duplicates".to_owned()));
-        claims.extend(self.outage_max.map(|limit| format!("max-outage {limit}")));
-        claims.extend(self.recovery.as_ref().map(ToString::to_string));
+        if self.denies_data_loss {
+            claims.push("no-data-loss".to_owned());
+        }
+        if self.denies_duplicates {
+            claims.push("no-duplicates".to_owned());
+        }
+        if let Some(limit) = self.outage_max {
+            claims.push(format!("max-outage {limit}"));
+        }
+        if let Some(recovery) = &self.recovery {
+            claims.push(recovery.to_string());
+        }
         if self.lists_outages && self.outages.is_empty() {
             claims.push("no outages".to_owned());
         }
@@ -235,8 +231,7 @@ impl LossCause {
     ];
 
     pub fn keyword(self) -> &'static str {
-        let mut all = Self::ALL.into_iter();
-        all.find(|(_, cause)| *cause == self).map_or("", |(keyword, _)| keyword)
+        keyword_of(&Self::ALL, &self)
     }
 
     pub fn phrase(self) -> Phrase {
@@ -356,78 +351,153 @@ pub enum OutageEnd {
     Never,
 }
 
+fn keys(expect: &mut Expectations, keys: &mut Keys<'_, '_>) {
+    keys.key("no-data-loss", "Fail the run if acknowledged records or metadata are lost")
+        .flag(&mut expect.denies_data_loss);
+    keys.key("no-duplicates", "Fail the run if a record is stored or delivered twice")
+        .flag(&mut expect.denies_duplicates);
+    keys.key("max-outage", "The longest acceptable outage, such as `15s`")
+        .duration(&mut expect.outage_max);
+    outage_key(expect, keys);
+    keys.key("eventually", "Conditions that must become true by a deadline").collection(
+        &mut expect.eventually,
+        |fields, key, about| all(fields.tables(key, about, read_eventually)),
+        |entries| Value::list(entries.iter().map(write_eventually)),
+    );
+    for (key, about, field) in [
+        ("never", "Conditions that must never be true", &mut expect.never),
+        ("always", "Conditions that must always be true", &mut expect.always),
+    ] {
+        keys.key(key, about).collection(field, read_throughout_list, |entries| {
+            Value::list(entries.iter().map(write_throughout))
+        });
+    }
+    keys.key("finally", "Conditions that must be true at the end of the run").collection(
+        &mut expect.finally,
+        read_conditions,
+        |conditions| Value::texts(conditions.iter().map(|stated| &stated.text)),
+    );
+    keys.key("sometimes", "Coverage points that at least one run must reach").collection(
+        &mut expect.sometimes,
+        read_coverage_points,
+        |points| Value::texts(points),
+    );
+    allowed_losses_key(expect, keys);
+    keys.key("recovers", "The time within which the cluster and its clients must fully recover")
+        .custom(&mut expect.recovery, read_recovers, |goal| write_recovery(goal).into());
+    keys.key(
+        "recovery-phase",
+        "When the `recovery` invariant applies. Runs with random faults set this",
+    )
+    .table(&mut expect.recovery_phase, read_recovery_phase, write_recovery_phase);
+    keys.key("known-issues", "Known Kafka issues that are reported without failing the run")
+        .collection(&mut expect.known, read_known, |issues| write_known(issues));
+}
+
+/// Unlike the other lists, an empty `outage` list is a claim, so it differs from a missing key.
+fn outage_key(expect: &mut Expectations, keys: &mut Keys<'_, '_>) {
+    const KEY: &str = "outage";
+    match keys {
+        Keys::Read(fields) => {
+            let about = "The expected client outages. Any other outage fails the run";
+            expect.lists_outages = fields.has(KEY);
+            expect.outages = all(fields.tables(KEY, about, read_outage));
+        }
+        Keys::Write(table) if expect.lists_outages => {
+            table.set(KEY, Value::list(expect.outages.iter().map(write_outage)));
+        }
+        Keys::Write(_) | Keys::Check(_) => {}
+    }
+}
+
+fn allowed_losses_key(expect: &mut Expectations, keys: &mut Keys<'_, '_>) {
+    const KEY: &str = "allowed-losses";
+    match keys {
+        Keys::Read(fields) => {
+            for loss in all(fields.tables(KEY, "Data loss that does not fail the run", read_loss)) {
+                match loss {
+                    WrittenLoss::Records(entry) => expect.allowed_losses.push(entry),
+                    WrittenLoss::Metadata => expect.allows_metadata_loss = true,
+                }
+            }
+        }
+        Keys::Write(table) => {
+            let mut losses = Vec::new();
+            for entry in &expect.allowed_losses {
+                losses.push(write_loss(&format!("acked({})", entry.topic), entry.exception));
+            }
+            if expect.allows_metadata_loss {
+                losses.push(write_loss("metadata", LossCause::ExternalDamage));
+            }
+            table.unless_empty(KEY, Value::list(losses));
+        }
+        Keys::Check(_) => {}
+    }
+}
+
 pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
+    let mut expect = Expectations::default();
+    Keys::read(keys, &mut expect, fields);
+    if let Some(limit) = expect.outage_max {
+        check_outage_limit(&fields.locate("max-outage", limit), fields.cx);
+    }
+    Some(expect)
+}
+
+pub(crate) fn write(expect: &Expectations) -> Table {
+    let mut table = Table::default();
+    Keys::write(keys, expect, &mut table);
+    table
+}
+
+fn read_conditions(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Vec<StatedCondition> {
+    let texts = fields.texts(key, about);
+    texts.into_iter().filter_map(|text| condition::parse(text, fields.cx)).collect()
+}
+
+/// Reads `never` or `always`. An entry that is only a condition applies to the whole run.
+fn read_throughout_list(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Vec<WindowedCondition> {
     let cx = fields.cx;
-    let throughout = || json!({ "anyOf": [string(), describe("", read_throughout)] });
-    let read_one = |value: Value<'_>| match value.get_ref().as_str() {
-        None => TableReader::read(value, "this entry of `never` or `always`", cx, read_throughout),
-        Some(_) => {
+    all(fields.list(
+        key,
+        about,
+        || string_or_table(read_throughout),
+        |value| {
+            if !value.get_ref().is_str() {
+                let name = "this entry of `never` or `always`";
+                return TableReader::read(value, name, cx, read_throughout);
+            }
             let text = text(value, "", cx)?;
             let window = Located { value: Window::WHOLE_RUN, span: text.span.clone() };
             Some((condition::parse(text, cx)?, window))
-        }
-    };
-    let coverage_points = || json!({ "enum": COVERAGE_POINTS[..] });
-    let read_point = |value: Value<'_>| {
-        let coverage_point = text(value, "each entry of `sometimes`", cx)?;
-        cx.mention(&coverage_point, &coverage_point.span);
-        Some(coverage_point.value)
-    };
-    let finally =
-        fields.texts("finally", "Conditions that must be true at the end of the run").into_iter();
-    let outages = "The expected client outages. Any other outage fails the run";
-    let mut expectations = Expectations {
-        lists_outages: fields.has("outage"),
-        outages: all(fields.tables("outage", outages, read_outage)),
-        eventually: all(fields.tables(
-            "eventually",
-            "Conditions that must become true by a deadline",
-            read_eventually,
-        )),
-        never: all(fields.list(
-            "never",
-            "Conditions that must never be true",
-            throughout,
-            read_one,
-        )),
-        always: all(fields.list(
-            "always",
-            "Conditions that must always be true",
-            throughout,
-            read_one,
-        )),
-        sometimes: all(fields.list(
-            "sometimes",
-            "Coverage points that at least one run must reach",
-            coverage_points,
-            read_point,
-        )),
-        finally: finally.filter_map(|text| condition::parse(text, cx)).collect(),
-        ..Expectations::default()
-    };
-    for loss in
-        all(fields.tables("allowed-losses", "Data loss that does not fail the run", read_loss))
-    {
-        match loss {
-            WrittenLoss::Records(entry) => expectations.allowed_losses.push(entry),
-            WrittenLoss::Metadata => expectations.allows_metadata_loss = true,
-        }
-    }
-    expectations.recovery = read_recovers(fields);
-    expectations.recovery_phase = fields.table(
-        "recovery-phase",
-        "When the `recovery` invariant applies. Runs with random faults set this",
-        read_recovery_phase,
-    );
-    let limit = fields.duration("max-outage", "The longest acceptable outage, such as `15s`");
-    limit.iter().for_each(|limit| check_outage_limit(limit, cx));
-    expectations.outage_max = limit.map(|limit| limit.value);
-    expectations.denies_duplicates =
-        fields.flag("no-duplicates", "Fail the run if a record is stored or delivered twice");
-    expectations.known = read_known(fields);
-    expectations.denies_data_loss =
-        fields.flag("no-data-loss", "Fail the run if acknowledged records or metadata are lost");
-    Some(expectations)
+        },
+    ))
+}
+
+fn read_coverage_points(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Vec<String> {
+    let cx = fields.cx;
+    all(fields.list(
+        key,
+        about,
+        || json!({ "enum": COVERAGE_POINTS[..] }),
+        |value| {
+            let point = text(value, "each entry of `sometimes`", cx)?;
+            cx.mention(&point, &point.span);
+            Some(point.value)
+        },
+    ))
 }
 
 pub(crate) fn check_outage_limit(limit: &Located<Duration>, cx: &FileContext) {
@@ -440,16 +510,23 @@ pub(crate) fn check_outage_limit(limit: &Located<Duration>, cx: &FileContext) {
 /// The wildcard in `known-issues` that matches every known issue.
 pub const ALL_KNOWN: &str = "*";
 
-fn read_known(fields: &mut TableReader<'_>) -> Vec<KnownIssue> {
+fn read_known(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Vec<KnownIssue> {
     let cx = fields.cx;
-    let names = || KnownIssue::ALL.iter().map(|issue| issue.name());
-    let schema = || json!({ "enum": names().chain([ALL_KNOWN]).collect::<Vec<_>>() });
-    let read = |value: Value<'_>| {
-        let name = text(value, "each entry of `known-issues`", cx)?;
-        find_known(&name, cx)
-    };
-    let description = "Known Kafka issues that are reported without failing the run";
-    all(fields.list("known-issues", description, schema, read)).concat()
+    let names = KnownIssue::ALL.iter().map(|issue| issue.name()).chain([ALL_KNOWN]);
+    let entries = fields.list(
+        key,
+        about,
+        || json!({ "enum": Vec::from_iter(names) }),
+        |value| find_known(&text(value, "each entry of `known-issues`", cx)?, cx),
+    );
+    all(entries).concat()
+}
+
+fn write_known(issues: &[KnownIssue]) -> Value {
+    if issues == KnownIssue::ALL {
+        return Value::texts([ALL_KNOWN]);
+    }
+    Value::texts(issues.iter().map(|issue| issue.name()))
 }
 
 /// The known issues that an entry of `known-issues` matches. Reports an unknown name.
@@ -496,11 +573,13 @@ fn read_eventually(fields: &mut TableReader<'_>) -> Option<WindowedCondition> {
 }
 
 /// Reads `recovers`, which is a deadline or a table.
-fn read_recovers(fields: &mut TableReader<'_>) -> Option<ExpectedRecovery> {
+fn read_recovers(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Option<ExpectedRecovery> {
     let cx = fields.cx;
-    let schema = || json!({ "anyOf": [string(), describe("", read_recovery)] });
-    let description = "The time within which the cluster and its clients must fully recover";
-    let value = fields.value("recovers", description, schema)?;
+    let value = fields.value(key, about, || string_or_table(read_recovery))?;
     if value.get_ref().as_table().is_some() {
         return TableReader::read(value, "`recovers`", cx, read_recovery);
     }
@@ -659,4 +738,71 @@ pub(crate) fn parse_client_work(lexer: &mut Lexer<'_>) -> Parse<(&'static str, V
     let clients = parse_clients(lexer)?;
     lexer.expect(")", "E0203")?;
     Ok((work, clients))
+}
+
+fn write_outage(outage: &ExpectedOutage) -> Table {
+    let mut table = Table::default();
+    table.set("operation", &outage.text);
+    table.set(if outage.must { "begins" } else { "may-begin" }, Value::text(&outage.opens));
+    let ends = match &outage.closes {
+        OutageEnd::Anytime => None,
+        OutageEnd::Never => Some("never".to_owned()),
+        OutageEnd::Within(window) if window.from == TimePoint::START => {
+            Some(format!("<= {}", window.to))
+        }
+        OutageEnd::Within(window) => Some(format!("{}..{}", window.from, window.to)),
+    };
+    table.optional("ends", ends.as_ref());
+    if outage.lasts != DurationRange::default() {
+        table.set("lasts", Value::text(outage.lasts));
+    }
+    table
+}
+
+fn write_eventually((stated, window): &WindowedCondition) -> Table {
+    let mut table = Table::from_iter([("condition", &stated.text.value)]);
+    if window.from == TimePoint::START {
+        table.set("by", Value::text(&window.to));
+    } else {
+        table.set("within", write_within(window));
+    }
+    table
+}
+
+/// `40s after up`
+fn write_within(window: &Window) -> Value {
+    let length = Duration::from_micros(window.to.offset.abs_diff(window.from.offset));
+    Value::text(format!("{length} after {}", window.from))
+}
+
+fn write_throughout((stated, window): &WindowedCondition) -> Value {
+    if window.value == Window::WHOLE_RUN {
+        return Value::text(&stated.text);
+    }
+    let entries = [("condition", Value::text(&stated.text)), ("during", Value::text(window))];
+    Table::from_iter(entries).into()
+}
+
+fn write_recovery(recovery: &ExpectedRecovery) -> Table {
+    let deadline = if recovery.follows_last_step {
+        Value::text(recovery.time_limit())
+    } else {
+        write_within(&recovery.within)
+    };
+    let mut table = Table::from_iter([("within", deadline)]);
+    if recovery.nodes != ExpectedRecovery::all_nodes() {
+        table.set("nodes", Value::text(&recovery.nodes));
+    }
+    table.flag("ends-run", recovery.ends_run);
+    table
+}
+
+fn write_recovery_phase(phase: &RecoveryPhase) -> Table {
+    let mut table = write_recovery(&phase.goal);
+    table.unless_empty("probes", Value::texts(&phase.probes));
+    table
+}
+
+fn write_loss(records: &str, cause: LossCause) -> Table {
+    Table::from_iter([("records", records), ("rule", cause.keyword())])
 }

@@ -55,6 +55,7 @@ mod formatter;
 mod generated_nodes;
 mod group_members;
 pub mod kafka_variant;
+mod keys;
 pub mod known_issue;
 mod lexer;
 mod limits;

@@ -4,6 +4,7 @@
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
+use crate::keys::{Key, Keys};
 use crate::table_reader::{TableReader, keyword_of, look_up};
 use crate::table_writer::Table;
 
@@ -147,31 +148,50 @@ impl Roll {
 pub(crate) fn read(fields: &mut TableReader<'_>) -> Roll {
     let description =
         "The tool that performs the rolling restart. It sets the defaults of the other keys";
-    let tool = Roll::by(
-        fields.word("by", description, &TOOLS.map(|name| (name, name))).unwrap_or(TOOLS[0]),
+    let tool = fields.word("by", description, &TOOLS.map(|name| (name, name)));
+    let mut roll = Roll::by(tool.unwrap_or(TOOLS[0]));
+    Keys::read(keys, &mut roll, fields);
+    roll
+}
+
+/// The keys whose defaults depend on the tool.
+fn keys(roll: &mut Roll, keys: &mut Keys<'_, '_>) {
+    let tool = Roll::by(&roll.tool);
+    keys.key("order", "The order in which the nodes are restarted").word_or(
+        &mut roll.order,
+        tool.order,
+        &ORDERS,
     );
-    let mut duration =
-        |key, description| fields.duration(key, description).map(|value| value.value);
-    Roll {
-        grace_period: duration("grace-period", "The time from SIGTERM to SIGKILL")
-            .or(tool.grace_period),
-        sleep: duration("sleep", "The pause after starting each node").unwrap_or(tool.sleep),
-        interval: duration("interval", "The polling interval for `gate` and `wait-for`")
-            .unwrap_or(tool.interval),
-        timeout: duration("timeout", "The maximum time to wait for a node").or(tool.timeout),
-        order: fields
-            .word("order", "The order in which the nodes are restarted", &ORDERS)
-            .unwrap_or(tool.order),
-        gate: fields
-            .word("gate", "The condition to wait for before stopping each node", &GATES)
-            .unwrap_or(tool.gate),
-        wait_for: fields
-            .word("wait-for", "The condition to wait for after starting each node", WAITS)
-            .unwrap_or(tool.wait_for),
-        wipes: fields.flag("wipe", "Restart each node with an empty disk"),
-        ignores_errors: fields
-            .flag("ignore-errors", "Continue with the next node after a `timeout`"),
-        ..tool
+    keys.key("gate", "The condition to wait for before stopping each node").word_or(
+        &mut roll.gate,
+        tool.gate,
+        &GATES,
+    );
+    let key = keys.key("grace-period", "The time from SIGTERM to SIGKILL");
+    time_limit(key, &mut roll.grace_period, tool.grace_period);
+    keys.key("wipe", "Restart each node with an empty disk").flag(&mut roll.wipes);
+    keys.key("sleep", "The pause after starting each node")
+        .duration_or(&mut roll.sleep, tool.sleep);
+    // An invalid roll that was built in code must be printable too.
+    let waits = if matches!(keys, Keys::Write(_)) { &GATES } else { WAITS };
+    keys.key("wait-for", "The condition to wait for after starting each node").word_or(
+        &mut roll.wait_for,
+        tool.wait_for,
+        waits,
+    );
+    keys.key("interval", "The polling interval for `gate` and `wait-for`")
+        .duration_or(&mut roll.interval, tool.interval);
+    let key = keys.key("timeout", "The maximum time to wait for a node");
+    time_limit(key, &mut roll.timeout, tool.timeout);
+    keys.key("ignore-errors", "Continue with the next node after a `timeout`")
+        .flag(&mut roll.ignores_errors);
+}
+
+/// Declares a limit for which only some tools have a default.
+fn time_limit(key: Key<'_, '_>, limit: &mut Option<Duration>, default: Option<Duration>) {
+    match default {
+        Some(default) => key.duration_or(limit.get_or_insert(default), default),
+        None => key.duration(limit),
     }
 }
 
@@ -184,17 +204,6 @@ pub(crate) fn check(roll: &Roll, fields: &TableReader<'_>) {
 }
 
 pub(crate) fn write(roll: &Roll, table: &mut Table) {
-    let tool = Roll::by(&roll.tool);
-    let gate = |gate| keyword_of(&GATES, gate);
     table.unless_default("by", roll.tool.as_str(), TOOLS[0]);
-    let order = |roll: &Roll| keyword_of(&ORDERS, &roll.order);
-    table.unless_default("order", order(roll), order(&tool));
-    table.unless_default("gate", gate(&roll.gate), gate(&tool.gate));
-    table.optional("grace-period", roll.grace_period.filter(|own| Some(*own) != tool.grace_period));
-    table.flag("wipe", roll.wipes);
-    table.unless_default("sleep", roll.sleep, tool.sleep);
-    table.unless_default("wait-for", gate(&roll.wait_for), gate(&tool.wait_for));
-    table.unless_default("interval", roll.interval, tool.interval);
-    table.optional("timeout", roll.timeout.filter(|own| Some(*own) != tool.timeout));
-    table.flag("ignore-errors", roll.ignores_errors);
+    Keys::write(keys, roll, table);
 }

@@ -13,6 +13,7 @@ use crate::expect::COVERAGE_POINTS;
 use crate::file_context::{Located, Span};
 use crate::request::{self, RequestEntry};
 use crate::table_reader::{TableReader, describe};
+use crate::table_writer::{Table, Value};
 use crate::time::{self, Anchor, TimePoint, Window};
 use crate::verbs::{self, VERBS};
 
@@ -100,29 +101,25 @@ impl StepTime {
 
 /// The schema of a step: one alternative for each group of verbs with the same keys.
 pub fn schema() -> Json {
-    let mut groups: Vec<Json> = Vec::new();
-    for verb in VERBS.iter().map(|verb| verb.name) {
-        let mut step = describe(&format!("do = \"{verb}\""), |fields| read(fields, 0));
-        step["properties"]["do"]["enum"] = Json::Null;
-        let verbs = |group: &mut Json| group["properties"]["do"]["enum"].take();
-        let same = groups.iter_mut().find_map(|group| {
-            let known = verbs(group);
-            let is_same = *group == step;
-            group["properties"]["do"]["enum"] = known;
-            is_same.then_some(group)
-        });
-        match same {
-            Some(group) => {
-                let verbs = group["properties"]["do"]["enum"].as_array_mut();
-                verbs.expect("every group has a list of verbs").push(verb.into());
-            }
-            None => {
-                step["properties"]["do"]["enum"] = vec![verb].into();
-                groups.push(step);
-            }
+    let mut groups: Vec<(Json, Vec<&str>)> = Vec::new();
+    for verb in VERBS {
+        let keys = describe(&format!("do = \"{}\"", verb.name), |fields| read(fields, 0));
+        match groups.iter_mut().find(|(same, _)| *same == keys) {
+            Some((_, verbs)) => verbs.push(verb.name),
+            None => groups.push((keys, vec![verb.name])),
         }
     }
-    serde_json::json!({ "anyOf": groups })
+    // `alter-config` has two further forms, which change brokers instead of a topic.
+    for form in ["nodes = \"kafka-1\"", "cluster-wide = true"] {
+        let keys = describe(&format!("do = \"alter-config\"\n{form}"), |fields| read(fields, 0));
+        groups.push((keys, vec!["alter-config"]));
+    }
+    let mut alternatives = Vec::new();
+    for (mut keys, verbs) in groups {
+        keys["properties"]["do"]["enum"] = verbs.into();
+        alternatives.push(keys);
+    }
+    serde_json::json!({ "anyOf": alternatives })
 }
 
 /// Reads a step. `number` starts at 1.
@@ -149,9 +146,9 @@ pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
     let description = "Allow the step to have no effect without making the run inconclusive";
     let is_best_effort = fields.flag("best-effort", description);
     let span = fields.span.clone();
-    let unnamed = || Located { value: default_id(number), span: span.clone() };
+
     Some(StepEntry {
-        id: id.unwrap_or_else(unnamed),
+        id: id.unwrap_or_else(|| Located { value: default_id(number), span: span.clone() }),
         when: when?,
         action: action?,
         undo_after: undo_after.map(|span| span.value),
@@ -372,4 +369,60 @@ fn known_point(name: Located<String>, fields: &TableReader<'_>) -> Option<Locate
     let message = format!("unknown coverage point `{}`", name.value);
     fields.cx.error("E0106", &name.span, message).suggest(&name, COVERAGE_POINTS);
     None
+}
+
+/// `number` is the step's position in the timeline, counting from 1.
+pub(crate) fn write(step: &StepEntry, number: usize) -> Table {
+    let mut table = Table::default();
+    table.unless_default("id", &step.id.value, &default_id(number));
+    write_trigger(&step.when, &mut table);
+    verbs::write(&step.action, &mut table);
+    table.optional("for", step.undo_after);
+    table.flag("best-effort", step.is_best_effort);
+    table
+}
+
+fn write_trigger(time: &StepTime, table: &mut Table) {
+    match time {
+        StepTime::At(window) => table.set("at", Value::text(window)),
+        StepTime::Every { period, first, times } => {
+            table.set("every", period.value);
+            if *first != TimePoint::after_start(period.value) {
+                table.set("starting", Value::text(first));
+            }
+            table.optional("times", *times);
+        }
+        StepTime::Condition { condition, after, times } => {
+            table.set("when", &condition.text.value);
+            table.unless_default("after", *after, Duration::ZERO);
+            table.unless_default("times", *times, 1);
+        }
+        StepTime::CoveragePoint { name, window, after } => {
+            table.set("on", &name.value);
+            write_start(window.start, table);
+            if window.end != Instant::NEVER {
+                let length = window.end.as_micros() - window.start.as_micros();
+                table.set("within", Duration::from_micros(length));
+            }
+            table.unless_default("after", *after, Duration::ZERO);
+        }
+        StepTime::Request { request, after } => {
+            let pattern = &request.pattern;
+            let mut entry = Table::from_iter([("api", request.api.name())]);
+            entry.optional("from", request.from.as_ref());
+            entry.optional("topic", pattern.topic.as_ref());
+            entry.unless_default("nth", pattern.nth, 1);
+            let key = match pattern.moment {
+                Moment::Request => "request",
+                Moment::Response => "response",
+            };
+            table.set(key, entry);
+            write_start(pattern.starting, table);
+            table.unless_default("after", *after, Duration::ZERO);
+        }
+    }
+}
+
+fn write_start(start: Instant, table: &mut Table) {
+    table.unless_default("starting", Duration::from_micros(start.as_micros()), Duration::ZERO);
 }

@@ -1,8 +1,9 @@
 //! Reads TOML tables with typed keys. Reports unknown keys with a suggestion, and missing keys.
 //! Also generates the JSON schema of the same tables.
 //!
-//! The functions that read a table are the only definition of the language. They pass a description
-//! with each key, and [`describe`] turns the keys they read into a schema.
+//! Each key is read together with its description, and [`describe`] turns the keys that a function
+//! reads into a schema. Most keys are declared through [`crate::keys`].
+
 use std::ops::RangeInclusive;
 
 use machine::{Duration, SortedMap};
@@ -84,6 +85,16 @@ pub fn keyword_of<T: PartialEq>(words: &[(&'static str, T)], value: &T) -> &'sta
 /// The schema of a string.
 pub fn string() -> Json {
     json!({ "type": "string" })
+}
+
+/// The schema of one of these keywords.
+pub fn keywords_schema<T>(words: &[(&str, T)]) -> Json {
+    json!({ "enum": Vec::from_iter(words.iter().map(|(word, _)| *word)) })
+}
+
+/// The schema of a table that has a string as its short form.
+pub fn string_or_table<T>(read: impl FnOnce(&mut TableReader<'_>) -> T) -> Json {
+    json!({ "anyOf": [string(), describe("", read)] })
 }
 
 fn array(items: Json) -> Json {
@@ -302,9 +313,7 @@ impl<'a> TableReader<'a> {
         code: &'static str,
         words: &[(&str, T)],
     ) -> Option<T> {
-        let names = || words.iter().map(|(word, _)| *word);
-        let value =
-            self.value(key, description, || json!({ "enum": names().collect::<Vec<_>>() }))?;
+        let value = self.value(key, description, || keywords_schema(words))?;
         let text = text(value, &format!("`{key}`"), self.cx)?;
         look_up(&text, key, code, words, self.cx)
     }
@@ -398,18 +407,26 @@ impl<'a> TableReader<'a> {
             || json!({ "type": "object", "additionalProperties": nodes }),
         );
         let lists = lists.map(|value| entries(value, &format!("[{key}]"), cx)).unwrap_or_default();
-        let read = |(name, value): (Located<&str>, Value<'_>)| {
+        let mut groups = Vec::new();
+        for (name, value) in lists {
             let nodes = list(value, &format!("{what} `{}`", name.value), cx).into_iter();
             let nodes = nodes.filter_map(|node| text(node, &format!("each node of a {what}"), cx));
-            (Located { value: name.to_string(), span: name.span }, nodes.collect())
-        };
-        lists.into_iter().map(read).collect()
+            groups.push((Located { value: name.to_string(), span: name.span }, nodes.collect()));
+        }
+        groups
     }
 
     /// Reads an array of strings.
     pub fn texts(&mut self, key: Key, description: &str) -> Vec<Located<String>> {
-        let each = |value| text(value, &format!("each entry of `{key}`"), self.cx);
-        self.list(key, description, string, each).into_iter().flatten().collect()
+        let cx = self.cx;
+        let what = format!("each entry of `{key}`");
+        let entries = self.list(key, description, string, |value| text(value, &what, cx));
+        entries.into_iter().flatten().collect()
+    }
+
+    /// Like [`Self::texts`], without the positions.
+    pub fn plain_texts(&mut self, key: Key, description: &str) -> Vec<String> {
+        self.texts(key, description).into_iter().map(|text| text.value).collect()
     }
 
     /// Reads the elements of an array; empty if the key is missing. Elements that `read` cannot
@@ -435,8 +452,12 @@ impl<'a> TableReader<'a> {
     ) -> Vec<Option<T>> {
         let cx = self.cx;
         let name = format!("this entry of `{key}`");
-        let each = |value| TableReader::read(value, &name, cx, &read);
-        self.list(key, description, || describe("", &read), each)
+        self.list(
+            key,
+            description,
+            || describe("", &read),
+            |value| TableReader::read(value, &name, cx, &read),
+        )
     }
 
     /// Reads the table at `key`.
@@ -531,11 +552,11 @@ pub fn entries<'a>(
         report_wrong_type(cx, value, what, "a table `{ … }`");
         return Vec::new();
     };
-    let entry = |(key, value): (&'a Spanned<_>, _)| {
-        let name: &'a std::borrow::Cow<'a, str> = key.get_ref();
-        (Located { value: name.as_ref(), span: key.span() }, value)
-    };
-    table.iter().map(entry).collect()
+    let mut entries = Vec::new();
+    for (key, value) in table {
+        entries.push((Located { value: key.get_ref().as_ref(), span: key.span() }, value));
+    }
+    entries
 }
 
 fn report_wrong_type(cx: &FileContext, value: Value<'_>, what: &str, wanted: &str) {
@@ -554,13 +575,13 @@ fn report_wrong_type(cx: &FileContext, value: Value<'_>, what: &str, wanted: &st
 }
 
 /// Reads a table of settings. TOML parses `min.insync.replicas` as nested tables, so the keys are
-/// joined again. `check` reports unknown names and invalid values. `flags` are the words for
+/// joined again. `check` reports unknown names and invalid values. `no` and `yes` are the words for
 /// `false` and `true`.
 pub fn settings(
     value: Value<'_>,
     name: &str,
     cx: &FileContext,
-    flags: [&str; 2],
+    [no, yes]: [&str; 2],
     check: &dyn Fn(&Located<String>, Value<'_>),
 ) -> SortedMap<String, Located<String>> {
     let mut settings = SortedMap::new();
@@ -573,7 +594,8 @@ pub fn settings(
                     open.push((format!("{}.", name.value), value));
                     continue;
                 }
-                DeValue::Boolean(flag) => Some(flags[usize::from(*flag)].to_string()),
+                DeValue::Boolean(true) => Some(yes.to_owned()),
+                DeValue::Boolean(false) => Some(no.to_owned()),
                 DeValue::Integer(_) => integer(value).map(|number| number.to_string()),
                 DeValue::Float(number) => Some(number.as_str().to_owned()),
                 _ => text(value, &format!("`{}`", name.value), cx).map(|text| text.value),

@@ -54,6 +54,10 @@ impl Table {
         self.0.is_empty()
     }
 
+    pub fn has(&self, key: &str) -> bool {
+        self.0.iter().any(|(name, _)| name == key)
+    }
+
     pub fn set(&mut self, key: &str, value: impl Into<Value>) {
         self.0.push((key.to_owned(), value.into()));
     }
@@ -65,15 +69,22 @@ impl Table {
     }
 
     pub fn unless_default<V: PartialEq + Into<Value>>(&mut self, key: &str, value: V, default: V) {
-        self.optional(key, (value != default).then_some(value));
+        if value != default {
+            self.set(key, value);
+        }
     }
 
     pub fn unless_empty(&mut self, key: &str, value: impl Into<Value>) {
-        self.optional(key, Some(value.into()).filter(|value| !value.is_empty()));
+        let value = value.into();
+        if !value.is_empty() {
+            self.set(key, value);
+        }
     }
 
     pub fn flag(&mut self, key: &str, is_set: bool) {
-        self.optional(key, is_set.then_some(true));
+        if is_set {
+            self.set(key, true);
+        }
     }
 
     /// Writes one `key = value` per line, with consecutive lines aligned. Lists of tables and long
@@ -106,9 +117,9 @@ fn write_aligned(lines: &[(String, String)], text: &mut String) -> fmt::Result {
 
 /// Formats a TOML key, with quotes if necessary.
 fn toml_key(key: &str) -> String {
-    let is_bare = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
-    let needs_quotes = key.is_empty() || !key.chars().all(is_bare);
-    if needs_quotes { toml_string(key) } else { key.to_owned() }
+    let is_bare = !key.is_empty()
+        && key.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_'));
+    if is_bare { key.to_owned() } else { toml_string(key) }
 }
 
 impl fmt::Display for Value {
@@ -123,8 +134,10 @@ impl fmt::Display for Value {
             }
             Self::Table(table) if table.is_empty() => f.write_str("{}"),
             Self::Table(Table(entries)) => {
-                let entry = |(key, value): &(String, Self)| format!("{} = {value}", toml_key(key));
-                let entries: Vec<_> = entries.iter().map(entry).collect();
+                let entries: Vec<_> = entries
+                    .iter()
+                    .map(|(key, value)| format!("{} = {value}", toml_key(key)))
+                    .collect();
                 write!(f, "{{ {} }}", entries.join(", "))
             }
         }

@@ -34,6 +34,16 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<TopicEntry> {
     Some(TopicEntry { topic: Located { value: topic, span: name?.span }, is_best_effort })
 }
 
+/// Writes an entry of `topics`.
+pub fn write(topic: &Topic, is_best_effort: bool) -> Table {
+    let mut table = Table::from_iter([("name", topic.name.as_str())]);
+    write_options(topic, &mut table);
+    // A scenario gives all partitions the same size.
+    table.optional("size", topic.sizes.values().next().map(|bytes| write_size(*bytes)));
+    table.flag("best-effort", is_best_effort);
+    table
+}
+
 /// Checks a topic that was not read from a file.
 pub fn check(topic: &Topic, fields: &TableReader<'_>) {
     fields.check_range("partitions", Some(topic.partitions), limits::PARTITIONS);
@@ -61,9 +71,9 @@ pub fn check_assignment<'a>(
     fields: &TableReader<'_>,
 ) {
     let partitions: Vec<_> = replicas.map(|ids| (ids.clone(), fields.span.clone())).collect();
-    partitions.iter().flat_map(|(ids, _)| ids).for_each(|id| {
+    for id in partitions.iter().flat_map(|(ids, _)| ids) {
         fields.check_range("replicas", Some(*id), 0..=u64::MAX);
-    });
+    }
     check_replicas(is_new, &partitions, fields.cx);
 }
 

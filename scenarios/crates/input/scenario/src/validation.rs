@@ -12,7 +12,7 @@ use crate::model::Scenario;
 use crate::selector::{self, Selector};
 use crate::table_reader::TableReader;
 use crate::{
-    application, client_checks, cluster_section, group_members, names, references, step, time,
+    application, client_reader, cluster_section, group_members, names, references, step, time,
     time_checks, topic,
 };
 
@@ -72,7 +72,7 @@ fn check_tables(scenario: &Scenario, cx: &FileContext) {
     }
     for client in &scenario.clients {
         let subject = Some(("client", client.id.as_str()));
-        let check = |fields: &TableReader<'_>| client_checks::check(client, fields);
+        let check = |fields: &TableReader<'_>| client_reader::check(client, fields);
         TableReader::check_value(cx, &client.id.span, subject, check);
     }
     if let Some(application) = &scenario.application {

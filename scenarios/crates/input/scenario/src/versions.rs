@@ -112,9 +112,13 @@ pub(crate) fn read_kafka(
 }
 
 /// Reads `zookeeper-version`. Reports an error if the version has no model.
-pub(crate) fn read_zookeeper(fields: &mut TableReader<'_>) -> Option<&'static ZooKeeperRelease> {
+pub(crate) fn read_zookeeper(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    description: &str,
+) -> Option<&'static ZooKeeperRelease> {
     let models: Vec<_> = ZooKeeperRelease::all().map(ZooKeeperRelease::name).collect();
-    let version = read_number(fields, "zookeeper-version", "The ZooKeeper version", &models)?;
+    let version = read_number(fields, key, description, &models)?;
     let model = zookeeper_model(&version);
     report(fields, "ZooKeeper", &version, model.map(ZooKeeperRelease::name), &models);
     model
