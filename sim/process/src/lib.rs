@@ -18,7 +18,7 @@ mod effect;
 ))]
 pub mod hosted;
 mod launch;
-mod os;
+pub mod os;
 mod output;
 mod private_files;
 mod process;

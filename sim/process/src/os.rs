@@ -6,8 +6,8 @@ pub use platform::*;
 mod platform {
     use std::io::{self, PipeReader};
     pub use std::os::unix::fs::symlink;
-    use std::os::unix::process::CommandExt;
-    use std::process::Command;
+    use std::os::unix::process::{CommandExt, ExitStatusExt};
+    use std::process::{Command, ExitStatus};
     use std::time::Duration;
 
     use nix::fcntl::{FcntlArg, OFlag, fcntl};
@@ -48,6 +48,11 @@ mod platform {
         }
     }
 
+    /// The exit code, or 128 plus the signal number, as a shell reports it.
+    pub fn exit_code(status: ExitStatus) -> i32 {
+        status.code().unwrap_or(128 + status.signal().unwrap_or_default())
+    }
+
     /// Kills and reaps a child process.
     pub fn kill_child(pid: u32) {
         signal(pid, KILL);
@@ -66,7 +71,7 @@ mod platform {
 #[cfg(not(unix))]
 mod platform {
     use std::io::{self, PipeReader};
-    use std::process::Command;
+    use std::process::{Command, ExitStatus};
     use std::time::Duration;
 
     #[derive(Clone, Copy)]
@@ -83,6 +88,10 @@ mod platform {
 
     pub fn try_wait(_: u32) -> Option<i32> {
         None
+    }
+
+    pub fn exit_code(status: ExitStatus) -> i32 {
+        status.code().unwrap_or(1)
     }
 
     pub fn kill_child(_: u32) {}

@@ -49,12 +49,18 @@ pub struct Sandbox {
     pub(crate) private_files: Arc<Mutex<PrivateFiles>>,
 }
 
+fn require_unix() -> io::Result<()> {
+    if cfg!(unix) {
+        return Ok(());
+    }
+    let message = "running other programs needs Linux or macOS; on Windows, use WSL";
+    Err(io::Error::new(io::ErrorKind::Unsupported, message))
+}
+
 impl Sandbox {
     /// Creates a sandbox in a temporary directory.
     pub fn new() -> io::Result<Self> {
-        if cfg!(not(unix)) {
-            return Err(io::ErrorKind::Unsupported.into());
-        }
+        require_unix()?;
         let dir = tempfile::Builder::new().prefix("rehearsal-kafka-").tempdir()?.keep();
         Self::start(dir.canonicalize()?, &dir)
     }
@@ -62,6 +68,7 @@ impl Sandbox {
     /// Creates a sandbox in a directory that is kept afterwards. The directory must be empty or not
     /// exist.
     pub fn keeping(dir: &Path) -> io::Result<Self> {
+        require_unix()?;
         std::fs::create_dir_all(dir)?;
         if dir.read_dir()?.next().is_some() {
             return Err(io::Error::other(format!("`{}` is not empty", dir.display())));

@@ -13,7 +13,11 @@ fn main() {
 
 fn embed(collection: &str) {
     let package = env::var("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR");
-    let directory = Path::new(&package).join(collection);
+    let mut directory = Path::new(&package).join(collection);
+    // On Windows, Git writes a symbolic link as a file that contains its target.
+    if let Ok(target) = fs::read_to_string(&directory) {
+        directory = Path::new(&package).join(target);
+    }
     println!("cargo::rerun-if-changed={}", directory.display());
     let mut names: Vec<String> = fs::read_dir(&directory)
         .expect("the directory is part of the package")

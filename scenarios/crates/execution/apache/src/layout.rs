@@ -254,7 +254,10 @@ impl Layout {
 
     /// The content of the hosts file that a JVM uses to resolve all names (`jdk.net.hosts.file`).
     pub fn hosts(&self, of: &Node, has_relays: bool) -> String {
+        #[cfg(unix)]
         let machine = nix::unistd::gethostname().unwrap_or_default();
+        #[cfg(not(unix))]
+        let machine = std::ffi::OsString::new();
         let mut text = format!("127.0.0.1 localhost {}\n", machine.display());
         for server in self.servers() {
             let address = of.resolve(server, has_relays);

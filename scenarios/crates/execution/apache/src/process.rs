@@ -3,12 +3,10 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
-use std::os::unix::process::ExitStatusExt;
 use std::process::{ChildStdin, Command, Stdio};
 use std::thread::{self, JoinHandle};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use process::os::{self, Signal};
 
 pub enum ProcessOutput {
     /// A line of stdout.
@@ -18,7 +16,7 @@ pub enum ProcessOutput {
 }
 
 pub struct Process {
-    pid: Pid,
+    pid: u32,
     stdin: ChildStdin,
     reader: JoinHandle<()>,
 }
@@ -32,7 +30,7 @@ impl Process {
     ) -> io::Result<Self> {
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(stderr).spawn()?;
-        let pid = Pid::from_raw(child.id().cast_signed());
+        let pid = child.id();
         let stdin = child.stdin.take().expect("stdin is piped");
         let mut stdout = BufReader::new(child.stdout.take().expect("stdout is piped"));
         let reader = thread::spawn(move || {
@@ -43,20 +41,19 @@ impl Process {
                 line.clear();
             }
             let status = child.wait().expect("the child can be waited for");
-            let code = status.code().unwrap_or(128 + status.signal().unwrap_or_default());
-            on_output(ProcessOutput::Exited(code));
+            on_output(ProcessOutput::Exited(os::exit_code(status)));
         });
         Ok(Self { pid, stdin, reader })
     }
 
     pub fn id(&self) -> u32 {
-        self.pid.as_raw().cast_unsigned()
+        self.pid
     }
 
     /// Sends a signal. Does nothing if the process has exited.
     pub fn signal(&self, signal: Signal) {
         if !self.reader.is_finished() {
-            let _ = kill(self.pid, signal);
+            os::signal(self.pid, signal);
         }
     }
 
@@ -68,7 +65,7 @@ impl Process {
     /// Kills the process. Returns once its ports and files are closed and all its output has been
     /// reported.
     pub fn kill(self) {
-        self.signal(Signal::SIGKILL);
+        self.signal(os::KILL);
         self.reader.join().expect("the reader does not panic");
     }
 }

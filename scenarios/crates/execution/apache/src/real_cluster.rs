@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use broker::migration_event::DriverState;
 use cluster::{Broker, Cluster};
-use nix::sys::signal::Signal;
 use process::Sandbox;
+use process::os::{self, Signal};
 
 use crate::distribution::Distribution;
 use crate::error::LaunchError;
@@ -301,17 +301,17 @@ impl RealCluster {
 
     /// Sends SIGTERM.
     pub fn stop(&self, name: &str) {
-        self.signal(name, Signal::SIGTERM);
+        self.signal(name, os::TERMINATE);
     }
 
     /// Sends SIGSTOP.
     pub fn pause(&self, name: &str) {
-        self.signal(name, Signal::SIGSTOP);
+        self.signal(name, os::STOP);
     }
 
     /// Sends SIGCONT.
     pub fn resume(&self, name: &str) {
-        self.signal(name, Signal::SIGCONT);
+        self.signal(name, os::CONTINUE);
     }
 
     fn signal(&self, name: &str, signal: Signal) {

@@ -6,6 +6,6 @@ use crate::error::LaunchError;
 pub fn engine(_: EngineOptions) -> Result<runner::Engine, LaunchError> {
     Err(LaunchError::new(
         "the Apache engine needs x86-64 Linux with glibc",
-        "use `rehearsal confirm`, which runs real Kafka on the wall clock",
+        "on macOS or ARM Linux, use `rehearsal confirm --wall-clock`; on Windows, use WSL",
     ))
 }
