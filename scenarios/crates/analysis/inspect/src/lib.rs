@@ -36,7 +36,10 @@ pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
         remarks: probe.remarks(),
     };
     if cluster.is_kraft() {
-        inspection.summary = describe_kraft(&inspection);
+        inspection.summary.push(describe_kraft_quorum(&inspection.controllers));
+        if !inspection.brokers.is_empty() {
+            inspection.summary.push(describe_kraft_brokers(&inspection));
+        }
     } else {
         inspection.summary.push(describe_zookeeper(&inspection.ensembles));
         if let Some(leader) = migration_leader(&inspection) {
@@ -45,8 +48,12 @@ pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
             inspection.summary.push(describe_kafka(&inspection));
         }
     }
-    inspection.summary.extend(describe_routes(&inspection.broker_routes));
-    inspection.summary.extend(describe_cluster_splits(&inspection));
+    if let Some(text) = describe_routes(&inspection.broker_routes) {
+        inspection.summary.push(text);
+    }
+    if inspection.cluster_splits.len() > 1 {
+        inspection.summary.push(describe_cluster_splits(&inspection));
+    }
     if cluster.platform.has_generated_addresses {
         let text = "The listeners, ports and software versions below are those of the simulation; \
              the real listeners are not checked.";
@@ -60,19 +67,28 @@ fn count(number: usize, noun: &str) -> String {
     if number == 1 { format!("one {noun}") } else { format!("{number} {noun}s") }
 }
 
-/// Summarises the controllers, and the brokers if there are any.
-fn describe_kraft(inspection: &Inspection) -> Vec<String> {
-    let controllers = &inspection.controllers;
-    let names = |states: &[ControllerState]| -> Vec<&str> {
-        let is_in_state = |controller: &&KRaftController| states.contains(&controller.state);
-        controllers.iter().filter(is_in_state).map(|controller| &*controller.name).collect()
-    };
-    let list = |label: &str, names: Vec<&str>| match join_names(&names).as_str() {
-        "" => String::new(),
-        names => format!(" {label}: {names}."),
-    };
-    let leaders = names(&[ControllerState::Leader]);
-    let mut quorum = match (&leaders[..], names(&[ControllerState::Follower]).len()) {
+/// A sentence to append, such as ` Not working: a and b.`, or nothing if there are no names.
+fn labelled_list(label: &str, names: &[&str]) -> String {
+    if names.is_empty() { String::new() } else { format!(" {label}: {}.", join_names(names)) }
+}
+
+fn names_in_state<'c>(
+    controllers: &'c [KRaftController],
+    states: &[ControllerState],
+) -> Vec<&'c str> {
+    controllers
+        .iter()
+        .filter(|controller| states.contains(&controller.state))
+        .map(|controller| &*controller.name)
+        .collect()
+}
+
+fn describe_kraft_quorum(controllers: &[KRaftController]) -> String {
+    let leaders = names_in_state(controllers, &[ControllerState::Leader]);
+    let followers = names_in_state(controllers, &[ControllerState::Follower]);
+    let observers = names_in_state(controllers, &[ControllerState::Observer]);
+    let down = names_in_state(controllers, &[ControllerState::Leaderless, ControllerState::Exited]);
+    let quorum = match (&leaders[..], followers.len()) {
         ([], _) => "KRaft has no quorum: no controller is active.".to_owned(),
         ([only], 0) => format!("KRaft has one voter, which is the active controller: {only}."),
         ([leader], followers) => {
@@ -85,19 +101,28 @@ fn describe_kraft(inspection: &Inspection) -> Vec<String> {
             format!("KRaft has {number} separate quorums, with the active controllers {names}.")
         }
     };
-    quorum += &list("Observers", names(&[ControllerState::Observer]));
-    quorum += &list("Not working", names(&[ControllerState::Leaderless, ControllerState::Exited]));
-    let brokers_of = |leader: &&str| -> Vec<String> {
-        let own =
-            inspection.brokers.iter().filter(|broker| broker.session.as_deref() == Some(leader));
-        own.map(|broker| format!("{} (id {})", broker.name, broker.id.unwrap_or(-1))).collect()
-    };
-    let clusters: Vec<_> = leaders.iter().map(brokers_of).filter(|all| !all.is_empty()).collect();
+    quorum + &labelled_list("Observers", &observers) + &labelled_list("Not working", &down)
+}
+
+fn describe_kraft_brokers(inspection: &Inspection) -> String {
+    // The brokers that follow the same active controller form a cluster.
+    let mut clusters = Vec::new();
+    for leader in names_in_state(&inspection.controllers, &[ControllerState::Leader]) {
+        let brokers: Vec<String> = inspection
+            .brokers
+            .iter()
+            .filter(|broker| broker.session.as_deref() == Some(leader))
+            .map(|broker| format!("{} (id {})", broker.name, broker.id.unwrap_or(-1)))
+            .collect();
+        if !brokers.is_empty() {
+            clusters.push(brokers);
+        }
+    }
     let members = clusters.iter().map(|all| join_names(all)).collect::<Vec<_>>().join("; ");
     let missing = inspection.brokers.iter().filter(|broker| broker.session.is_none());
-    let missing = list("Not serving", missing.map(|broker| &*broker.name).collect());
-    let kafka = match &clusters[..] {
-        [] if inspection.brokers.is_empty() => return vec![quorum],
+    let missing: Vec<&str> = missing.map(|broker| &*broker.name).collect();
+    let missing = labelled_list("Not serving", &missing);
+    match &clusters[..] {
         [] => "No broker is serving clients, so there is no Kafka cluster.".to_owned(),
         [only] => {
             format!(
@@ -108,16 +133,14 @@ fn describe_kraft(inspection: &Inspection) -> Vec<String> {
         several => {
             format!("The brokers form {} separate clusters: {members}.{missing}", several.len())
         }
-    };
-    vec![quorum, kafka]
+    }
 }
 
 /// The KRaft controller that is registered in the `/controller` znode.
 fn migration_leader(inspection: &Inspection) -> Option<&KRaftController> {
-    let clusters = || inspection.ensembles.iter().flat_map(|ensemble| &ensemble.clusters);
-    let mut controllers = inspection.controllers.iter();
-    controllers.find(|controller| {
-        controller.id.is_some() && clusters().any(|cluster| cluster.controller == controller.id)
+    inspection.controllers.iter().find(|controller| {
+        let mut clusters = inspection.ensembles.iter().flat_map(|ensemble| &ensemble.clusters);
+        controller.id.is_some() && clusters.any(|cluster| cluster.controller == controller.id)
     })
 }
 
@@ -135,7 +158,7 @@ fn describe_migration(leader: &KRaftController, inspection: &Inspection) -> Stri
 
 fn describe_zookeeper(ensembles: &[Ensemble]) -> String {
     let serving: Vec<&Ensemble> = ensembles.iter().filter(|ensemble| ensemble.has_quorum).collect();
-    let mut text = match serving.as_slice() {
+    let text = match serving.as_slice() {
         [] => "ZooKeeper is unavailable: no server accepts clients.".to_owned(),
         [Ensemble { servers, .. }] if let [only] = servers.as_slice() => {
             format!("ZooKeeper runs as a standalone server: {}.", only.name)
@@ -147,11 +170,11 @@ fn describe_zookeeper(ensembles: &[Ensemble]) -> String {
             format!("ZooKeeper runs as one ensemble of {count} servers. The leader is {leader}.")
         }
         several => {
-            let names = |ensemble: &&Ensemble| {
-                let names = ensemble.servers.iter().map(|server| server.name.as_str());
-                names.collect::<Vec<_>>().join(" + ")
-            };
-            let names: Vec<String> = several.iter().map(names).collect();
+            let mut names = Vec::new();
+            for ensemble in several {
+                let servers: Vec<_> = ensemble.servers.iter().map(|server| &*server.name).collect();
+                names.push(servers.join(" + "));
+            }
             let kind = if several.iter().all(|ensemble| ensemble.servers.len() == 1) {
                 "standalone servers, not one ensemble"
             } else {
@@ -164,10 +187,16 @@ fn describe_zookeeper(ensembles: &[Ensemble]) -> String {
     let servers = ensembles.iter().flat_map(|ensemble| &ensemble.servers);
     let down = servers.filter(|server| !works.contains(&server.state));
     let down: Vec<&str> = down.map(|server| server.name.as_str()).collect();
-    if !down.is_empty() {
-        text.push_str(&format!(" Not working: {}.", join_names(&down)));
+    text + &labelled_list("Not working", &down)
+}
+
+fn describe_members(cluster: &KafkaCluster) -> String {
+    let mut members = Vec::new();
+    for broker in &cluster.registered_brokers {
+        let name = broker.node.as_deref().unwrap_or("unknown");
+        members.push(format!("{name} (id {})", broker.id));
     }
-    text
+    join_names(&members)
 }
 
 fn describe_kafka(inspection: &Inspection) -> String {
@@ -177,13 +206,7 @@ fn describe_kafka(inspection: &Inspection) -> String {
         .flat_map(|ensemble| ensemble.clusters.iter().map(move |cluster| (ensemble, cluster)))
         .filter(|(_, cluster)| !cluster.registered_brokers.is_empty())
         .collect();
-    let brokers = |cluster: &KafkaCluster| {
-        let brokers = cluster.registered_brokers.iter();
-        let name = |node: &Option<String>| node.clone().unwrap_or_else(|| "unknown".to_owned());
-        let names = brokers.map(|broker| format!("{} (id {})", name(&broker.node), broker.id));
-        join_names(&names.collect::<Vec<_>>())
-    };
-    let mut text = match clusters.as_slice() {
+    let text = match clusters.as_slice() {
         [] => return "No broker is registered, so there is no Kafka cluster.".to_owned(),
         [(_, only)] => {
             let registered = &only.registered_brokers;
@@ -192,7 +215,7 @@ fn describe_kafka(inspection: &Inspection) -> String {
             format!(
                 "Kafka runs as a single cluster with {}: {}. The controller is {}.",
                 count(registered.len(), "broker"),
-                brokers(only),
+                describe_members(only),
                 controller.unwrap_or("unknown")
             )
         }
@@ -200,35 +223,33 @@ fn describe_kafka(inspection: &Inspection) -> String {
             let is_split = clusters.iter().any(|(ensemble, _)| ensemble.number != first.number);
             let has_chroots =
                 clusters.iter().any(|(_, cluster)| cluster.chroot != first_cluster.chroot);
-            let describe = |(ensemble, cluster): &(&Ensemble, &KafkaCluster)| {
-                let mut text = brokers(cluster);
+            let mut all = Vec::new();
+            for (ensemble, cluster) in &clusters {
+                let mut text = describe_members(cluster);
                 if is_split {
                     text.push_str(&format!(" on ensemble {}", ensemble.number));
                 }
                 if has_chroots {
                     text.push_str(&format!(" under {}", cluster.chroot));
                 }
-                text
-            };
-            let all: Vec<String> = clusters.iter().map(describe).collect();
+                all.push(text);
+            }
             format!("The brokers form {} separate clusters: {}.", clusters.len(), all.join("; "))
         }
     };
-    let is_registered = |name: &str| {
-        let mut all = clusters.iter().flat_map(|(_, cluster)| &cluster.registered_brokers);
-        all.any(|broker| broker.node.as_deref() == Some(name))
-    };
-    let missing = inspection.brokers.iter().map(|broker| broker.name.as_str());
-    let missing: Vec<&str> = missing.filter(|name| !is_registered(name)).collect();
-    if !missing.is_empty() {
-        text.push_str(&format!(" Not registered: {}.", join_names(&missing)));
+    let mut missing = Vec::new();
+    for broker in &inspection.brokers {
+        let mut registered = clusters.iter().flat_map(|(_, cluster)| &cluster.registered_brokers);
+        if !registered.any(|entry| entry.node.as_ref() == Some(&broker.name)) {
+            missing.push(broker.name.as_str());
+        }
     }
-    text
+    text + &labelled_list("Not registered", &missing)
 }
 
 fn describe_routes(routes: &[Route]) -> Option<String> {
     let failed = routes.iter().filter(|route| !route.is_reachable);
-    let (own, others): (Vec<&Route>, Vec<&Route>) =
+    let (to_self, others): (Vec<&Route>, Vec<&Route>) =
         failed.partition(|route| route.from == route.to);
     let mut sentences = Vec::new();
     if let Some(Route { from, to, address, found, .. }) = others.first() {
@@ -249,30 +270,29 @@ fn describe_routes(routes: &[Route]) -> Option<String> {
         sentences
             .push(format!("{summary}{link} {from} tries to reach {to} at {address} but {result}."));
     }
-    if !own.is_empty() {
-        let names: Vec<&str> = own.iter().map(|route| route.from.as_str()).collect();
+    if !to_self.is_empty() {
+        let names: Vec<&str> = to_self.iter().map(|route| route.from.as_str()).collect();
         let names = join_names(&names);
         sentences.push(format!(
             "{names} cannot reach {}.",
-            if own.len() == 1 {
+            if to_self.len() == 1 {
                 "its own advertised address"
             } else {
                 "their own advertised addresses"
             }
         ));
     }
-    Some(sentences.join(" ")).filter(|text| !text.is_empty())
+    if sentences.is_empty() { None } else { Some(sentences.join(" ")) }
 }
 
-fn describe_cluster_splits(inspection: &Inspection) -> Option<String> {
-    let [_, _, ..] = inspection.cluster_splits.as_slice() else { return None };
+fn describe_cluster_splits(inspection: &Inspection) -> String {
     let cases = inspection.cluster_splits.iter().map(|split| {
         let clusters = count(split.clusters, "cluster");
         format!("{clusters} with probability {}/{}", split.cases, split.total_cases)
     });
-    Some(format!(
+    format!(
         "Each broker connects to one of its ZooKeeper servers at random, so the result can \
          differ on every start. The brokers form {}.",
         join_names(&cases.collect::<Vec<_>>())
-    ))
+    )
 }

@@ -67,8 +67,12 @@ impl<'c> ClusterProbe<'c> {
         let plan = idle_plan(cluster, seed);
         // Disable container restarts, so that the report can show why a node exited.
         let mut simulated = cluster.clone();
-        simulated.zookeepers.iter_mut().for_each(|server| server.container = None);
-        simulated.kafka_nodes_mut().for_each(|broker| broker.container = None);
+        for server in &mut simulated.zookeepers {
+            server.container = None;
+        }
+        for broker in simulated.kafka_nodes_mut() {
+            broker.container = None;
+        }
         let (run, deployment) = runner::run_for_final_state(&plan, &simulated, &mut observer);
         Self { cluster, deployment, run, sessions, elections }
     }
@@ -119,12 +123,14 @@ impl<'c> ClusterProbe<'c> {
 
     fn election_of(&self, node: &cluster::Broker) -> Option<&(ControllerState, ElectionState)> {
         let election = self.elections.get(&node.name)?;
-        self.deployment.world.is_up(self.node(&node.name)).then_some(election)
+        if self.deployment.world.is_up(self.node(&node.name)) { Some(election) } else { None }
     }
 
     /// The KRaft leader that a node follows.
     pub fn leader_of(&self, node: &cluster::Broker) -> Option<&'c str> {
-        let leader = self.election_of(node)?.1.leader?;
+        let (_, election) = self.election_of(node)?;
+        let leader = election.leader?;
+        // Independent clusters may use the same node ids.
         let mut clusters = self.cluster.kafka_clusters.iter();
         let members = clusters.find(|members| members.contains(&node.name));
         let found = self.cluster.all_controllers().find(|controller| {
@@ -136,7 +142,11 @@ impl<'c> ClusterProbe<'c> {
     }
 
     pub fn controllers(&self) -> Vec<KRaftController> {
-        let describe = |controller: &cluster::Broker| KRaftController {
+        self.cluster.all_controllers().map(|node| self.describe_controller(node)).collect()
+    }
+
+    fn describe_controller(&self, controller: &cluster::Broker) -> KRaftController {
+        KRaftController {
             name: controller.name.clone(),
             version: controller.release.to_string(),
             id: controller.id(),
@@ -146,8 +156,7 @@ impl<'c> ClusterProbe<'c> {
                 .map_or(ControllerState::Exited, |(state, _)| *state),
             epoch: self.election_of(controller).map(|(_, election)| election.epoch.0),
             address: controller.controller_address(),
-        };
-        self.cluster.all_controllers().map(describe).collect()
+        }
     }
 
     pub fn ensembles(&self) -> Vec<Ensemble> {
@@ -199,25 +208,28 @@ impl<'c> ClusterProbe<'c> {
 
     /// The Kafka clusters registered in a data tree.
     fn kafka_clusters(&self, ensemble: usize, tree: &DataTree) -> Vec<KafkaCluster> {
-        let data = |path: String| tree.get(&path).and_then(|znode| znode.data());
-        let describe = |chroot: &str| {
-            let ids = format!("{chroot}/brokers/ids");
-            let registered = tree.children(&ids).into_iter().flatten().filter_map(|name| {
-                let id = name.parse().ok()?;
-                let endpoints = BrokerInfo::from_json(data(format!("{ids}/{name}"))?)?.endpoints;
-                let endpoints = endpoints.iter().map(ToString::to_string).collect();
-                let node = self.registered_broker(ensemble, BrokerId(id));
-                Some(RegisteredBroker { id, node, endpoints })
-            });
-            let mut registered_brokers: Vec<_> = registered.collect();
-            registered_brokers.sort_by_key(|broker| broker.id);
-            let controller = data(format!("{chroot}/controller"));
-            let controller = controller.and_then(|json| znode::controller_from_json(json));
-            let chroot = if chroot.is_empty() { "/" } else { chroot }.to_owned();
-            KafkaCluster { chroot, controller: controller.map(|id| id.0), registered_brokers }
-        };
-        let chroots = tree.iter().filter_map(|(path, _)| path.strip_suffix("/brokers/ids"));
-        chroots.map(describe).collect()
+        tree.iter()
+            .filter_map(|(path, _)| path.strip_suffix("/brokers/ids"))
+            .map(|chroot| self.kafka_cluster(ensemble, tree, chroot))
+            .collect()
+    }
+
+    fn kafka_cluster(&self, ensemble: usize, tree: &DataTree, chroot: &str) -> KafkaCluster {
+        let ids = format!("{chroot}/brokers/ids");
+        let registered = tree.children(&ids).into_iter().flatten().filter_map(|name| {
+            let id = name.parse().ok()?;
+            let info = BrokerInfo::from_json(tree.get(&format!("{ids}/{name}"))?.data()?)?;
+            let endpoints = info.endpoints.iter().map(ToString::to_string).collect();
+            let node = self.registered_broker(ensemble, BrokerId(id));
+            Some(RegisteredBroker { id, node, endpoints })
+        });
+        let mut registered_brokers: Vec<_> = registered.collect();
+        registered_brokers.sort_by_key(|broker| broker.id);
+        let controller = tree
+            .get(&format!("{chroot}/controller"))
+            .and_then(|node| znode::controller_from_json(node.data()?));
+        let chroot = if chroot.is_empty() { "/" } else { chroot }.to_owned();
+        KafkaCluster { chroot, controller: controller.map(|id| id.0), registered_brokers }
     }
 
     /// The broker registered with this id in this ensemble.
@@ -258,16 +270,17 @@ impl<'c> ClusterProbe<'c> {
         let session = self.session_of(&broker.name);
         let leader =
             if matches!(state, "serving" | "controller") { self.leader_of(broker) } else { None };
-        let config = broker.config(Mechanisms::of(broker.release)).ok().map(|(config, _)| config);
-        let config = if broker.startup_failure.is_none() { config } else { None };
-        let (id, [listeners, advertised_listeners]) = match config {
-            Some(config) => {
-                let endpoints = [config.listeners, config.advertised_listeners];
-                let texts = endpoints.map(|all| all.iter().map(ToString::to_string).collect());
-                (Some(config.id.0), texts)
-            }
-            None => (broker.id(), [Vec::new(), Vec::new()]),
-        };
+        let mut id = broker.id();
+        let mut listeners = Vec::new();
+        let mut advertised_listeners = Vec::new();
+        if let Ok((config, _)) = broker.config(Mechanisms::of(broker.release))
+            && broker.startup_failure.is_none()
+        {
+            id = Some(config.id.0);
+            listeners = config.listeners.iter().map(ToString::to_string).collect();
+            advertised_listeners =
+                config.advertised_listeners.iter().map(ToString::to_string).collect();
+        }
         let alive = view.map(|view| view.live_brokers.iter().map(|id| id.0).collect());
         inspect::Broker {
             name: broker.name.clone(),
@@ -298,18 +311,21 @@ impl<'c> ClusterProbe<'c> {
 
     /// Invariant violations, and notes that appear nowhere else in the report.
     pub fn remarks(&self) -> Vec<String> {
-        let is_elsewhere = |remark: &String| {
-            self.deployment.node_notices.contains(remark)
-                || self.cluster.not_deployed.contains(remark)
-        };
-        let remarks = self.run.remarks.iter().filter(|remark| !is_elsewhere(remark)).cloned();
-        let failed = self.run.violations.iter().map(|violation| {
-            format!(
+        let mut remarks = Vec::new();
+        for violation in &self.run.violations {
+            remarks.push(format!(
                 "invariant {} was violated in the simulation: {}",
                 violation.invariant, violation.message
-            )
-        });
-        failed.chain(remarks).collect()
+            ));
+        }
+        for remark in &self.run.remarks {
+            if !self.deployment.node_notices.contains(remark)
+                && !self.cluster.not_deployed.contains(remark)
+            {
+                remarks.push(remark.clone());
+            }
+        }
+        remarks
     }
 }
 

@@ -37,14 +37,24 @@ impl RunningBroker<'_> {
     }
 }
 
+/// Equal for the brokers of one Kafka cluster.
+#[derive(PartialEq)]
+struct ClusterIdentity<'c> {
+    ensemble: Option<usize>,
+    chroot: String,
+    kraft_leader: Option<&'c str>,
+}
+
 fn running_brokers<'c>(probe: &ClusterProbe<'c>) -> Vec<RunningBroker<'c>> {
-    let running =
-        probe.cluster.brokers.iter().filter(|broker| probe.broker_view(&broker.name).is_some());
-    let read = running.filter_map(|broker| {
-        let (config, _) = broker.config(Mechanisms::of(broker.release)).ok()?;
-        Some(RunningBroker { broker, host: probe.host_of(&broker.name), config })
-    });
-    read.collect()
+    let mut running = Vec::new();
+    for broker in &probe.cluster.brokers {
+        if probe.broker_view(&broker.name).is_some()
+            && let Ok((config, _)) = broker.config(Mechanisms::of(broker.release))
+        {
+            running.push(RunningBroker { broker, host: probe.host_of(&broker.name), config });
+        }
+    }
+    running
 }
 
 fn is_loopback(name: &str) -> bool {
@@ -55,11 +65,14 @@ fn is_loopback(name: &str) -> bool {
 /// also connects to itself.
 pub(super) fn broker_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
     let running = running_brokers(probe);
-    let cluster_of = |broker: &RunningBroker<'_>| {
-        let ensemble = probe.session_of(broker.name()).map(|server| probe.ensemble_of(server));
-        (ensemble, broker.chroot(), probe.leader_of(broker.broker))
-    };
-    let clusters: Vec<_> = running.iter().map(cluster_of).collect();
+    let clusters: Vec<_> = running
+        .iter()
+        .map(|broker| ClusterIdentity {
+            ensemble: probe.session_of(broker.name()).map(|server| probe.ensemble_of(server)),
+            chroot: broker.chroot(),
+            kraft_leader: probe.leader_of(broker.broker),
+        })
+        .collect();
     let mut routes = Vec::new();
     for (from, cluster) in running.iter().zip(&clusters) {
         let members = running.iter().zip(&clusters).filter(|(_, other)| *other == cluster);
@@ -105,14 +118,16 @@ fn broker_at(
         return Err("no such host on its networks".to_owned());
     };
     let name = address.rsplit_once(':').map_or(address, |(name, _)| name);
-    let accepts = |bound: &Endpoint| {
-        let is_everywhere = matches!(bound.host.as_str(), "" | "0.0.0.0" | "::");
-        bound.port == port && (is_everywhere || is_loopback(&bound.host) == is_loopback(name))
-    };
-    let mut there = running.iter().filter(|broker| broker.host == host);
-    let found = there.find(|broker| broker.config.listeners.iter().any(accepts));
+    for broker in running.iter().filter(|broker| broker.host == host) {
+        for bound in broker.config.listeners.iter().filter(|bound| bound.port == port) {
+            let is_wildcard = matches!(bound.host.as_str(), "" | "0.0.0.0" | "::");
+            if is_wildcard || is_loopback(&bound.host) == is_loopback(name) {
+                return Ok(broker.name().to_owned());
+            }
+        }
+    }
     let place = if host == from.host { " in its own container" } else { "" };
-    found.map(|broker| broker.name().to_owned()).ok_or_else(|| format!("no listener{place}"))
+    Err(format!("no listener{place}"))
 }
 
 /// Routes from the Docker host, where users run their clients, to every advertised address.
@@ -166,53 +181,75 @@ fn broker_at_published_port(
     if is_container {
         return Err("the name only resolves in containers".to_owned());
     }
-    let listener_on = |host: &str, port: u16, is_local: bool| {
-        let accepts =
-            |bound: &Endpoint| bound.port == port && (is_local || !is_loopback(&bound.host));
-        let mut there = running.iter().filter(|broker| broker.broker.host == host);
-        there
-            .find(|broker| broker.config.listeners.iter().any(accepts))
-            .map(|broker| broker.name().to_owned())
-    };
-    if let Some(found) = listener_on(DOCKER_HOST, port, true) {
+    if let Some(found) = listener_on(running, DOCKER_HOST, port, true) {
         return Ok(found);
     }
     let Some(to) = ports_of_docker_host(probe).find(|published| published.host_port == port) else {
         return Err(format!("port {port} is not published"));
     };
-    listener_on(&to.host, to.container_port, to.is_loopback)
+    listener_on(running, &to.host, to.container_port, to.is_loopback)
         .ok_or_else(|| format!("no listener at {}:{}", to.host, to.container_port))
+}
+
+/// The broker that listens on a host's port. Only a local client reaches a loopback listener.
+fn listener_on(
+    running: &[RunningBroker<'_>],
+    host: &str,
+    port: u16,
+    is_local: bool,
+) -> Option<String> {
+    for broker in running.iter().filter(|broker| broker.broker.host == host) {
+        for bound in &broker.config.listeners {
+            if bound.port == port && (is_local || !is_loopback(&bound.host)) {
+                return Some(broker.name().to_owned());
+            }
+        }
+    }
+    None
 }
 
 /// Each broker connects at random to one of the serving ZooKeeper servers in its connect string.
 /// Counts the clusters that result from each combination. Empty if there is only one choice, or if
 /// there are too many combinations.
 pub(super) fn cluster_splits(probe: &ClusterProbe<'_>) -> Vec<ClusterSplit> {
-    let choices = |broker: &RunningBroker<'_>| -> Vec<(usize, String)> {
+    // For each broker, the ensemble and chroot that each of its servers leads to.
+    let mut choices = Vec::new();
+    let mut total_cases: u64 = 1;
+    for broker in running_brokers(probe) {
+        let Ok(connect) = broker.config.zookeeper_connect.parse::<ConnectString>() else {
+            continue;
+        };
         let from = probe.node(broker.name());
-        let connect = broker.config.zookeeper_connect.parse::<ConnectString>().ok();
-        let servers = connect.iter().flat_map(|connect| connect.servers());
-        let servers = servers.filter_map(|address| probe.server_at(from, address));
-        let working = servers.filter(|server| probe.is_serving(server));
-        working.map(|server| (probe.ensemble_of(server), broker.chroot())).collect()
-    };
-    let choices: Vec<_> =
-        running_brokers(probe).iter().map(choices).filter(|some| !some.is_empty()).collect();
-    let total = choices.iter().try_fold(1_u64, |all, some| all.checked_mul(some.len() as u64));
-    let Some(total_cases) = total.filter(|all| *all <= ASSIGNMENTS_MAX && !choices.is_empty())
-    else {
+        let mut options = Vec::new();
+        for address in connect.servers() {
+            if let Some(server) = probe.server_at(from, address)
+                && probe.is_serving(server)
+            {
+                options.push((probe.ensemble_of(server), broker.chroot()));
+            }
+        }
+        if !options.is_empty() {
+            total_cases = total_cases.saturating_mul(options.len() as u64);
+            choices.push(options);
+        }
+    }
+    if choices.is_empty() || total_cases > ASSIGNMENTS_MAX {
         return Vec::new();
-    };
+    }
     let mut counts: SortedMap<usize, u64> = SortedMap::new();
     for case in 0..total_cases {
+        // `case` is a mixed-radix number with one digit per broker.
         let mut rest = case as usize;
         let mut clusters = SortedSet::new();
-        for some in &choices {
-            clusters.insert(&some[rest % some.len()]);
-            rest /= some.len();
+        for options in &choices {
+            clusters.insert(&options[rest % options.len()]);
+            rest /= options.len();
         }
+        assert_eq!(rest, 0, "each case number stands for exactly one combination");
         *counts.entry(clusters.len()).or_default() += 1;
     }
-    let split = |(clusters, cases)| ClusterSplit { clusters, cases, total_cases };
-    counts.into_iter().map(split).collect()
+    counts
+        .into_iter()
+        .map(|(clusters, cases)| ClusterSplit { clusters, cases, total_cases })
+        .collect()
 }

@@ -23,7 +23,7 @@ pub fn render(inspection: &Inspection, detail: SettingsDetail, style: &Style) ->
     let mut page = InspectionReport {
         style,
         directory: common_directory(&inspection.files),
-        only_file: Some(&inspection.files).filter(|files| files.len() == 1).map(|files| &*files[0]),
+        only_file: if let [file] = &inspection.files[..] { Some(file) } else { None },
         image: None,
         text: String::new(),
     };
@@ -51,7 +51,7 @@ pub fn render_finding(finding: &Finding, style: &Style) -> String {
     let severity = finding.severity.as_str();
     let rule = finding.rule.as_str();
     let location = finding.location.to_string();
-    let is_long = severity.len() + rule.len() + location.chars().count() + 5 > style.width;
+    let is_long = format!("  {severity} {rule}  {location}").chars().count() > style.width;
     let gap = if is_long { "\n    " } else { "  " };
     let severity = style.paint(finding.severity.paint(), severity);
     let mut text = format!("  {severity} {rule}{gap}{}\n", escape_control_chars(&location));
@@ -136,21 +136,25 @@ impl InspectionReport<'_> {
     /// message.
     fn short_finding(&self, finding: &Finding) -> String {
         let Finding { severity, rule, location, message, .. } = finding;
-        let place = match self.only_file {
-            Some(file) if file == location.path => format!("line {}", location.line),
-            _ => {
-                let path = &location.path;
-                format!("{}:{}", path.strip_prefix(&self.directory).unwrap_or(path), location.line)
-            }
-        };
-        let [place, message] = [&place, message].map(|text| escape_control_chars(text));
-        let start = format!("{} {rule}  {place}", severity.as_str());
+        let place = escape_control_chars(&self.short_location(location));
+        let message = escape_control_chars(message);
         let coloured = self.style.paint(severity.paint(), severity.as_str());
-        let line = |text: String| text.replacen(severity.as_str(), &coloured, 1);
-        if start.chars().count() + message.chars().count() + 4 <= self.style.width {
-            line(format!("  {start}  {message}\n"))
+        // Colour codes have no width, so measure the line without them.
+        let plain = format!("  {} {rule}  {place}  {message}", severity.as_str());
+        if plain.chars().count() <= self.style.width {
+            format!("  {coloured} {rule}  {place}  {message}\n")
         } else {
-            line(format!("  {start}\n")) + &self.style.wrap_after("    ", &message)
+            format!("  {coloured} {rule}  {place}\n") + &self.style.wrap_after("    ", &message)
+        }
+    }
+
+    /// Formats a location without the part of the path that all files share.
+    fn short_location(&self, location: &Location) -> String {
+        let Location { path, line, .. } = location;
+        if self.only_file == Some(path) {
+            format!("line {line}")
+        } else {
+            format!("{}:{line}", path.strip_prefix(&self.directory).unwrap_or(path))
         }
     }
 
@@ -180,22 +184,21 @@ impl InspectionReport<'_> {
     fn registered_brokers(&mut self, ensembles: &[Ensemble]) {
         let mut rows = Vec::new();
         let mut has_chroot = false;
-        for (ensemble, cluster) in ensembles
-            .iter()
-            .flat_map(|ensemble| ensemble.clusters.iter().map(move |cluster| (ensemble, cluster)))
-        {
-            has_chroot |= cluster.chroot != "/";
-            rows.extend(cluster.registered_brokers.iter().map(|broker| {
-                let is_controller = cluster.controller == Some(broker.id);
-                [
-                    ensemble.number.to_string(),
-                    cluster.chroot.clone(),
-                    broker.id.to_string(),
-                    broker.node.clone().unwrap_or_else(|| "unknown".to_owned()),
-                    if is_controller { "yes" } else { "" }.to_owned(),
-                    broker.endpoints.join(", "),
-                ]
-            }));
+        for ensemble in ensembles {
+            for cluster in &ensemble.clusters {
+                has_chroot |= cluster.chroot != "/";
+                for broker in &cluster.registered_brokers {
+                    let is_controller = cluster.controller == Some(broker.id);
+                    rows.push([
+                        ensemble.number.to_string(),
+                        cluster.chroot.clone(),
+                        broker.id.to_string(),
+                        broker.node.clone().unwrap_or_else(|| "unknown".to_owned()),
+                        if is_controller { "yes" } else { "" }.to_owned(),
+                        broker.endpoints.join(", "),
+                    ]);
+                }
+            }
         }
         if !rows.is_empty() {
             self.heading("Kafka, as registered in ZooKeeper", "");
@@ -275,11 +278,12 @@ impl InspectionReport<'_> {
             return;
         }
         self.heading("Can clients on the host reach the brokers?", "");
-        let is_reached =
-            |broker: &str| routes.iter().any(|route| route.is_reachable && route.to == broker);
         // An address that only works inside containers is a problem only if no other address
         // reaches the broker.
-        let shown = routes.iter().filter(|route| route.is_reachable || !is_reached(&route.to));
+        let shown = routes.iter().filter(|route| {
+            route.is_reachable
+                || !routes.iter().any(|other| other.is_reachable && other.to == route.to)
+        });
         self.routes(shown.collect(), true, false);
     }
 
@@ -287,13 +291,18 @@ impl InspectionReport<'_> {
     /// the failing routes.
     fn routes(&mut self, routes: Vec<&Route>, shows_all: bool, has_from: bool) {
         if routes.iter().all(|route| route.is_reachable) {
-            let own = routes.iter().filter(|route| !has_from || route.from == route.to);
-            let mut own: Vec<_> =
-                own.map(|route| format!("{} at {}", route.to, route.address)).collect();
-            let hidden = own.len().saturating_sub(ROUTES_SHOWN_MAX);
-            own.truncate(ROUTES_SHOWN_MAX);
-            own.extend((hidden > 0).then(|| format!("and {hidden} others")));
-            let text = format!("yes: {}", own.join(", "));
+            // A broker's route to itself stands for all routes to its address.
+            let mut addresses: Vec<_> = routes
+                .iter()
+                .filter(|route| !has_from || route.from == route.to)
+                .map(|route| format!("{} at {}", route.to, route.address))
+                .collect();
+            if addresses.len() > ROUTES_SHOWN_MAX {
+                let hidden = addresses.len() - ROUTES_SHOWN_MAX;
+                addresses.truncate(ROUTES_SHOWN_MAX);
+                addresses.push(format!("and {hidden} others"));
+            }
+            let text = format!("yes: {}", addresses.join(", "));
             return self.text.push_str(&self.style.wrap_after("  ", &text));
         }
         let rows = routes.iter().filter(|route| shows_all || !route.is_reachable).map(|route| {
@@ -317,8 +326,8 @@ impl InspectionReport<'_> {
         if !exits.is_empty() {
             self.heading("Nodes that exited", "");
         }
-        let key = |exit: &ExitedNode| (exit.at, exit.code, exit.reason.clone());
-        for group in exits.chunk_by(|a, b| key(a) == key(b)) {
+        for group in exits.chunk_by(|a, b| a.at == b.at && a.code == b.code && a.reason == b.reason)
+        {
             let names = group.iter().map(|exit| exit.name.as_str()).collect::<Vec<_>>().join(", ");
             let ExitedNode { code, at, reason, .. } = &group[0];
             let line = format!("{names}: exit code {code} at {}", format_seconds(*at));
@@ -346,12 +355,15 @@ impl InspectionReport<'_> {
 
     fn settings_group(&mut self, group: &SettingsGroup, shows_all: bool) {
         self.image = only_image(group);
-        let image = self.image.iter().map(|image| format!("image {image}"));
-        let remark = group.nodes.iter().cloned().chain(image).collect::<Vec<_>>().join(", ");
-        self.heading(&format!("Settings for {}", group.version), &remark);
-        let is_shown =
-            |setting: &&Setting| shows_all || !setting.is_default || setting.affects_failures;
-        let (shown, hidden): (Vec<&Setting>, Vec<_>) = group.settings.iter().partition(is_shown);
+        let mut remarks = group.nodes.clone();
+        if let Some(image) = &self.image {
+            remarks.push(format!("image {image}"));
+        }
+        self.heading(&format!("Settings for {}", group.version), &remarks.join(", "));
+        let (shown, hidden): (Vec<&Setting>, Vec<_>) = group
+            .settings
+            .iter()
+            .partition(|setting| shows_all || !setting.is_default || setting.affects_failures);
         let mut limitations: Vec<&str> = Vec::new();
         let mut rows = Vec::new();
         for setting in shown {
@@ -403,8 +415,8 @@ impl InspectionReport<'_> {
 
     /// Formats locations, with all lines of a file together: `docker-compose.yml:12, 31, 50`.
     fn origins(&self, origins: &[Origin]) -> String {
-        let file_name = |at: &Location| at.path.rsplit('/').next().unwrap_or_default().to_owned();
         let locations: Option<Vec<&Location>> = origins.iter().map(Origin::location).collect();
+        // The same line in every node's copy of a file is shown as `*/zoo.cfg:12`.
         if let Some([first, others @ ..]) = locations.as_deref()
             && !others.is_empty()
             && others.iter().all(|at| at.path != first.path && at.line == first.line)
@@ -419,16 +431,7 @@ impl InspectionReport<'_> {
                 Origin::File(at) if at.path == path => at.line.to_string(),
                 Origin::File(at) => {
                     path = &at.path;
-                    match self.only_file {
-                        Some(file) if file == path => format!("line {}", at.line),
-                        _ => {
-                            format!(
-                                "{}:{}",
-                                path.strip_prefix(&self.directory).unwrap_or(path),
-                                at.line
-                            )
-                        }
-                    }
+                    self.short_location(at)
                 }
                 Origin::Default(_) => "default".to_owned(),
                 Origin::Image { name, .. } if self.image.as_ref() == Some(name) => {
@@ -451,12 +454,13 @@ impl InspectionReport<'_> {
         self.heading("Settings that are unused or not simulated", "");
         let mut groups: Vec<Vec<&IgnoredSetting>> = Vec::new();
         for entry in ignored {
-            let is_same = |group: &&mut Vec<&IgnoredSetting>| {
+            let same_setting = groups.iter_mut().find(|group| {
                 let other = group[0];
-                (&other.name, &other.value, &other.reason)
-                    == (&entry.name, &entry.value, &entry.reason)
-            };
-            match groups.iter_mut().find(is_same) {
+                other.name == entry.name
+                    && other.value == entry.value
+                    && other.reason == entry.reason
+            });
+            match same_setting {
                 Some(group) => group.push(entry),
                 None => groups.push(vec![entry]),
             }
@@ -476,14 +480,20 @@ impl InspectionReport<'_> {
     }
 }
 
+fn file_name(location: &Location) -> &str {
+    location.path.rsplit('/').next().unwrap_or_default()
+}
+
 /// Formats broker ids as `1 2 3`, or as ranges (`1-500`) if there are many.
 fn describe_ids(ids: &[i32]) -> String {
-    let is_run = |a: &i32, b: &i32| ids.len() > ROUTES_SHOWN_MAX && *b == a.saturating_add(1);
-    let text = |run: &[i32]| match run {
-        [first, .., last] => format!("{first}-{last}"),
-        run => run.iter().map(ToString::to_string).collect(),
-    };
-    let texts: Vec<String> = ids.chunk_by(is_run).map(text).collect();
+    let uses_ranges = ids.len() > ROUTES_SHOWN_MAX;
+    let mut texts = Vec::new();
+    for run in ids.chunk_by(|a, b| uses_ranges && *b == a.saturating_add(1)) {
+        match run {
+            [first, .., last] => texts.push(format!("{first}-{last}")),
+            _ => texts.push(run[0].to_string()),
+        }
+    }
     if texts.is_empty() { "none".to_owned() } else { texts.join(" ") }
 }
 
@@ -499,8 +509,8 @@ fn modelled_text<'s>(setting: &'s Setting, limitations: &mut Vec<&'s str>) -> St
         Modelled::Not => "no",
         Modelled::Ignored => "ignored",
     };
-    let known = limitations.iter().position(|limitation| *limitation == setting.limitation);
-    let index = known.unwrap_or_else(|| {
+    let listed = limitations.iter().position(|limitation| *limitation == setting.limitation);
+    let index = listed.unwrap_or_else(|| {
         limitations.push(&setting.limitation);
         limitations.len() - 1
     });
@@ -546,16 +556,20 @@ fn only_image(group: &SettingsGroup) -> Option<String> {
         _ => None,
     });
     let first = images.next()?;
-    images.all(|image| image == first).then(|| first.clone())
+    if images.all(|image| image == first) { Some(first.clone()) } else { None }
 }
 
 /// The directory shared by all files, with a trailing slash. Empty if there is none.
 fn common_directory(files: &[String]) -> String {
-    let directory = |path: &str| path.rfind('/').map_or(0, |slash| slash + 1);
     let Some(first) = files.first() else { return String::new() };
-    let mut shared = &first[..directory(first)];
+    let mut shared = directory_of(first);
     while !files.iter().all(|file| file.starts_with(shared)) {
-        shared = &shared[..directory(shared.trim_end_matches('/'))];
+        shared = directory_of(shared.trim_end_matches('/'));
     }
     shared.to_owned()
+}
+
+/// The path up to and including its last slash.
+fn directory_of(path: &str) -> &str {
+    path.rfind('/').map_or("", |slash| &path[..=slash])
 }

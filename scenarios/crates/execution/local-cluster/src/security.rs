@@ -24,7 +24,7 @@ use rustls::server::{WantsServerCert, WebPkiClientVerifier};
 use rustls::{ConfigBuilder, RootCertStore, ServerConfig};
 use scenario::application::Application;
 use scenario::application_secrets::expand_variables;
-use snapshot::KeyStore;
+use snapshot::{KeyStore, StoreKind};
 
 use crate::error::UpError;
 use crate::registry::write_private_file;
@@ -58,7 +58,7 @@ impl SecurityArgs {
     /// Combines the command-line options with the Kafka security configs passed with `--set`.
     pub fn resolve(&self, lines: &[(String, String)]) -> Result<Security, UpError> {
         let settings = SecuritySettings::parse(lines, !self.users.is_empty())?;
-        let key_store = read_store("keystore", &settings)?;
+        let key_store = read_store(StoreKind::Keystore, &settings)?;
         if key_store.is_none() && !settings.ssl.is_empty() && !self.tls {
             return Err(UpError::new(
                 "TLS is configured without a key",
@@ -283,7 +283,7 @@ fn server_config(
     Ok(builder.with_single_cert(chain, key.into())?)
 }
 
-fn read_store(kind: &str, settings: &SecuritySettings) -> Result<Option<KeyStore>, UpError> {
+fn read_store(kind: StoreKind, settings: &SecuritySettings) -> Result<Option<KeyStore>, UpError> {
     KeyStore::read(kind, &settings.ssl).map_err(|snapshot::Error { message, help }| UpError {
         message,
         help: (!help.is_empty()).then_some(help),
@@ -304,7 +304,7 @@ fn config_builder(settings: &SecuritySettings) -> Result<TlsBuilder, UpError> {
     if settings.client_auth == SslClientAuth::None {
         return Ok(builder.with_no_client_auth());
     }
-    let Some(trust_store) = read_store("truststore", settings)? else {
+    let Some(trust_store) = read_store(StoreKind::Truststore, settings)? else {
         return Err(UpError::new(
             "TLS client authentication requires a truststore",
             "set `ssl.truststore.location`",

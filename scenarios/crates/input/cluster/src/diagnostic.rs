@@ -79,20 +79,22 @@ impl Diagnostic {
     /// A JSON object with `code`, `severity`, `message`, `file`, `line`, `column`, `end`
     /// (`line`, `column`), `label`, `also` (other places with the same keys) and `help`.
     pub fn to_json(&self) -> serde_json::Value {
-        let place = |span: &Range<usize>, label: &str| {
-            let (line, column) = line_column(&self.source, span.start);
-            let (end_line, end_column) = line_column(&self.source, span.end);
-            let end = json!({ "line": end_line, "column": end_column });
-            json!({ "line": line, "column": column, "end": end, "label": label })
-        };
-        let mut object = place(&self.span, &self.label);
+        let mut object = self.span_to_json(&self.span, &self.label);
         object["code"] = self.code.into();
         object["severity"] = self.severity.as_str().into();
         object["message"] = (&*self.message).into();
         object["file"] = (&*self.file).into();
-        object["also"] = self.related.iter().map(|(span, label)| place(span, label)).collect();
+        object["also"] =
+            self.related.iter().map(|(span, label)| self.span_to_json(span, label)).collect();
         object["help"] = self.help.as_deref().into();
         object
+    }
+
+    fn span_to_json(&self, span: &Range<usize>, label: &str) -> serde_json::Value {
+        let (line, column) = line_column(&self.source, span.start);
+        let (end_line, end_column) = line_column(&self.source, span.end);
+        let end = json!({ "line": end_line, "column": end_column });
+        json!({ "line": line, "column": column, "end": end, "label": label })
     }
 
     /// Formats the diagnostic as text, with the affected lines of the file.

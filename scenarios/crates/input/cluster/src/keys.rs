@@ -67,9 +67,11 @@ pub static ZOOKEEPER_KEYS: LazyLock<Vec<ConfigKey>> =
     LazyLock::new(|| parse_table(include_str!("keys/zookeeper.txt")));
 
 fn parse_table(table: &'static str) -> Vec<ConfigKey> {
-    let is_entry = |line: &&str| !line.is_empty() && !line.starts_with('#');
-    let parse = |line| parse_key(line).unwrap_or_else(|| panic!("invalid table row: {line}"));
-    table.lines().filter(is_entry).map(parse).collect()
+    table
+        .lines()
+        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+        .map(|line| parse_key(line).unwrap_or_else(|| panic!("invalid table row: {line}")))
+        .collect()
 }
 
 /// Parses a table row: `[*]key older newer full|part|no LIMITATION`.

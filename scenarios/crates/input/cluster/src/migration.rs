@@ -16,6 +16,8 @@ const ZK_AUTHORIZER: &str = "kafka.security.authorizer.AclAuthorizer";
 const KRAFT_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const QUORUM_KEYS: [&str; 3] =
     ["controller.quorum.voters", "controller.quorum.bootstrap.servers", LISTENER_NAMES];
+/// Kafka's default for `reserved.broker.max.id`.
+pub const RESERVED_BROKER_MAX_ID: i32 = 1000;
 
 /// The metadata mode that a node is configured for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -59,17 +61,21 @@ impl MetadataMode {
             node.properties.retain(|property| !is_only_for_zookeeper(&property.key));
             node.set(line("node.id", &id.to_string()));
         } else if node.property(CONNECT).is_none() {
-            let first = cluster
-                .kafka_nodes()
-                .filter(|other| other.name == node.name)
-                .flat_map(|other| &other.properties);
-            let lines: Vec<_> =
-                first.filter(|property| is_only_for_zookeeper(&property.key)).collect();
-            controller
-                .property(CONNECT)
-                .into_iter()
-                .chain(lines)
-                .for_each(|property| node.set(property.clone()));
+            // Restore the ZooKeeper settings. The node's original connect string, if it had one,
+            // replaces the controller's.
+            if let Some(connect) = controller.property(CONNECT) {
+                node.set(connect.clone());
+            }
+            for original in cluster.kafka_nodes() {
+                if original.name != node.name {
+                    continue;
+                }
+                for property in &original.properties {
+                    if is_only_for_zookeeper(&property.key) {
+                        node.set(property.clone());
+                    }
+                }
+            }
         }
         node.properties.retain(|property| property.key != MIGRATION_ENABLE);
         if self == Self::Migration {
@@ -87,7 +93,7 @@ impl MetadataMode {
                 .retain(|property| !matches!(&*property.key, "process.roles" | "node.id"));
             node.set(line("broker.id", &id.to_string()));
             // With id generation enabled, `reserved.broker.max.id` would forbid this id.
-            if id > 1000 {
+            if id > RESERVED_BROKER_MAX_ID {
                 node.set(line("broker.id.generation.enable", "false"));
             }
         }
@@ -101,17 +107,17 @@ impl MetadataMode {
 /// Switches to the built-in authorizer for the node's mode, because each supports only ZooKeeper or
 /// only KRaft.
 pub fn adapt_authorizer(node: &mut Broker) {
-    let own = if node.is_kraft() { KRAFT_AUTHORIZER } else { ZK_AUTHORIZER };
+    let authorizer = if node.is_kraft() { KRAFT_AUTHORIZER } else { ZK_AUTHORIZER };
     for line in node.properties.iter_mut().filter(|line| line.key == AUTHORIZER) {
         if [ZK_AUTHORIZER, KRAFT_AUTHORIZER].contains(&line.value.trim()) {
-            line.value = PropertyValue::new(own);
+            line.value = PropertyValue::new(authorizer);
         }
     }
 }
 
 fn add_quorum(broker: &mut Broker, controller: &Broker, origin: &Origin) {
-    for known in QUORUM_KEYS.iter().filter_map(|key| controller.property(key)) {
-        broker.set(Property::new(&known.key, &known.value, origin.clone()));
+    for property in QUORUM_KEYS.iter().filter_map(|key| controller.property(key)) {
+        broker.set(Property::new(&property.key, &property.value, origin.clone()));
     }
     let mut map: Vec<String> = broker.list(PROTOCOL_MAP).map(str::to_owned).collect();
     if map.is_empty() {
@@ -121,8 +127,8 @@ fn add_quorum(broker: &mut Broker, controller: &Broker, origin: &Origin) {
     }
     for name in controller.list(LISTENER_NAMES).map(|name| format!("{name}:")) {
         if !map.iter().any(|entry| entry.starts_with(&name)) {
-            let known = controller.list(PROTOCOL_MAP).find(|entry| entry.starts_with(&name));
-            map.push(known.map_or(format!("{name}PLAINTEXT"), str::to_owned));
+            let mapping = controller.list(PROTOCOL_MAP).find(|entry| entry.starts_with(&name));
+            map.push(mapping.map_or(format!("{name}PLAINTEXT"), str::to_owned));
         }
     }
     broker.set(Property::new(PROTOCOL_MAP, &map.join(","), origin.clone()));

@@ -109,7 +109,9 @@ impl Cluster {
     }
 
     pub fn migration_controller(&self) -> Option<&Broker> {
-        self.zookeepers.first()?;
+        if self.zookeepers.is_empty() {
+            return None;
+        }
         self.controllers.iter().find(|node| node.has_migration_flag())
     }
 
@@ -129,10 +131,11 @@ impl Cluster {
 
     /// Whether a topic is compacted, through its own `cleanup.policy` or the broker default.
     pub fn is_compacted(&self, topic: &str) -> bool {
-        let topic = self.topics.iter().find(|known| known.name == topic);
-        let own = topic.and_then(|topic| topic.config.get("cleanup.policy"));
+        let topic = self.topics.iter().find(|candidate| candidate.name == topic);
+        let topic_policy = topic.and_then(|topic| topic.config.get("cleanup.policy"));
         let default = self.brokers.iter().find_map(|broker| broker.property("log.cleanup.policy"));
-        own.map(String::as_str)
+        topic_policy
+            .map(String::as_str)
             .or(default.map(|line| &*line.value))
             .is_some_and(|policy| policy.contains("compact"))
     }
@@ -140,7 +143,7 @@ impl Cluster {
     /// The machine that a host runs on. This is the host itself, unless it is a container and the
     /// files describe several machines.
     pub fn machine_of<'c>(&'c self, host: &'c str) -> &'c str {
-        let container = self.hosts.iter().find(|known| known.name == host);
+        let container = self.hosts.iter().find(|candidate| candidate.name == host);
         container.and_then(|container| container.machine.as_deref()).unwrap_or(host)
     }
 
@@ -161,9 +164,10 @@ impl Cluster {
 
     /// The container or pod of a node.
     pub fn container_of(&self, node: &str) -> Option<Container> {
-        let server = self.zookeepers.iter().find(|server| server.name == node);
-        let kafka = self.kafka_nodes().find(|broker| broker.name == node);
-        server.map(|found| found.container).or(kafka.map(|found| found.container)).flatten()
+        if let Some(server) = self.zookeepers.iter().find(|server| server.name == node) {
+            return server.container;
+        }
+        self.kafka_nodes().find(|broker| broker.name == node)?.container
     }
 
     /// The nodes in each zone. A node's zone comes from its explicit placement, then from its
@@ -171,16 +175,20 @@ impl Cluster {
     pub fn nodes_by_zone(&self) -> SortedMap<&str, Vec<&str>> {
         let racks = self.kafka_nodes().filter_map(|node| Some((&*node.name, node.rack()?)));
         let placed = self.zones.iter().map(|(node, zone)| (&**node, &**zone));
-        let own: SortedMap<&str, &str> = racks.chain(placed).collect();
-        let mut of_machines: SortedMap<&str, SortedSet<&str>> = SortedMap::new();
+        let node_zones: SortedMap<&str, &str> = racks.chain(placed).collect();
+        let mut machine_zones: SortedMap<&str, SortedSet<&str>> = SortedMap::new();
         for (node, host) in self.nodes() {
-            of_machines.entry(self.machine_of(host)).or_default().extend(own.get(node).copied());
+            let zones = machine_zones.entry(self.machine_of(host)).or_default();
+            if let Some(&zone) = node_zones.get(node) {
+                zones.insert(zone);
+            }
         }
         let mut zones: SortedMap<&str, Vec<&str>> = SortedMap::new();
         for (node, host) in self.nodes() {
-            let shared = &of_machines[self.machine_of(host)];
-            let of_machine = if shared.len() == 1 { shared.first() } else { None };
-            if let Some(zone) = own.get(node).or(of_machine) {
+            // A machine's zone is known only if the nodes on it agree.
+            let shared = &machine_zones[self.machine_of(host)];
+            let machine_zone = if shared.len() == 1 { shared.first() } else { None };
+            if let Some(zone) = node_zones.get(node).or(machine_zone) {
                 zones.entry(zone).or_default().push(node);
             }
         }
@@ -213,14 +221,16 @@ impl Cluster {
     pub fn default_replication_factor(&self) -> i16 {
         let key = "default.replication.factor";
         let nodes = self.deciding_node(key).into_iter().chain(self.brokers.first());
-        let factor = |node: &Broker| node.property(key)?.value.trim().parse().ok();
-        nodes.map(|node| factor(node).unwrap_or(1)).min().unwrap_or(1)
+        let factors = nodes.map(|node| node.property(key)?.value.trim().parse().ok());
+        factors.map(|factor| factor.unwrap_or(1)).min().unwrap_or(1)
     }
 
     /// The topic's override for `key`, falling back to the broker setting with the same name.
     fn topic_setting<'c>(&'c self, topic: &'c Topic, key: &str) -> Option<&'c str> {
-        let default = || Some(&*self.deciding_node(key)?.property(key)?.value);
-        topic.config.get(key).map(String::as_str).or_else(default).map(str::trim)
+        match topic.config.get(key) {
+            Some(value) => Some(value.trim()),
+            None => Some(self.deciding_node(key)?.property(key)?.value.trim()),
+        }
     }
 
     /// The effective configs of each of `topics`, given the defaults of the first broker that can
@@ -228,8 +238,12 @@ impl Cluster {
     pub fn topic_configs(&self, topics: &[Topic]) -> Vec<TopicConfig> {
         let config = self.brokers.iter().find_map(|node| node.config(node.mechanisms()).ok());
         let defaults = config.map(|(config, _)| config.topic_defaults).unwrap_or_default();
-        let of = |topic: &Topic| defaults.with_overrides(&topic.config);
-        topics.iter().map(|topic| of(topic).unwrap_or_else(|_| defaults.clone())).collect()
+        topics
+            .iter()
+            .map(|topic| {
+                defaults.with_overrides(&topic.config).unwrap_or_else(|_| defaults.clone())
+            })
+            .collect()
     }
 
     /// A broker's disk, if its size is known.
@@ -283,10 +297,13 @@ impl Cluster {
         let Some(state) = states.and_then(|states| states.get_mut(&partition)) else { return };
         // Without a leader, new replicas cannot catch up.
         if state.leader.is_some() {
-            let is_in_sync = |id: &i32| state.isr.contains(id) || !former.contains(id);
-            state.isr = replicas.into_iter().filter(is_in_sync).collect();
-            let stays = state.leader.filter(|leader| state.isr.contains(leader));
-            state.leader = stays.or(state.isr.first().copied());
+            state.isr = replicas
+                .into_iter()
+                .filter(|id| state.isr.contains(id) || !former.contains(id))
+                .collect();
+            if state.leader.is_some_and(|leader| !state.isr.contains(&leader)) {
+                state.leader = state.isr.first().copied();
+            }
         }
     }
 
@@ -348,8 +365,9 @@ impl Cluster {
     /// Removes the named brokers, unless they are also controllers. Replica assignments are not
     /// changed.
     pub fn remove_brokers(&mut self, names: &[String]) {
-        let is_removed = |node: &mut Broker| names.contains(&node.name) && !node.is_controller();
-        for broker in self.brokers.extract_if(.., is_removed) {
+        let removed =
+            self.brokers.extract_if(.., |node| names.contains(&node.name) && !node.is_controller());
+        for broker in removed {
             self.zones.remove(&broker.name);
             self.new_nodes.remove(&broker.name);
             self.state.down.remove(&broker.name);
@@ -712,20 +730,23 @@ impl Broker {
         let listeners: Vec<String> = listeners
             .map(|listener| format!("{}://{name}:{}", listener.name, listener.port))
             .collect();
-        let mut own = vec![("listeners", listeners.join(",")), ("log.dirs", "/kafka".to_owned())];
+        let mut node_settings =
+            vec![("listeners", listeners.join(",")), ("log.dirs", "/kafka".to_owned())];
         if self.is_kraft() {
-            own.extend([("node.id", id.to_string()), ("process.roles", "broker".to_owned())]);
+            node_settings
+                .extend([("node.id", id.to_string()), ("process.roles", "broker".to_owned())]);
         } else {
-            own.push(("broker.id", id.to_string()));
+            node_settings.push(("broker.id", id.to_string()));
         }
-        let is_shared = |key: &str| {
+        let mut properties = self.properties.clone();
+        properties.retain(|Property { key, .. }| {
             key.starts_with("listener.")
                 || key.starts_with("inter.broker.")
                 || (!is_node_specific_key(key) && key != "metadata.log.dir")
-        };
-        let mut properties = self.properties.clone();
-        properties.retain(|line| is_shared(&line.key));
-        properties.extend(own.iter().map(|(key, value)| Property::new(key, value, origin.clone())));
+        });
+        properties.extend(
+            node_settings.iter().map(|(key, value)| Property::new(key, value, origin.clone())),
+        );
         let cluster_id = self.format.cluster_id.clone();
         let format = StorageFormat { cluster_id, ..StorageFormat::default() };
         Self { properties, format, ..Self::new(name, self.release) }
@@ -762,13 +783,13 @@ impl Broker {
         &self,
         mechanisms: broker::mechanism::Mechanisms,
     ) -> Result<(KafkaConfig, Vec<KafkaWarning>), kafka::ConfigError> {
-        let pair = |property: &Property| match property.key.as_str() {
+        let mut properties = Vec::with_capacity(self.properties.len());
+        for Property { key, value, .. } in &self.properties {
             // Use a placeholder, because the broker rejects a configured id in the range reserved
             // for generated ids.
-            "broker.id" if self.has_generated_id => ("broker.id".to_owned(), "0".to_owned()),
-            key => (key.to_owned(), property.value.to_string()),
-        };
-        let properties: Vec<_> = self.properties.iter().map(pair).collect();
+            let value = if key == "broker.id" && self.has_generated_id { "0" } else { value };
+            properties.push((key.clone(), value.to_owned()));
+        }
         let (mut config, mut warnings) =
             KafkaConfig::from_properties(&properties, self.release, mechanisms)?;
         if config.listeners.len() > LISTENERS_MAX {
@@ -783,16 +804,20 @@ impl Broker {
         }
         config.format = self.format.clone();
         config.fill_advertised_host(&self.host);
+        // The container's wait for ZooKeeper is simulated as a longer connection timeout.
         let wait = Duration::from_millis(self.zookeeper_wait_ms.unwrap_or_default());
         config.zookeeper_connection_timeout = config.zookeeper_connection_timeout.max(wait);
-        let is_set_by_image = |key: &String| {
-            let mut lines = self.properties.iter().filter(|property| property.key == *key);
-            lines.any(|property| matches!(property.origin, Origin::Image { .. }))
-        };
-        warnings.retain(
-            |warning| !matches!(warning, KafkaWarning::NotModelled(key) if is_set_by_image(key)),
-        );
+        warnings.retain(|warning| match warning {
+            KafkaWarning::NotModelled(key) => !self.is_set_by_image(key),
+            _ => true,
+        });
         Ok((config, warnings))
+    }
+
+    fn is_set_by_image(&self, key: &str) -> bool {
+        self.properties
+            .iter()
+            .any(|property| property.key == key && matches!(property.origin, Origin::Image { .. }))
     }
 
     /// `node.id` or its synonym `broker.id`, if it is a number.
@@ -827,15 +852,17 @@ impl Broker {
         value.split(',').map(str::trim).filter(|entry| !entry.is_empty())
     }
 
+    fn is_controller_listener(&self, name: &str) -> bool {
+        self.list("controller.listener.names").any(|listed| listed.eq_ignore_ascii_case(name))
+    }
+
     /// The first controller or broker address in `advertised.listeners`, falling back to
     /// `listeners`.
     fn first_address(&self, of_controller: bool) -> Option<String> {
-        let is_of_controller = |name: &str| {
-            self.list("controller.listener.names").any(|known| known.eq_ignore_ascii_case(name))
-        };
         let listeners = self.list("advertised.listeners").chain(self.list("listeners"));
         let mut listeners = listeners.filter_map(|listener| listener.split_once("://"));
-        let (_, address) = listeners.find(|(name, _)| is_of_controller(name) == of_controller)?;
+        let (_, address) =
+            listeners.find(|(name, _)| self.is_controller_listener(name) == of_controller)?;
         let (host, port) = address.rsplit_once(':')?;
         let host = if matches!(host, "" | "0.0.0.0") { &self.host } else { host };
         Some(format!("{host}:{port}"))

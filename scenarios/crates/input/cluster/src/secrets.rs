@@ -8,6 +8,8 @@ pub const MASK: &str = "******";
 /// Bounds the search for the `@` after URL credentials, which keeps scanning linear in the line
 /// length.
 const LOGIN_BYTES_MAX: usize = 256;
+/// The same bound after a `://`.
+const URL_BYTES_MAX: usize = 4096;
 
 /// Word suffixes that indicate a secret.
 const SECRET_WORDS: [&str; 12] = [
@@ -84,7 +86,6 @@ pub fn is_secret(name: &str) -> bool {
         return false;
     };
     let previous = words.clone().next();
-    let is_secret = |word: &str| SECRET_WORDS.iter().any(|secret| word.ends_with(secret));
     // `PWD` alone is the working directory.
     let is_abbreviated = last == "pw" || (last == "pwd" && previous.is_some());
     is_abbreviated
@@ -92,8 +93,12 @@ pub fn is_secret(name: &str) -> bool {
         || matches!(last, "authorization" | "credential" | "sig")
         || last.ends_with("signature")
         || (previous, last) == (Some("user"), "info")
-        || is_secret(last)
-        || words.any(is_secret)
+        || is_secret_word(last)
+        || words.any(is_secret_word)
+}
+
+fn is_secret_word(word: &str) -> bool {
+    SECRET_WORDS.iter().any(|secret| word.ends_with(secret))
 }
 
 /// The value of a setting or variable as reports show it.
@@ -169,26 +174,22 @@ fn secret_ranges(text: &str, syntax: Syntax) -> Vec<Range<usize>> {
     for line in text.split_inclusive('\n') {
         let content = line.trim_end();
         let indentation = content.len() - content.trim_start().len();
-        match block {
-            _ if let Some(quotes) = open_quotes => {
-                found.push(start..start + content.len());
-                if content.contains(quotes) {
-                    open_quotes = None;
-                }
+        if let Some(quotes) = open_quotes {
+            found.push(start..start + content.len());
+            if content.contains(quotes) {
+                open_quotes = None;
             }
-            Some(outer) if content.is_empty() || indentation > outer => {
-                if indentation < content.len() {
-                    found.push(start + indentation..start + content.len());
-                }
+        } else if block.is_some_and(|outer| content.is_empty() || indentation > outer) {
+            if indentation < content.len() {
+                found.push(start + indentation..start + content.len());
             }
-            _ => {
-                let mut line = LineScanner { line: content, syntax, at: 0, open_quotes: None };
-                while let Some(secret) = line.next_secret() {
-                    found.push(start + secret.start..start + secret.end);
-                }
-                block = line.begins_block().then_some(indentation);
-                open_quotes = line.open_quotes;
+        } else {
+            let mut scanner = LineScanner { line: content, syntax, at: 0, open_quotes: None };
+            while let Some(secret) = scanner.next_secret() {
+                found.push(start + secret.start..start + secret.end);
             }
+            block = if scanner.begins_block() { Some(indentation) } else { None };
+            open_quotes = scanner.open_quotes;
         }
         start += line.len();
     }
@@ -224,15 +225,18 @@ fn is_name(letter: char) -> bool {
 
 /// The length of the `user:password` that follows the `://` of a URL.
 fn login_length(text: &str) -> Option<usize> {
-    let is_end = |letter: char| letter.is_whitespace() || matches!(letter, ',' | '"' | '\'');
-    let url = text[..text.floor_char_boundary(LOGIN_BYTES_MAX << 4)].split(is_end).next()?;
+    let url = text[..text.floor_char_boundary(URL_BYTES_MAX)]
+        .split(|letter: char| letter.is_whitespace() || matches!(letter, ',' | '"' | '\''))
+        .next()?;
     let authority = url.split('/').next()?;
+    if let Some(length) = authority.rfind('@') {
+        return Some(length);
+    }
     // If the text after the colon is not a port, it starts a password that contains an unescaped
     // `/`.
-    let is_port =
-        |text: &str| text.starts_with('$') || text.trim_end_matches(']').parse::<u16>().is_ok();
-    let has_password = authority.rsplit_once(':').is_some_and(|(_, last)| !is_port(last));
-    authority.rfind('@').or_else(|| url.find('@').filter(|_| has_password))
+    let (_, last) = authority.rsplit_once(':')?;
+    let is_port = last.starts_with('$') || last.trim_end_matches(']').parse::<u16>().is_ok();
+    if is_port { None } else { url.find('@') }
 }
 
 impl LineScanner<'_> {
@@ -240,12 +244,12 @@ impl LineScanner<'_> {
         while self.at < self.line.len() {
             let rest = &self.line[self.at..];
             if let Some(after) = rest.strip_prefix("://") {
-                self.at += 3;
+                self.at += "://".len();
                 let Some(user) = login_length(after) else { continue };
                 let password = after[..user].find(':').map_or(0, |colon| colon + 1);
                 let secret = self.at + password..self.at + user;
                 self.at += user;
-                return Some(secret).filter(|secret| !secret.is_empty());
+                return if secret.is_empty() { None } else { Some(secret) };
             }
             if let Some(secret) = self.password_without_scheme() {
                 self.at = secret.end;
@@ -278,7 +282,9 @@ impl LineScanner<'_> {
         } else {
             return None;
         };
-        Some(self.at + 1 + start..self.at + 1 + login.len()).filter(|secret| !secret.is_empty())
+        let login_start = self.at + ":".len();
+        let secret = login_start + start..login_start + login.len();
+        if secret.is_empty() { None } else { Some(secret) }
     }
 
     /// The value that follows a name, if it is a secret.
@@ -311,16 +317,15 @@ impl LineScanner<'_> {
                 && separator.starts_with(':')
                 && separator[1..].chars().next().is_none_or(char::is_whitespace);
         let is_option = word.starts_with("--") && after.starts_with(' ');
-        // As in `["--password", "x"]`.
-        let next_element = separator
-            .strip_prefix(',')
-            .filter(|_| word.starts_with("--") && after.starts_with(['"', '\'']));
         let value = if is_assignment || is_mapping {
             separator[1..].trim_start()
         } else if is_option {
             after.trim_start()
+        } else if word.starts_with("--") && after.starts_with(['"', '\'']) {
+            // As in `["--password", "x"]`.
+            separator.strip_prefix(',')?.trim_start()
         } else {
-            next_element?.trim_start()
+            return None;
         };
         let start = self.line.len() - value.len();
         for quotes in ["\"\"\"", "'''"] {
@@ -337,6 +342,7 @@ impl LineScanner<'_> {
             let inner = &value[1..];
             return Some(start + 1..start + 1 + closing_quote(inner, quote).unwrap_or(inner.len()));
         }
+        // The value is not quoted, so its context decides where it ends.
         let lead = before.trim_start().trim_start_matches("- ").trim_start_matches(['"', '\'']);
         let is_whole_line = (lead.is_empty() || lead == "export ") && !word.starts_with('-');
         let end = if is_mapping && before.contains('{') {

@@ -42,9 +42,10 @@ pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
 /// The keys that affect at least one simulated node. None of them holds a secret.
 pub fn modelled_keys(cluster: &Cluster) -> SortedSet<String> {
     let settings = settings_by_version(cluster).into_iter().flat_map(|group| group.settings);
-    let is_modelled =
-        |setting: &Setting| matches!(setting.modelled, Modelled::Fully | Modelled::Partly);
-    settings.filter(is_modelled).map(|setting| setting.key).collect()
+    settings
+        .filter(|setting| matches!(setting.modelled, Modelled::Fully | Modelled::Partly))
+        .map(|setting| setting.key)
+        .collect()
 }
 
 /// The software and version, which determine the known settings and their defaults.
@@ -85,7 +86,7 @@ impl Software {
     /// The Kafka release, if the settings table has no column for it.
     fn later_release(self) -> Option<&'static KafkaRelease> {
         let (Self::Kafka(release) | Self::KRaft(release)) = self else { return None };
-        VersionGroup::of_kafka(release).is_none().then_some(release)
+        if VersionGroup::of_kafka(release).is_some() { None } else { Some(release) }
     }
 
     fn has_known_default(self, name: &str) -> bool {
@@ -120,22 +121,22 @@ impl Software {
                 return Some((key, default.map_or(DefaultValue::Null, DefaultValue::Value)));
             }
         }
-        Some((key, key.default_value(self.version_group())))
-            .filter(|(_, default)| *default != DefaultValue::NoSuchKey)
+        match key.default_value(self.version_group()) {
+            DefaultValue::NoSuchKey => None,
+            default => Some((key, default)),
+        }
     }
 
     /// How fully an undocumented key is simulated, based on the node's configuration warnings.
     fn modelled_if_undocumented(self, key: &str, value: &str) -> (Modelled, String) {
-        let pairs = |required: [(&str, &str); 2]| {
-            let all = required.into_iter().chain([(key, value)]);
-            all.map(|(key, value)| (key.to_owned(), value.to_owned())).collect::<Vec<_>>()
-        };
         let fully = (Modelled::Fully, String::new());
         match self {
             Self::ZooKeeper(..) if key == MYID => fully,
             _ if key == CLUSTER_ID => fully,
             Self::ZooKeeper(release, syntax) => {
-                let lines = pairs([("dataDir", "/data"), ("clientPort", "2181")]);
+                // Parse a minimal configuration that has this key.
+                let lines = [("dataDir", "/data"), ("clientPort", "2181"), (key, value)]
+                    .map(|(key, value)| (key.to_owned(), value.to_owned()));
                 let id = Some("1");
                 let mechanisms = release.mechanisms();
                 let config =
@@ -193,35 +194,45 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
         let mut overridden = overridden_lines(nodes, name);
         // Mask the values of unknown keys, such as plug-in settings, because they may be secrets.
         if software.key(name).is_none() && is_unknown(nodes, name, setting.modelled) {
-            overridden.iter_mut().chain([&mut setting]).for_each(mask_values);
+            mask_values(&mut setting);
+            if let Some(overridden) = &mut overridden {
+                mask_values(overridden);
+            }
         }
         settings.push(setting);
-        settings.extend(overridden);
+        if let Some(overridden) = overridden {
+            settings.push(overridden);
+        }
     }
-    let unset = software.keys().iter().map(|key| key.name).filter(|name| !names.contains(name));
-    let unset =
-        unset.filter(|name| software.key(name).is_some() && software.has_known_default(name));
     // `broker.id` and `node.id` default to each other.
-    let is_id = |name: &&str| matches!(*name, "broker.id" | "node.id");
-    let unset = unset.filter(|name| !is_id(name) || !names.iter().any(is_id));
-    settings.extend(unset.map(|name| describe_setting(nodes, name)));
+    let id_keys = ["broker.id", "node.id"];
+    let has_id = names.iter().any(|name| id_keys.contains(name));
+    for ConfigKey { name, .. } in software.keys() {
+        let is_set = names.contains(name) || (has_id && id_keys.contains(name));
+        if !is_set && software.key(name).is_some() && software.has_known_default(name) {
+            settings.push(describe_setting(nodes, name));
+        }
+    }
     let nodes = nodes.iter().map(|node| node.name.to_owned()).collect();
     SettingsGroup { version: software.name(), nodes, settings }
 }
 
 /// Whether an undocumented key may hold arbitrary values, including secrets.
 fn is_unknown(nodes: &[NodeSettings<'_>], name: &str, modelled: Modelled) -> bool {
-    let is_plain = |text: &str| text.parse::<i64>().is_ok() || text.parse::<bool>().is_ok();
     let mut lines = nodes.iter().flat_map(|node| node.lines(name));
     match (modelled, nodes[0].software) {
         (Modelled::Ignored, _) => true,
         (Modelled::Not, Software::Kafka(_) | Software::KRaft(_)) => {
             !is_listed_key(name)
                 && !is_harmless(name)
-                && !lines.all(|line| is_plain(line.value.trim()))
+                && !lines.all(|line| is_number_or_bool(line.value.trim()))
         }
         _ => false,
     }
+}
+
+fn is_number_or_bool(text: &str) -> bool {
+    text.parse::<i64>().is_ok() || text.parse::<bool>().is_ok()
 }
 
 fn mask_values(setting: &mut Setting) {
@@ -248,6 +259,7 @@ fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> Setting {
     let software = nodes[0].software;
     let key = software.key(name);
     let default = match key {
+        // Spaces separate the columns of the key tables, so values contain `~` instead.
         Some((_, DefaultValue::Value(value))) => Some(value.replace('~', " ")),
         _ => None,
     };
@@ -269,16 +281,16 @@ fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> Setting {
             software.modelled_if_undocumented(name, value)
         }
     };
-    let has_default = |line: &&Property| {
+    let is_default = lines.iter().all(|line| {
         let is_image = matches!(line.origin, Origin::Image { .. });
         is_image && key.is_some_and(|(_, usual)| usual.is_value(line.value.trim()))
-    };
+    });
     let is_member = name == MYID || name.starts_with("server.");
     Setting {
         key: name.to_owned(),
         values,
         is_set: !lines.is_empty(),
-        is_default: lines.iter().all(has_default),
+        is_default,
         affects_failures: key.is_some_and(|(key, _)| key.affects_failures) || is_member,
         modelled,
         limitation,
@@ -294,7 +306,10 @@ fn overridden_lines(nodes: &[NodeSettings<'_>], name: &str) -> Option<Setting> {
             add_value(&mut values, node, Some(line.value.trim()), Some(&line.origin));
         }
     }
-    (!values.is_empty()).then(|| Setting {
+    if values.is_empty() {
+        return None;
+    }
+    Some(Setting {
         key: name.to_owned(),
         values,
         is_set: true,
@@ -312,14 +327,18 @@ fn add_value(
     value: Option<&str>,
     origin: Option<&Origin>,
 ) {
-    let place =
-        values.iter().position(|entry| entry.value.as_deref() == value).unwrap_or_else(|| {
-            let value = value.map(str::to_owned);
-            values.push(SettingValue { nodes: Vec::new(), value, origins: Vec::new() });
-            values.len() - 1
+    let Some(entry) = values.iter_mut().find(|entry| entry.value.as_deref() == value) else {
+        values.push(SettingValue {
+            nodes: vec![node.name.to_owned()],
+            value: value.map(str::to_owned),
+            origins: origin.into_iter().cloned().collect(),
         });
-    values[place].nodes.push(node.name.to_owned());
-    if let Some(origin) = origin.filter(|origin| !values[place].origins.contains(origin)) {
-        values[place].origins.push(origin.clone());
+        return;
+    };
+    entry.nodes.push(node.name.to_owned());
+    if let Some(origin) = origin
+        && !entry.origins.contains(origin)
+    {
+        entry.origins.push(origin.clone());
     }
 }

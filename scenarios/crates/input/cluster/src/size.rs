@@ -9,6 +9,7 @@ pub fn parse_size(text: &str) -> Option<u64> {
     let (prefix, base) = prefix.strip_suffix('i').map_or((prefix, 1_000), |rest| (rest, 1_024));
     let prefix = if prefix == "k" { "K" } else { prefix };
     let power = ["", "K", "M", "G", "T", "P"].iter().position(|known| *known == prefix)?;
+    // Scale all digits first and divide last, so that fractions need no floating point.
     let (whole, fraction) = number.trim_end().split_once('.').unwrap_or((number.trim_end(), ""));
     let digits: u64 = format!("{whole}{fraction}").parse().ok()?;
     let scaled = u128::from(digits) * u128::pow(base, power as u32);

@@ -37,17 +37,8 @@ pub(super) fn build_cluster(
     if importer.selection.is_some() {
         nodes.retain(&|name| importer.is_selected(name));
     }
-    let migrates = |node: &&ImportedBroker| {
-        node.broker.has_migration_flag()
-            && !node.broker.is_broker()
-            && node.broker.release.has_zookeeper
-            && !nodes.zookeepers.is_empty()
-    };
-    let migration = nodes
-        .brokers
-        .iter()
-        .find(migrates)
-        .map(|node| node.location_of(&[MIGRATION_ENABLE]).clone());
+    let migration =
+        nodes.migration_controller().map(|node| node.location_of(&[MIGRATION_ENABLE]).clone());
     if migration.is_none() {
         leave_out_migration(importer, &mut nodes);
     }
@@ -156,6 +147,16 @@ impl ImportedNodes {
             && (!self.has_kraft() || self.brokers.iter().any(ImportedBroker::uses_zookeeper))
     }
 
+    /// A dedicated controller that has the migration enabled, and can carry it out.
+    fn migration_controller(&self) -> Option<&ImportedBroker> {
+        if self.zookeepers.is_empty() {
+            return None;
+        }
+        self.brokers.iter().find(|ImportedBroker { broker, .. }| {
+            broker.has_migration_flag() && !broker.is_broker() && broker.release.has_zookeeper
+        })
+    }
+
     fn kraft_names(&self) -> Vec<String> {
         let nodes = self.brokers.iter().filter(|node| node.broker.is_kraft());
         nodes.map(|node| node.name().to_owned()).collect()
@@ -178,8 +179,9 @@ impl ImportedNodes {
         let machines = self.hosts.iter().filter(|host| used.contains(&host.name));
         let machines: SortedSet<String> =
             machines.filter_map(|host| host.machine.clone()).collect();
-        let is_used = |name: &String| used.contains(name) || machines.contains(name);
-        self.hosts.retain(|host| host.name == DOCKER_HOST || is_used(&host.name));
+        self.hosts.retain(|host| {
+            host.name == DOCKER_HOST || used.contains(&host.name) || machines.contains(&host.name)
+        });
         self.published_ports.retain(|port| used.contains(&port.host));
     }
 }

@@ -19,10 +19,24 @@ use super::importer::{Importer, join_names};
 use super::name_resolution::{is_loopback, is_wildcard};
 
 const SERVERS_MAX: usize = 9;
+const QUORUM_PORT: usize = 2888;
+const ELECTION_PORT: usize = 3888;
 
 /// Given an address, returns the name of its host (adding the host if necessary) and a name for a
 /// server on that host.
-pub(super) type PlaceServer<'p> = &'p mut dyn FnMut(&str) -> (String, String);
+pub(super) type PlaceServer<'p> = &'p mut dyn FnMut(&str) -> ServerPlace;
+
+/// The host and the name of an assumed server.
+pub(super) struct ServerPlace {
+    pub host: String,
+    pub name: String,
+}
+
+impl ServerPlace {
+    pub fn named_after(host: &str) -> Self {
+        Self { host: host.to_owned(), name: host.to_owned() }
+    }
+}
 
 fn assumed() -> Origin {
     Origin::Derived("assumed, no file provided".to_owned())
@@ -58,23 +72,21 @@ pub(super) fn assume_ensemble(
     importer.is_incomplete = true;
     let help = "pass the ZooKeeper configuration files too, to simulate the real settings";
     importer.report(Warning, FindingCode::IncompleteFiles, location, "", message, help);
-    let same_host = |host: &str, before: usize| {
-        servers[..before].iter().filter(|(other, _)| *other == host).count()
-    };
     let mut entries = Vec::new();
     if servers.len() > 1 {
         for (index, (host, _)) in servers.iter().enumerate() {
-            let offset = same_host(host, index); // servers on one machine need distinct ports
-            let address = format!("{host}:{}:{}", 2888 + offset, 3888 + offset);
+            // Servers on one machine need distinct ports.
+            let offset = servers[..index].iter().filter(|(other, _)| other == host).count();
+            let address = format!("{host}:{}:{}", QUORUM_PORT + offset, ELECTION_PORT + offset);
             entries.push((format!("server.{}", index + 1), address));
         }
     }
     let mut ensemble = Vec::new();
     for (index, (host, port)) in servers.iter().enumerate() {
         let id = (index + 1).to_string();
-        let (place, mut name) = place(host);
-        if brokers.iter().any(|broker| broker.name() == name) || same_host(host, servers.len()) > 1
-        {
+        let ServerPlace { host: machine, mut name } = place(host);
+        let shares_host = servers.iter().filter(|(other, _)| other == host).count() > 1;
+        if shares_host || brokers.iter().any(|broker| broker.name() == name) {
             name = format!("{name}-zookeeper-{id}");
         }
         let directory = format!("/var/lib/zookeeper-{id}");
@@ -88,7 +100,7 @@ pub(super) fn assume_ensemble(
         let lines = lines.into_iter().chain(entries.iter().map(|(key, value)| (&**key, &**value)));
         let zookeeper = ZooKeeper {
             name,
-            host: place,
+            host: machine,
             myid: Some(Property::new(MYID, &id, assumed())),
             properties: lines.map(|(key, value)| Property::new(key, value, assumed())).collect(),
             release: ZooKeeperRelease::for_syntax(ZooCfgSyntax::V3_4),
@@ -101,6 +113,10 @@ pub(super) fn assume_ensemble(
         ensemble.push(ImportedZooKeeper { zookeeper, location, storage });
     }
     ensemble
+}
+
+fn myid_of(server: &ZooKeeper) -> Option<&str> {
+    server.myid.as_ref().map(|id| id.value.trim())
 }
 
 /// F05: adds the servers that appear in the first server's list but have no file. All servers in an
@@ -118,11 +134,10 @@ pub(super) fn assume_members(
         return;
     };
     let template = given.zookeeper.clone();
-    let id_of = |server: &ZooKeeper| server.myid.as_ref().map(|id| id.value.trim().to_owned());
-    let Some(own_id) = id_of(&template) else { return };
+    let Some(own_id) = myid_of(&template) else { return };
     let location = given.location.clone();
-    let is_line = |line: &&Property| line.key.starts_with("server.");
-    let lines: Vec<Property> = template.properties.iter().filter(is_line).cloned().collect();
+    let lines: Vec<&Property> =
+        template.properties.iter().filter(|line| line.key.starts_with("server.")).collect();
     if lines.len() < 2 || servers.len() >= lines.len() || lines.len() > SERVERS_MAX {
         return;
     }
@@ -130,11 +145,11 @@ pub(super) fn assume_members(
     for line in &lines {
         let id = line.key.trim_start_matches("server.");
         let address = line.value.split(':').next().unwrap_or_default();
-        let is_given = servers.iter().any(|server| id_of(&server.zookeeper).as_deref() == Some(id));
+        let is_given = servers.iter().any(|server| myid_of(&server.zookeeper) == Some(id));
         if is_given || is_loopback(address) || is_wildcard(address) || !is_elsewhere(address) {
             continue;
         }
-        let (host, name) = place(address);
+        let ServerPlace { host, name } = place(address);
         let mut server = ZooKeeper { name: name.clone(), host, ..template.clone() };
         server.myid = Some(Property::new(MYID, id, assumed()));
         // A server may list itself as 0.0.0.0.
@@ -170,12 +185,12 @@ pub(super) fn assume_controllers(
     is_elsewhere: &dyn Fn(&str) -> bool,
     place: PlaceServer<'_>,
 ) {
-    let controllers = || nodes.iter().filter(|node| node.broker.is_controller());
-    let any = || nodes.iter().find(|node| node.broker.is_kraft());
-    let Some(given) = controllers().next().or_else(any) else { return };
+    let controllers: Vec<_> = nodes.iter().filter(|node| node.broker.is_controller()).collect();
+    let first_kraft_node = nodes.iter().find(|node| node.broker.is_kraft());
+    let Some(given) = controllers.first().copied().or(first_kraft_node) else { return };
     let listed = given.listed_controllers();
     let location = given.location_of(&QUORUM_KEYS);
-    if listed.len() <= controllers().count() || listed.len() > SERVERS_MAX {
+    if listed.len() <= controllers.len() || listed.len() > SERVERS_MAX {
         return;
     }
     let mut free_ids = (1..).filter(|id| nodes.iter().all(|node| node.broker.id() != Some(*id)));
@@ -183,15 +198,15 @@ pub(super) fn assume_controllers(
     for controller in
         listed.iter().filter(|voter| is_elsewhere(voter.host) && !is_wildcard(voter.host))
     {
-        if controllers().any(|node| node.broker.id() == controller.id) {
+        if controllers.iter().any(|node| node.broker.id() == controller.id) {
             continue;
         }
         let id = controller.id.or_else(|| free_ids.next()).unwrap_or_default();
-        let (host, mut name) = if is_loopback(controller.host) {
+        let ServerPlace { host, mut name } = if is_loopback(controller.host) {
             if given.is_container || given.broker.is_controller() {
                 continue;
             }
-            (given.broker.host.clone(), format!("controller-{id}"))
+            ServerPlace { host: given.broker.host.clone(), name: format!("controller-{id}") }
         } else {
             place(controller.host)
         };
@@ -248,23 +263,25 @@ pub(super) fn assume_brokers(
     let mut count = others.count.unwrap_or(1);
     if is_part_of_cluster {
         ids.extend(others.ids.iter().copied());
-        count = others.count.or(if others.ids.is_empty() { needed } else { None }).unwrap_or(1);
+        if others.count.is_none() && others.ids.is_empty() {
+            count = needed.unwrap_or(1);
+        }
     }
     let voters: Vec<i32> = given.listed_controllers().iter().filter_map(|voter| voter.id).collect();
-    let is_free =
-        |id: &i32| !voters.contains(id) && nodes.iter().all(|node| node.broker.id() != Some(*id));
-    let mut free_ids = (own_id..i32::MAX).filter(is_free);
+    let mut free_ids = (own_id..i32::MAX).filter(|id| {
+        !voters.contains(id) && nodes.iter().all(|node| node.broker.id() != Some(*id))
+    });
     while ids.len() < count.min(NODES_MAX)
         && let Some(id) = free_ids.next()
     {
         ids.insert(id);
     }
-    let add = |id: i32| {
-        let (_, name) = place(&format!("kafka-{id}"));
+    let mut added = Vec::new();
+    for id in ids.into_iter().filter(|id| *id != own_id) {
+        let name = place(&format!("kafka-{id}")).name;
         let broker = given.broker.like(&name, id, &assumed());
-        ImportedBroker::on_machine(broker, given.location.clone(), given.version)
-    };
-    let added: Vec<ImportedBroker> = ids.into_iter().filter(|id| *id != own_id).map(add).collect();
+        added.push(ImportedBroker::on_machine(broker, given.location.clone(), given.version));
+    }
     if !added.is_empty() {
         let names = join_names(&added.iter().map(ImportedBroker::name).collect::<Vec<_>>());
         let message = format!(
@@ -283,14 +300,15 @@ fn controller_properties(given: &Broker, id: i32, at: &ListedController<'_>) -> 
     let mut listeners = vec![format!("{name}://{}:{}", at.host, at.port)];
     if given.is_controller() {
         for listener in given.list("listeners") {
-            let other =
-                listener.split(':').next().filter(|other| !other.eq_ignore_ascii_case(name));
-            let (_, port) = split_address(listener);
-            listeners.extend(other.map(|other| format!("{other}://{}:{port}", at.host)));
+            let other = listener.split(':').next().unwrap_or_default();
+            if !other.eq_ignore_ascii_case(name) {
+                let (_, port) = split_address(listener);
+                listeners.push(format!("{other}://{}:{port}", at.host));
+            }
         }
     }
     let is_combined = given.is_controller() && given.is_broker();
-    let own = [
+    let overrides = [
         ("process.roles", if is_combined { "broker,controller" } else { "controller" }),
         ("node.id", &id.to_string()),
         ("listeners", &listeners.join(",")),
@@ -299,8 +317,8 @@ fn controller_properties(given: &Broker, id: i32, at: &ListedController<'_>) -> 
     let mut properties = given.properties.clone();
     let dropped = ["advertised.listeners", "broker.id", "broker.rack", "metadata.log.dir"];
     properties.retain(|line| {
-        !dropped.contains(&&*line.key) && own.iter().all(|(key, _)| *key != line.key)
+        !dropped.contains(&&*line.key) && overrides.iter().all(|(key, _)| *key != line.key)
     });
-    properties.extend(own.map(|(key, value)| Property::new(key, value, assumed())));
+    properties.extend(overrides.map(|(key, value)| Property::new(key, value, assumed())));
     properties
 }

@@ -9,6 +9,15 @@ use super::declared::{read_ids, read_number};
 use super::importer::Importer;
 use super::yaml_syntax::parse_file;
 
+/// Whether a replica list names at least one broker, only existing ones, and none twice.
+fn are_valid_replicas(replicas: &[i32], brokers: &[i32]) -> bool {
+    !replicas.is_empty()
+        && replicas
+            .iter()
+            .enumerate()
+            .all(|(index, id)| brokers.contains(id) && !replicas[..index].contains(id))
+}
+
 pub(super) fn apply_reassignment(
     importer: &mut Importer<'_>,
     source: &Source,
@@ -23,11 +32,9 @@ pub(super) fn apply_reassignment(
         let mut topics = cluster.topics.iter();
         let topic =
             topics.position(|topic| topic.name == name && topic.assignment.contains_key(&number));
-        let is_valid = |ids: &Vec<i32>| {
-            let is_once = |id| ids.iter().filter(|other| *other == id).count() == 1;
-            !ids.is_empty() && ids.iter().all(|id| brokers.contains(id) && is_once(id))
-        };
-        let (message, help) = match (topic, read_ids(entry.items_of("replicas")).filter(is_valid)) {
+        let replicas =
+            read_ids(entry.items_of("replicas")).filter(|ids| are_valid_replicas(ids, &brokers));
+        let (message, help) = match (topic, replicas) {
             (Some(topic), Some(replicas)) => {
                 cluster.reassign(topic, number, replicas);
                 continue;
@@ -50,12 +57,17 @@ pub(super) fn apply_reassignment(
     }
 }
 
+fn option_value<'w>(words: &[&'w str], option: &str) -> Option<&'w str> {
+    words.windows(2).find(|pair| pair[0] == option).map(|pair| pair[1])
+}
+
 pub(super) fn apply_config_commands(
     importer: &mut Importer<'_>,
     source: &Source,
     cluster: &mut Cluster,
 ) {
     let base = importer.add_file(&source.name, &source.text);
+    // Join continued lines. Two spaces replace two characters, so that offsets stay valid.
     let script = source.text.replace("\\\n", "  ");
     let mut start = base;
     for line in script.split_inclusive('\n') {
@@ -66,10 +78,10 @@ pub(super) fn apply_config_commands(
         }
         let words: Vec<&str> =
             line.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect();
-        let option = |name: &str| words.windows(2).find(|pair| pair[0] == name).map(|pair| pair[1]);
-        let is_about_topics = option("--entity-type") == Some("topics");
-        let name =
-            option("--topic").or(if is_about_topics { option("--entity-name") } else { None });
+        let mut name = option_value(&words, "--topic");
+        if name.is_none() && option_value(&words, "--entity-type") == Some("topics") {
+            name = option_value(&words, "--entity-name");
+        }
         let Some(topic) = cluster.topics.iter_mut().find(|topic| Some(&*topic.name) == name) else {
             let message = "this command does not refer to a topic described in the files";
             return importer.refuse(
@@ -80,11 +92,11 @@ pub(super) fn apply_config_commands(
                 "only topic config changes are supported",
             );
         };
-        let added = option("--add-config").unwrap_or_default().split(',');
+        let added = option_value(&words, "--add-config").unwrap_or_default().split(',');
         for (key, value) in added.filter_map(|pair| pair.split_once('=')) {
             topic.config.insert(key.to_owned(), value.to_owned());
         }
-        for key in option("--delete-config").unwrap_or_default().split(',') {
+        for key in option_value(&words, "--delete-config").unwrap_or_default().split(',') {
             topic.config.remove(key);
         }
     }

@@ -21,8 +21,18 @@ const SPRING_NAMES: [(&str, &str); 2] = [
     ("transaction.id.prefix", "transactional.id"),
 ];
 
-/// A key with its value and its location.
-type Setting = (String, String, Range<usize>);
+struct ClientSetting {
+    key: String,
+    value: String,
+    span: Range<usize>,
+}
+
+/// The clients that a setting applies to.
+#[derive(Clone, Copy)]
+struct AppliesTo {
+    producer: bool,
+    consumer: bool,
+}
 
 pub(super) fn add_client_settings(
     importer: &mut Importer<'_>,
@@ -31,7 +41,7 @@ pub(super) fn add_client_settings(
 ) {
     let base = importer.add_file(&source.name, &source.text);
     let name = Path::new(&source.name).file_name().unwrap_or_default().to_string_lossy();
-    let mut documents: Vec<Vec<Setting>> = Vec::new();
+    let mut documents: Vec<Vec<ClientSetting>> = Vec::new();
     if name.ends_with(".yml") || name.ends_with(".yaml") {
         for root in parse_file(importer, base).unwrap_or_default() {
             let mut document = Vec::new();
@@ -40,34 +50,39 @@ pub(super) fn add_client_settings(
         }
     } else {
         let mut start = base;
+        // Spring separates the documents of a properties file with `#---`.
         for text in source.text.split_inclusive("\n#---") {
-            let setting = |entry: properties::Entry| {
-                let span = start + entry.span.start..start + entry.span.end;
-                (entry.key.trim().to_owned(), entry.value.trim().to_owned(), span)
-            };
-            documents.push(properties::parse(text).into_iter().map(setting).collect());
+            let settings = properties::parse(text).into_iter().map(|entry| ClientSetting {
+                key: entry.key.trim().to_owned(),
+                value: entry.value.trim().to_owned(),
+                span: start + entry.span.start..start + entry.span.end,
+            });
+            documents.push(settings.collect());
             start += text.len();
         }
     }
     let mut found = active_settings(importer, documents);
-    let is_spring = found.iter().any(|(key, ..)| key.starts_with("spring."));
-    if let Some((.., span)) = found.iter().find(|(key, ..)| key.starts_with("spring.cloud.stream"))
+    let is_spring = found.iter().any(|setting| setting.key.starts_with("spring."));
+    if let Some(setting) =
+        found.iter().find(|setting| setting.key.starts_with("spring.cloud.stream"))
     {
         let message =
             "Spring Cloud Stream settings are not imported; note that it defaults to acks=1";
-        importer.leave_out(span, message);
+        importer.leave_out(&setting.span, message);
     }
     // More specific keys sort later and take precedence
     // (`KafkaProperties.buildProducerProperties`).
-    found.sort_by_key(|(key, ..)| {
+    found.sort_by_key(|ClientSetting { key, .. }| {
         (key.contains(".producer.") || key.contains(".consumer."), key.contains(".properties"))
     });
-    for (key, value, span) in found {
-        let (kind, key) = if is_spring {
+    let by_file_name =
+        AppliesTo { producer: !name.contains("consumer"), consumer: !name.contains("producer") };
+    for ClientSetting { key, value, span } in found {
+        let (applies_to, key) = if is_spring {
             let Some(key) = key.strip_prefix(SPRING) else { continue };
             from_spring(key)
         } else {
-            (&*name, key)
+            (by_file_name, key)
         };
         // `${NAME:default}` in Spring is `${NAME:-default}` in a shell.
         let shell = if value.starts_with("${") { value.replacen(':', ":-", 1) } else { value };
@@ -85,10 +100,10 @@ pub(super) fn add_client_settings(
         }
         let value = if key == "acks" { value.to_lowercase() } else { value };
         let property = Property::new(&key, &value, importer.origin(&span));
-        if !kind.contains("consumer") {
+        if applies_to.producer {
             cluster.clients.producer.insert(key.clone(), property.clone());
         }
-        if !kind.contains("producer") {
+        if applies_to.consumer {
             cluster.clients.consumer.insert(key.clone(), property);
         }
         if key == "bootstrap.servers" {
@@ -97,47 +112,52 @@ pub(super) fn add_client_settings(
     }
 }
 
+/// The value of the first setting that has one of these keys.
+fn value_of(document: &[ClientSetting], keys: &[&str]) -> Option<String> {
+    let setting = document.iter().find(|setting| keys.contains(&setting.key.as_str()))?;
+    Some(setting.value.clone())
+}
+
 /// Returns the settings from documents that apply to all profiles or to an active profile.
-fn active_settings(importer: &mut Importer<'_>, documents: Vec<Vec<Setting>>) -> Vec<Setting> {
-    let value_of = |document: &[Setting], keys: &[&str]| {
-        document
-            .iter()
-            .find(|(key, ..)| keys.contains(&key.as_str()))
-            .map(|(_, value, _)| value.clone())
-    };
+fn active_settings(
+    importer: &mut Importer<'_>,
+    documents: Vec<Vec<ClientSetting>>,
+) -> Vec<ClientSetting> {
     let written = documents.first().and_then(|first| value_of(first, &["spring.profiles.active"]));
     let active = importer
         .variable("SPRING_PROFILES_ACTIVE")
         .or(written.filter(|profiles| !profiles.contains('$')));
-    let is_active = |profile: &str| {
-        active.as_deref().unwrap_or("default").split(',').any(|name| name.trim() == profile.trim())
-    };
+    let active_profiles: Vec<&str> =
+        active.as_deref().unwrap_or("default").split(',').map(str::trim).collect();
     let mut found = Vec::new();
     for document in documents {
         let keys = ["spring.config.activate.on-profile", "spring.profiles"];
-        match value_of(&document, &keys) {
-            Some(profiles) if !profiles.split([',', '|']).any(is_active) => {
-                let is_unclear = active.is_none() || profiles.contains(['!', '&']);
-                let setting = document.iter().find(|(key, ..)| key.starts_with(SPRING));
-                if let (Some((.., span)), true) = (setting, is_unclear) {
-                    let help = "select the active profile with `--env SPRING_PROFILES_ACTIVE=NAME`";
-                    importer.leave_out(span, format!("profile `{profiles}` is ignored; {help}"));
-                }
-            }
-            _ => found.extend(document),
+        let Some(profiles) = value_of(&document, &keys) else {
+            found.extend(document);
+            continue;
+        };
+        // Profile expressions with `!` or `&` are not evaluated.
+        let is_unclear = active.is_none() || profiles.contains(['!', '&']);
+        if profiles.split([',', '|']).any(|profile| active_profiles.contains(&profile.trim())) {
+            found.extend(document);
+        } else if is_unclear
+            && let Some(setting) = document.iter().find(|setting| setting.key.starts_with(SPRING))
+        {
+            let help = "select the active profile with `--env SPRING_PROFILES_ACTIVE=NAME`";
+            importer.leave_out(&setting.span, format!("profile `{profiles}` is ignored; {help}"));
         }
     }
     found
 }
 
 /// Joins nested keys with dots, and the items of a list with commas.
-fn flatten(node: &YamlNode, prefix: &str, found: &mut Vec<Setting>) {
+fn flatten(node: &YamlNode, prefix: &str, found: &mut Vec<ClientSetting>) {
     for (key, value) in node.entries() {
         let path = format!("{prefix}{}", key.text.trim_matches(['[', ']']));
         if value.entries().is_empty() {
             let items: Vec<&str> =
                 value.one_or_many().iter().filter_map(|item| item.text()).collect();
-            found.push((path, items.join(","), key.span.clone()));
+            found.push(ClientSetting { key: path, value: items.join(","), span: key.span.clone() });
         } else {
             flatten(value, &format!("{path}."), found);
         }
@@ -145,12 +165,16 @@ fn flatten(node: &YamlNode, prefix: &str, found: &mut Vec<Setting>) {
 }
 
 /// Maps a key under `spring.kafka` to the client type it applies to and its Kafka property name.
-fn from_spring(key: &str) -> (&'static str, String) {
-    let kinds = ["producer", "consumer"].into_iter();
-    let mut own = kinds.filter_map(|kind| Some((kind, key.strip_prefix(kind)?.strip_prefix('.')?)));
-    let (kind, key) = own.next().unwrap_or(("", key));
+fn from_spring(key: &str) -> (AppliesTo, String) {
+    let (applies_to, key) = if let Some(key) = key.strip_prefix("producer.") {
+        (AppliesTo { producer: true, consumer: false }, key)
+    } else if let Some(key) = key.strip_prefix("consumer.") {
+        (AppliesTo { producer: false, consumer: true }, key)
+    } else {
+        (AppliesTo { producer: true, consumer: true }, key)
+    };
     if let Some(key) = key.strip_prefix("properties") {
-        return (kind, key.trim_matches(['.', '[', ']']).to_owned());
+        return (applies_to, key.trim_matches(['.', '[', ']']).to_owned());
     }
     let mut dotted = String::new();
     for letter in key.chars() {
@@ -162,7 +186,7 @@ fn from_spring(key: &str) -> (&'static str, String) {
         }
     }
     let renamed = SPRING_NAMES.iter().find(|(spring, _)| *spring == dotted);
-    (kind, renamed.map_or(dotted, |(_, kafka)| (*kafka).to_owned()))
+    (applies_to, renamed.map_or(dotted, |(_, kafka)| (*kafka).to_owned()))
 }
 
 /// K37: warns if the only bootstrap server is a broker. Any other single address may be a load
@@ -176,7 +200,10 @@ fn check_bootstrap_servers(
     let host = list.rsplit_once(':').map_or(list, |(host, _)| host);
     let mut brokers = cluster.brokers.iter();
     let only = brokers.find(|broker| broker.host == host || broker.client_address() == list);
-    if let (Some(only), count @ 2..) = (only, cluster.brokers.len()) {
+    let count = cluster.brokers.len();
+    if let Some(only) = only
+        && count > 1
+    {
         let message = format!(
             "`bootstrap.servers` lists only 1 of {count} brokers: a client that starts while {} \
              is down cannot connect",

@@ -8,14 +8,14 @@ use report::inspect::Severity::Information;
 use report::origin::Location;
 
 use super::assembly::{ImportedNodes, build_cluster};
-use super::assumed_servers::{assume_controllers, assume_ensemble, assume_members};
+use super::assumed_servers::{ServerPlace, assume_controllers, assume_ensemble, assume_members};
 use super::compose::{self, NetworkAttachment, Service};
 use super::connect_string::ImportedConnectString;
 use super::images::{ContainerServers, UNKNOWN_BROKER_HELP, start_container};
 use super::imported::{ImportedBroker, ImportedZooKeeper};
-use super::importer::{Importer, join_names, sanitize_name};
+use super::importer::{Importer, UnknownBroker, join_names, sanitize_name};
 use super::interpolate::open_project;
-use super::name_resolution::{is_docker_host, is_loopback, is_wildcard};
+use super::name_resolution::{first_label, is_docker_host, is_loopback, is_numeric, is_wildcard};
 use super::yaml::YamlNode;
 use super::{Source, brokers};
 
@@ -30,14 +30,16 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
     };
     let services = compose::read_services(importer, &root);
     let mut nodes = ImportedNodes::default();
-    services.iter().for_each(|service| add_service(importer, &mut nodes, service));
+    for service in &services {
+        add_service(importer, &mut nodes, service);
+    }
     if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         assume_zookeepers(importer, &mut nodes, &services, &root);
     }
     if nodes.zookeepers.is_empty()
         && nodes.brokers.is_empty()
         && importer.errors.is_empty()
-        && let Some((name, reason, span)) = importer.unknown_broker.take()
+        && let Some(UnknownBroker { name, reason, span }) = importer.unknown_broker.take()
     {
         let message = format!("cannot simulate broker {name}: {reason}");
         importer.refuse(FindingCode::UnsimulatedBroker, &span, message, "", UNKNOWN_BROKER_HELP);
@@ -59,15 +61,14 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
         let mut written = connects.filter(|line| line.origin.location().is_some());
         let connect = written.find(|line| !line.value.is_empty()).map(|line| &line.value);
         let unset: Vec<&str> = importer.unset_variables.iter().map(|name| &**name).collect();
-        let help = match nodes.not_deployed.as_slice() {
-            _ if !unset.is_empty() => {
-                format!("these variables are not set: {}", join_names(&unset))
-            }
-            [] if let Some(connect) = connect => {
-                format!("the brokers expect ZooKeeper at `{connect}`: pass its compose file too")
-            }
-            [] => "add a service that uses the `zookeeper` or `apache/kafka` image".to_owned(),
-            reasons => format!("not simulated: {}", reasons.join("; ")),
+        let help = if !unset.is_empty() {
+            format!("these variables are not set: {}", join_names(&unset))
+        } else if !nodes.not_deployed.is_empty() {
+            format!("not simulated: {}", nodes.not_deployed.join("; "))
+        } else if let Some(connect) = connect {
+            format!("the brokers expect ZooKeeper at `{connect}`: pass its compose file too")
+        } else {
+            "add a service that uses the `zookeeper` or `apache/kafka` image".to_owned()
         };
         let what = if nodes.brokers.is_empty() { "Kafka or ZooKeeper" } else { "ZooKeeper" };
         importer.refuse(
@@ -88,9 +89,7 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
 /// The host names that the brokers advertise. A name that is not a container name refers to the
 /// brokers' own machine.
 fn advertised_hosts(brokers: &[ImportedBroker]) -> SortedSet<String> {
-    let referenced = brokers.iter().flat_map(brokers::referenced_hosts);
-    let advertised = referenced.filter(|(_, key)| *key != "zookeeper.connect");
-    advertised.map(|(host, _)| host.to_owned()).collect()
+    brokers.iter().flat_map(brokers::advertised_hosts).map(|(host, _)| host.to_owned()).collect()
 }
 
 pub(super) fn has_alias(hosts: &[Host], name: &str) -> bool {
@@ -103,11 +102,7 @@ pub(super) fn host_elsewhere(hosts: &mut Vec<Host>, address: &str) -> String {
     if let Some(host) = hosts.iter().find(|host| has_alias(std::slice::from_ref(host), address)) {
         return host.name.clone();
     }
-    let label = if address.chars().any(|letter| letter.is_ascii_alphabetic()) {
-        address.split('.').next().unwrap_or_default()
-    } else {
-        address
-    };
+    let label = first_label(address);
     let numbered = (2..).map(|number| format!("{label}-{number}"));
     let mut names =
         std::iter::once(label.to_owned()).chain(numbered).map(|name| sanitize_name(&name));
@@ -115,10 +110,18 @@ pub(super) fn host_elsewhere(hosts: &mut Vec<Host>, address: &str) -> String {
     let name = name.expect("the candidates are unbounded");
     let networks: SortedSet<String> =
         hosts.iter().flat_map(|host| &host.networks).map(|network| network.name.clone()).collect();
-    let network = |network| Network { name: network, aliases: vec![address.to_owned()] };
-    let networks = networks.into_iter().map(network).collect();
+    let networks = networks
+        .into_iter()
+        .map(|name| Network { name, aliases: vec![address.to_owned()] })
+        .collect();
     hosts.push(Host { name: name.clone(), networks, machine: None });
     name
+}
+
+/// Whether other Compose projects can join the network, because it is external or has a fixed name.
+fn is_shared_network(root: &YamlNode, attached: &NetworkAttachment) -> bool {
+    let config = root.get("networks").and_then(|networks| networks.get(&attached.network));
+    config.is_some_and(|config| config.get("external").is_some() || config.get("name").is_some())
 }
 
 /// F05: infers the ensemble when the brokers' ZooKeeper is in another project, runs on other
@@ -129,38 +132,32 @@ fn assume_zookeepers(
     services: &[Service],
     root: &YamlNode,
 ) {
-    let is_shared = |network: &NetworkAttachment| {
-        let mut networks = root.entries_of("networks").iter();
-        let settings = networks.find(|(key, _)| *key.text == *network.network);
-        settings.is_some_and(|(_, config)| config.get("external").or(config.get("name")).is_some())
-    };
-    let has_shared_network = services.iter().any(|service| service.networks.iter().any(is_shared));
-    let own = advertised_hosts(&nodes.brokers);
-    let mut hosts: Vec<&str> = Vec::new();
-    for (host, key) in nodes.brokers.iter().flat_map(brokers::referenced_hosts) {
-        if key == "zookeeper.connect" {
-            hosts.push(host);
-        }
-    }
-    let exists = |name: &&str| {
+    let has_shared_network = services
+        .iter()
+        .flat_map(|service| &service.networks)
+        .any(|attached| is_shared_network(root, attached));
+    let advertised = advertised_hosts(&nodes.brokers);
+    let hosts: Vec<&str> = nodes.brokers.iter().flat_map(brokers::zookeeper_hosts).collect();
+    // Assuming a server behind a name that cannot resolve would hide a mistake in the files.
+    let may_all_exist = hosts.iter().all(|name| {
         let is_service = services.iter().any(|service| service.name == **name);
         let is_on_host =
             is_loopback(name) && nodes.brokers.iter().all(|broker| broker.uses_host_network);
         let is_elsewhere = has_shared_network || name.contains('.');
         is_service || is_on_host || (is_elsewhere && !is_loopback(name)) || is_docker_host(name)
-    };
-    if hosts.is_empty() || !hosts.iter().all(exists) {
+    });
+    if hosts.is_empty() || !may_all_exist {
         return;
     }
     let place = &mut nodes.hosts;
     nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
         let is_machine = address == DOCKER_HOST
-            || (is_docker_host(address) && (own.contains(address) || address.contains("docker")));
+            || (is_docker_host(address)
+                && (advertised.contains(address) || address.contains("docker")));
         if is_machine {
-            (DOCKER_HOST.to_owned(), "zookeeper".to_owned())
+            ServerPlace { host: DOCKER_HOST.to_owned(), name: "zookeeper".to_owned() }
         } else {
-            let host = host_elsewhere(place, address);
-            (host.clone(), host)
+            ServerPlace::named_after(&host_elsewhere(place, address))
         }
     });
 }
@@ -168,18 +165,17 @@ fn assume_zookeepers(
 /// F05: when a file describes one of several machines, adds the ZooKeeper servers and controllers
 /// that it lists on the other machines.
 pub(super) fn add_servers_elsewhere(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
-    let own = advertised_hosts(&nodes.brokers);
-    let known = nodes.hosts.clone();
-    let is_elsewhere =
-        |name: &str| name.contains('.') && !own.contains(name) && !has_alias(&known, name);
+    let advertised = advertised_hosts(&nodes.brokers);
+    let given_hosts = nodes.hosts.clone();
+    let is_elsewhere = |name: &str| {
+        name.contains('.') && !advertised.contains(name) && !has_alias(&given_hosts, name)
+    };
     let hosts = &mut nodes.hosts;
     assume_members(importer, &mut nodes.zookeepers, &is_elsewhere, &mut |address| {
-        let host = host_elsewhere(hosts, address);
-        (host.clone(), host)
+        ServerPlace::named_after(&host_elsewhere(hosts, address))
     });
     assume_controllers(importer, &mut nodes.brokers, &is_elsewhere, &mut |address| {
-        let host = host_elsewhere(hosts, address);
-        (host.clone(), host)
+        ServerPlace::named_after(&host_elsewhere(hosts, address))
     });
 }
 
@@ -241,7 +237,9 @@ pub(super) fn host_of_service(importer: &mut Importer<'_>, service: &Service) ->
         return Host { name: DOCKER_HOST.to_owned(), networks: vec![network], machine: None };
     }
     let mut names = vec![service.name.clone()];
-    names.extend(service.container_name.as_ref().map(|name| name.value.clone()));
+    if let Some(name) = &service.container_name {
+        names.push(name.value.clone());
+    }
     if let Some(hostname) = &service.hostname
         && !names.contains(&hostname.value)
     {
@@ -258,13 +256,13 @@ pub(super) fn host_of_service(importer: &mut Importer<'_>, service: &Service) ->
         );
         names.push(hostname.value.clone());
     }
-    let network = |attached: &NetworkAttachment| {
-        let mut known = SortedSet::new();
+    let mut networks = Vec::new();
+    for attached in &service.networks {
+        let mut seen = SortedSet::new();
         let aliases = names.iter().chain(&attached.aliases);
-        let aliases = aliases.filter(|alias| known.insert(*alias)).cloned().collect();
-        Network { name: attached.network.clone(), aliases }
-    };
-    let networks = service.networks.iter().map(network).collect();
+        let aliases = aliases.filter(|alias| seen.insert(*alias)).cloned().collect();
+        networks.push(Network { name: attached.network.clone(), aliases });
+    }
     Host { name: service.name.clone(), networks, machine: None }
 }
 
@@ -293,11 +291,9 @@ fn add_docker_host(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
         }
     }
     for server in &nodes.zookeepers {
-        let is_of_docker_host = |name: &&str| {
-            let is_there = server.zookeeper.host == DOCKER_HOST || is_docker_host(name);
-            is_there && !has_alias(&nodes.hosts, name)
-        };
-        if let Some(address) = own_address(server).filter(is_of_docker_host) {
+        let Some(address) = own_address(server) else { continue };
+        let is_on_docker_host = server.zookeeper.host == DOCKER_HOST || is_docker_host(address);
+        if is_on_docker_host && !has_alias(&nodes.hosts, address) {
             addresses.entry(address.to_owned()).or_insert(server.location.clone());
         }
     }
@@ -306,16 +302,15 @@ fn add_docker_host(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     if addresses.is_empty() && !is_needed {
         return;
     }
-    let is_number = |name: &str| !name.chars().any(|letter| letter.is_ascii_alphabetic());
-    for (name, location) in addresses.iter().filter(|(name, _)| is_number(name)) {
+    for (name, location) in addresses.iter().filter(|(name, _)| is_numeric(name)) {
         let message = format!("`{name}` is assumed to be the Docker host");
         importer.remark(Information, FindingCode::UnknownHost, location, "", message);
     }
     let networks = nodes.hosts.iter().flat_map(|host| &host.networks);
     let names: SortedSet<String> = networks.map(|network| network.name.clone()).collect();
     let aliases: Vec<String> = addresses.into_keys().chain([DOCKER_HOST.to_owned()]).collect();
-    let network = |name| Network { name, aliases: aliases.clone() };
-    let networks = names.into_iter().map(network).collect();
+    let networks =
+        names.into_iter().map(|name| Network { name, aliases: aliases.clone() }).collect();
     nodes.hosts.retain(|host| host.name != DOCKER_HOST);
     nodes.hosts.push(Host { name: DOCKER_HOST.to_owned(), networks, machine: None });
 }
@@ -326,14 +321,13 @@ fn connect_string_of_client(
     services: &[Service],
 ) -> Option<ImportedConnectString> {
     let names = ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_CFG_ZOOKEEPER_CONNECT", "ZOOKEEPER_CONNECT"];
-    let variable =
-        |service: &&Service| names.iter().find_map(|name| service.variable(name).cloned());
     let mut active = services.iter().filter(|service| service.inactive.is_none());
-    let (service, variable) = active.find_map(|service| Some((service, variable(&service)?)))?;
+    let (service, variable) =
+        active.find_map(|service| Some((service, service.first_variable(&names)?)))?;
     Some(ImportedConnectString {
         text: variable.value.trim().to_owned(),
         location: importer.location(&variable.span),
         brokers: Vec::new(),
-        loopback_host: service.uses_host_network.then(|| DOCKER_HOST.to_owned()),
+        loopback_host: if service.uses_host_network { Some(DOCKER_HOST.to_owned()) } else { None },
     })
 }

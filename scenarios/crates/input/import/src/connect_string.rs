@@ -1,6 +1,5 @@
 //! Resolves ZooKeeper connect strings to the servers that they actually reach.
 
-use cluster::Host;
 use machine::SortedSet;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Error;
@@ -99,18 +98,18 @@ pub(super) fn check_connect_string(
                 );
             }
         }
-        let there = || endpoints.iter().filter(|endpoint| endpoint.host == place.host);
-        let carries = |host: &Host| host.machine.as_deref() == Some(place.host);
-        if let Some(endpoint) = there().find(|endpoint| endpoint.has_port(place.port)) {
+        if let Some(endpoint) = endpoint_at(endpoints, Some(place)) {
             if endpoint.has_quorum {
                 ensembles.insert(endpoint.ensemble);
             }
-        } else if let Some(ZooKeeperEndpoint { port: actual, .. }) = there().next() {
+        } else if let Some(endpoint) = endpoints.iter().find(|endpoint| endpoint.host == place.host)
+        {
+            let actual = endpoint.port;
             let message = format!("nothing listens on {name}:{port}; the client port is {actual}");
             let help =
                 format!("use {name}:{actual} between containers; `ports` does not apply to them");
             importer.report(Error, FindingCode::PublishedPortUsed, at, "", message, help);
-        } else if names.hosts.iter().any(carries) {
+        } else if names.hosts.iter().any(|host| host.machine.as_deref() == Some(place.host)) {
             let message =
                 format!("nothing listens on {name}:{port}, because no container publishes {port}");
             let help = "publish the ZooKeeper client port: `\"2181:2181\"`";

@@ -27,6 +27,12 @@ pub(super) const SNAPSHOT_HELP: &str = "snapshot the running cluster: `rehearsal
 /// The maximum number of nodes of one kind. A larger count is treated as an input error.
 pub(super) const NODES_MAX: usize = 1_000;
 
+/// The number of voters to assume if the files do not give it.
+pub(super) const ASSUMED_QUORUM_SIZE: usize = 3;
+
+/// Added controllers get ids above this one, and above those of all other nodes.
+const CONTROLLER_ID_BASE: i32 = 100;
+
 /// The `broker.id` with which a broker in ZooKeeper mode generates its id.
 pub(super) const GENERATED_ID: i32 = -1;
 
@@ -53,6 +59,11 @@ impl Role {
 
     pub fn is_controller(self) -> bool {
         matches!(self, Self::Controller | Self::Combined)
+    }
+
+    /// Whether the node is a KRaft controller or a ZooKeeper server.
+    pub fn is_voter(self) -> bool {
+        self != Self::Broker
     }
 
     pub fn is_broker(self) -> bool {
@@ -90,7 +101,9 @@ impl DeclaredNode {
 
     /// Sets `broker.rack` to the broker's zone.
     pub fn use_zone_as_rack(&mut self, origin: &Origin) {
-        if let Some(zone) = self.zone.as_ref().filter(|_| self.role.is_broker()) {
+        if self.role.is_broker()
+            && let Some(zone) = &self.zone
+        {
             self.settings.push(Property::new("broker.rack", zone, origin.clone()));
         }
     }
@@ -152,20 +165,28 @@ impl DeclaredCluster {
     }
 
     pub fn has_quorum(&self) -> bool {
-        self.nodes.iter().any(|node| node.role != Role::Broker)
+        self.nodes.iter().any(|node| node.role.is_voter())
     }
 
     /// Adds ZooKeeper servers (`zk-1`, …) or dedicated controllers. Controllers copy the settings
     /// of the first broker.
     pub fn add_quorum(&mut self, role: Role, count: usize) -> &mut [DeclaredNode] {
         let before = self.nodes.len();
-        let mut settings = self.nodes.first().map(|node| node.settings.clone()).unwrap_or_default();
-        settings.retain(|line| role != Role::ZooKeeper && line.key != "broker.rack");
+        let mut settings = Vec::new();
+        if role != Role::ZooKeeper
+            && let Some(first) = self.nodes.first()
+        {
+            settings
+                .extend(first.settings.iter().filter(|line| line.key != "broker.rack").cloned());
+        }
         let highest = self.nodes.iter().map(|node| node.id).max().unwrap_or_default();
         for number in (1..).take(count) {
             let (name, id) = match role {
                 Role::ZooKeeper => (format!("zk-{number}"), number),
-                _ => (format!("controller-{number}"), highest.max(100).saturating_add(number)),
+                _ => (
+                    format!("controller-{number}"),
+                    highest.max(CONTROLLER_ID_BASE).saturating_add(number),
+                ),
             };
             let node = DeclaredNode::new(name, id, role, &self.location);
             self.nodes.push(DeclaredNode { settings: settings.clone(), ..node });
@@ -224,7 +245,7 @@ impl DeclaredCluster {
             for line in node.settings.iter().filter(|line| !is_generated_key(&line.key)) {
                 broker.set(line.clone());
             }
-            self.wire(node, &mut broker, is_kraft);
+            self.add_generated_settings(node, &mut broker, is_kraft);
             let location = node.location.clone();
             nodes.brokers.push(ImportedBroker::on_machine(broker, location, self.version));
         }
@@ -234,7 +255,7 @@ impl DeclaredCluster {
         Cluster { zones: zones.collect(), platform: self.platform, ..cluster }
     }
 
-    fn wire(&self, node: &DeclaredNode, broker: &mut Broker, is_kraft: bool) {
+    fn add_generated_settings(&self, node: &DeclaredNode, broker: &mut Broker, is_kraft: bool) {
         let mut set = |key, value: &str| broker.set(Property::new(key, value, generated()));
         let for_clients = format!("PLAINTEXT://{}:9092", node.name);
         let for_voters = format!("CONTROLLER://{}:9093", node.name);
@@ -317,27 +338,33 @@ fn generated() -> Origin {
 /// Reads settings from a YAML mapping, or from a string in properties format.
 pub(super) fn read_settings(importer: &mut Importer<'_>, node: Option<&YamlNode>) -> Vec<Property> {
     let Some(node) = node else { return Vec::new() };
-    let mut found = Vec::new();
+    let mut settings = Vec::new();
     for entry in properties::parse(node.text().unwrap_or_default()) {
         let key = entry.key.trim();
         let offset = importer.text_in(&node.span).find(key).unwrap_or_default();
-        found.push((key.to_owned(), entry.value.trim().to_owned(), node.span.start + offset));
+        add_setting(importer, &mut settings, key, entry.value.trim(), node.span.start + offset);
     }
     for (key, value) in node.entries() {
         let items: Vec<&str> = value.one_or_many().iter().filter_map(|item| item.text()).collect();
-        found.push((key.text.to_string(), items.join(","), key.span.start));
-    }
-    let mut settings = Vec::new();
-    for (key, value, start) in found {
-        if value.contains('$') && is_broker_key(&key) && !is_generated_key(&key) {
-            let message =
-                format!("`{key}` is ignored because its value `{value}` cannot be resolved");
-            importer.leave_out_setting(&(start..start), &key, message);
-        } else {
-            settings.push(Property::new(&key, &value, importer.origin(&(start..start))));
-        }
+        add_setting(importer, &mut settings, &key.text, &items.join(","), key.span.start);
     }
     settings
+}
+
+/// Adds the setting at offset `start`, or reports it if its value needs an unknown variable.
+fn add_setting(
+    importer: &mut Importer<'_>,
+    settings: &mut Vec<Property>,
+    key: &str,
+    value: &str,
+    start: usize,
+) {
+    if value.contains('$') && is_broker_key(key) && !is_generated_key(key) {
+        let message = format!("`{key}` is ignored because its value `{value}` cannot be resolved");
+        importer.leave_out_setting(&(start..start), key, message);
+    } else {
+        settings.push(Property::new(key, value, importer.origin(&(start..start))));
+    }
 }
 
 /// Reads the number at `path`, if present. A non-numeric value aborts the import.

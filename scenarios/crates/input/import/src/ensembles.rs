@@ -21,6 +21,8 @@ use super::imported::ImportedZooKeeper;
 use super::importer::Importer;
 use super::name_resolution::{NameResolver, is_loopback};
 
+const DEFAULT_CLIENT_PORT: u16 = 2181;
+
 /// A server that has a valid configuration and therefore starts.
 struct StartingServer<'s> {
     server: &'s ImportedZooKeeper,
@@ -34,6 +36,12 @@ impl StartingServer<'_> {
 
     fn host(&self) -> &str {
         &self.server.zookeeper.host
+    }
+
+    /// The ids in the server list, such as `1, 2, 3`.
+    fn describe_ids(&self) -> String {
+        let ids: Vec<String> = self.config.servers.keys().map(ToString::to_string).collect();
+        ids.join(", ")
     }
 }
 
@@ -71,7 +79,7 @@ pub(super) fn check_ensembles(
     let ensembles = group_into_ensembles(&all, names);
     check_duplicate_ids(importer, &all, &ensembles);
     check_equal_lists(importer, &all, &ensembles);
-    let endpoint = |(member, ensemble): (&StartingServer<'_>, usize)| {
+    let endpoints = all.iter().zip(ensembles).filter_map(|(member, ensemble)| {
         let address = member.config.client_port_address.as_deref()?;
         Some(ZooKeeperEndpoint {
             server: member.name().to_owned(),
@@ -81,8 +89,8 @@ pub(super) fn check_ensembles(
             ensemble,
             has_quorum: has_quorum(&all, member, names),
         })
-    };
-    all.iter().zip(ensembles).filter_map(endpoint).collect()
+    });
+    endpoints.collect()
 }
 
 fn read_config(
@@ -117,10 +125,10 @@ fn read_config(
 /// not simulated.
 fn add_port_without_tls(server: &mut ZooKeeper) {
     let Some(port) = server.secure_client_port() else { return };
-    let has_port = |line: &Property| {
+    let has_client_port = server.properties.iter().any(|line| {
         line.key == "clientPort" || (line.key.starts_with("server.") && line.value.contains(';'))
-    };
-    if !server.properties.iter().any(has_port) {
+    });
+    if !has_client_port {
         let origin = Origin::Derived("secureClientPort; TLS is not simulated".to_owned());
         server.properties.push(Property::new("clientPort", &port.to_string(), origin));
     }
@@ -335,24 +343,21 @@ fn check_duplicate_ids(
 
 /// Z14: reports members of one ensemble that have different server lists.
 fn check_equal_lists(importer: &mut Importer<'_>, all: &[StartingServer<'_>], ensembles: &[usize]) {
-    let ids = |member: &StartingServer<'_>| {
-        let ids: Vec<String> = member.config.servers.keys().map(ToString::to_string).collect();
-        ids.join(", ")
-    };
     let mut first: SortedMap<usize, &StartingServer<'_>> = SortedMap::new();
     let mut reported = SortedSet::new();
     let members = all.iter().zip(ensembles).filter(|(member, _)| !member.config.is_standalone());
     for (member, ensemble) in members {
         let other = *first.entry(*ensemble).or_insert(member);
-        if ids(member) == ids(other) || !reported.insert(*ensemble) {
+        let has_same_ids = member.config.servers.keys().eq(other.config.servers.keys());
+        if has_same_ids || !reported.insert(*ensemble) {
             continue;
         }
         let message = format!(
             "the server list has ids {}, but the list on {} has {}, so the servers disagree on the \
              quorum",
-            ids(member),
+            member.describe_ids(),
             other.name(),
-            ids(other)
+            other.describe_ids()
         );
         let help = "give all servers the same list, then restart them one at a time, leader last";
         importer.report(
@@ -374,10 +379,12 @@ fn group_into_ensembles(all: &[StartingServer<'_>], names: &NameResolver<'_>) ->
             let Some(host) = server_host(member, server, names) else { continue };
             for (other, peer) in all.iter().enumerate() {
                 if peer.host() == host && !peer.config.is_standalone() {
-                    let a = ensembles[index];
-                    let b = ensembles[other];
-                    let merged = ensembles.iter_mut().filter(|number| **number == a.max(b));
-                    merged.for_each(|number| *number = a.min(b));
+                    // Merge the two ensembles under the lower number.
+                    let lower = ensembles[index].min(ensembles[other]);
+                    let higher = ensembles[index].max(ensembles[other]);
+                    for number in ensembles.iter_mut().filter(|number| **number == higher) {
+                        *number = lower;
+                    }
                 }
             }
         }
@@ -405,20 +412,23 @@ pub(super) fn connect_string_of_all(
     servers: &[ImportedZooKeeper],
     endpoints: &[ZooKeeperEndpoint],
 ) -> ImportedConnectString {
-    let address = |server: &ImportedZooKeeper| {
-        let endpoint = endpoints.iter().find(|endpoint| endpoint.server == server.zookeeper.name);
-        format!("{}:{}", server.zookeeper.host, endpoint.map_or(2181, |endpoint| endpoint.port))
-    };
-    let members = |ensemble| endpoints.iter().filter(move |endpoint| endpoint.ensemble == ensemble);
-    let are_ensembles = endpoints
-        .iter()
-        .all(|endpoint| endpoint.has_quorum && members(endpoint.ensemble).count() > 1);
-    let is_used = |server: &&ImportedZooKeeper| {
-        let own = endpoints.iter().find(|endpoint| endpoint.server == server.zookeeper.name);
-        !are_ensembles || own.is_none_or(|own| own.ensemble == endpoints[0].ensemble)
-    };
+    let are_ensembles = endpoints.iter().all(|endpoint| {
+        let members = endpoints.iter().filter(|other| other.ensemble == endpoint.ensemble);
+        endpoint.has_quorum && members.count() > 1
+    });
+    let mut addresses = Vec::new();
+    for ImportedZooKeeper { zookeeper, .. } in servers {
+        let port = match endpoints.iter().find(|endpoint| endpoint.server == zookeeper.name) {
+            Some(endpoint) if are_ensembles && endpoint.ensemble != endpoints[0].ensemble => {
+                continue;
+            }
+            Some(endpoint) => endpoint.port,
+            None => DEFAULT_CLIENT_PORT,
+        };
+        addresses.push(format!("{}:{port}", zookeeper.host));
+    }
     ImportedConnectString {
-        text: servers.iter().filter(is_used).map(address).collect::<Vec<_>>().join(","),
+        text: addresses.join(","),
         location: servers.first().map(|server| server.location.clone()).unwrap_or_default(),
         brokers: Vec::new(),
         loopback_host: None,

@@ -26,8 +26,9 @@ pub fn essentials(sources: &[Source]) -> Option<Vec<Source>> {
     for (file, source) in sources.iter().enumerate() {
         let lines = pieces(&source.text, |letter| letter == '\n');
         eraser.erase(file, &lines, ' ')?;
-        let is_between = |letter: char| letter.is_whitespace() || PUNCTUATION.contains(letter);
-        let words = pieces(&eraser.sources[file].text, is_between);
+        let words = pieces(&eraser.sources[file].text, |letter| {
+            letter.is_whitespace() || PUNCTUATION.contains(letter)
+        });
         eraser.erase(file, &words, 'x')?;
     }
     for Source { text, .. } in &mut eraser.sources {
@@ -45,6 +46,7 @@ pub fn essential_options(
 ) -> ImportOptions {
     let mut essential = options.clone();
     for (name, value) in &options.variables {
+        // Mask the whole value if possible, or else the secrets within it.
         for masked in [MASK.to_owned(), mask_text(value)] {
             let mut trial = essential.clone();
             trial.variables.insert(name.clone(), masked);
@@ -92,7 +94,9 @@ fn pieces(text: &str, is_between: impl Fn(char) -> bool) -> Vec<Range<usize>> {
     let mut start = 0;
     let mut found = Vec::new();
     for (at, between) in text.match_indices(is_between).chain([(text.len(), "")]) {
-        found.extend((start < at).then_some(start..at));
+        if start < at {
+            found.push(start..at);
+        }
         start = at + between.len();
     }
     found
@@ -118,6 +122,7 @@ impl Eraser {
         for piece in pieces {
             text.replace_range(piece.clone(), &filler.to_string().repeat(piece.len()));
         }
+        assert_eq!(text.len(), before.len(), "erasing must preserve offsets");
         if simulated(&self.sources, &self.keys).as_ref() == Some(&self.cluster) {
             return Some(());
         }

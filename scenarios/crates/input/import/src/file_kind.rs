@@ -46,7 +46,7 @@ pub(super) fn detect_kind(source: &Source) -> Option<FileKind> {
         Some(FileKind::Broker | FileKind::ZooKeeper) if has_jinja(text) => Some(FileKind::Template),
         Some(FileKind::Compose) => by_ansible_layout(source)
             .or_else(|| by_yaml_keys(text))
-            .or_else(|| may_be_compose(source).then_some(FileKind::Compose)),
+            .or_else(|| if may_be_compose(source) { Some(FileKind::Compose) } else { None }),
         None => {
             by_ansible_layout(source).or_else(|| by_yaml_keys(text)).or_else(|| by_content(text))
         }
@@ -71,20 +71,21 @@ fn may_be_compose(source: &Source) -> bool {
         || lines.any(|line| starts.iter().any(|start| line.starts_with(start)))
 }
 
+fn is_ini_section(line: &str) -> bool {
+    let name = line.trim_end().strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    name.is_some_and(|name| {
+        name.chars().all(|letter| letter.is_alphanumeric() || "_-:".contains(letter))
+    })
+}
+
 fn by_ansible_layout(source: &Source) -> Option<FileKind> {
     let text = &source.text;
-    let is_section = |line: &str| {
-        let name = line.trim_end().strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-        name.is_some_and(|name| {
-            name.chars().all(|letter| letter.is_alphanumeric() || "_-:".contains(letter))
-        })
-    };
     let mut directories = Path::new(&source.name).iter().rev().skip(1).take(2);
     let is_of_role =
         ["defaults/main.yml", "vars/main.yml"].iter().any(|end| source.name.ends_with(end));
     if is_of_role || directories.any(|name| name == "group_vars" || name == "host_vars") {
         return Some(FileKind::Variables);
-    } else if !source.name.ends_with("ml") && text.lines().any(is_section) {
+    } else if !source.name.ends_with("ml") && text.lines().any(is_ini_section) {
         return Some(FileKind::Inventory);
     } else if !text.contains("hosts:") {
         return None;
@@ -96,17 +97,24 @@ fn by_ansible_layout(source: &Source) -> Option<FileKind> {
     {
         return Some(FileKind::Inventory);
     }
-    root.items().iter().any(|play| play.get("hosts").is_some()).then_some(FileKind::Playbook)
+    let has_play = root.items().iter().any(|play| play.get("hosts").is_some());
+    if has_play { Some(FileKind::Playbook) } else { None }
+}
+
+fn starts_with_key(line: &str, keys: &[&str]) -> bool {
+    keys.iter().any(|key| line.strip_prefix(key).is_some_and(|rest| rest.starts_with(':')))
+}
+
+fn has_top_level_key(text: &str, keys: &[&str]) -> bool {
+    text.lines().any(|line| starts_with_key(line, keys))
+}
+
+fn has_key(text: &str, keys: &[&str]) -> bool {
+    text.lines().any(|line| starts_with_key(line.trim_start(), keys))
 }
 
 /// Detects the type from YAML keys. Returns `None` for compose files and non-YAML files.
 fn by_yaml_keys(text: &str) -> Option<FileKind> {
-    let is_key =
-        |line: &str, key: &str| line.strip_prefix(key).is_some_and(|rest| rest.starts_with(':'));
-    let at_top = |keys: &[&str]| text.lines().any(|line| keys.iter().any(|key| is_key(line, key)));
-    let anywhere = |keys: &[&str]| {
-        text.lines().any(|line| keys.iter().any(|key| is_key(line.trim_start(), key)))
-    };
     let of_bitnami = [
         "controllerOnly",
         "defaultReplicationFactor",
@@ -119,27 +127,27 @@ fn by_yaml_keys(text: &str) -> Option<FileKind> {
         "overrideConfiguration",
         "provisioning",
     ];
-    let has_replicas = anywhere(&["replicaCount"]);
-    Some(if at_top(&["rehearsal-snapshot"]) {
+    let has_replicas = has_key(text, &["replicaCount"]);
+    Some(if has_top_level_key(text, &["rehearsal-snapshot"]) {
         FileKind::Snapshot
-    } else if at_top(&["apiVersion"]) && at_top(&["kind"]) {
+    } else if has_top_level_key(text, &["apiVersion"]) && has_top_level_key(text, &["kind"]) {
         if text.contains("{{ .Values") || text.contains("{{- ") || text.contains("{{ include") {
             FileKind::Unsupported("an unrendered Helm template (render it with `helm template`)")
         } else {
             FileKind::Kubernetes
         }
-    } else if at_top(&["services", "include"]) {
+    } else if has_top_level_key(text, &["services", "include"]) {
         return None;
-    } else if at_top(&["spring"])
+    } else if has_top_level_key(text, &["spring"])
         || text.lines().any(|line| line.starts_with("spring.") && !line.contains('='))
     {
         FileKind::Client
-    } else if at_top(&["cp-kafka"]) || anywhere(&["configurationOverrides"]) {
+    } else if has_top_level_key(text, &["cp-kafka"]) || has_key(text, &["configurationOverrides"]) {
         FileKind::Unsupported("a values file for a non-Bitnami Helm chart")
     } else if text.contains("AWS::MSK::") {
         FileKind::Unsupported("a CloudFormation template")
-    } else if anywhere(&of_bitnami)
-        || (has_replicas && anywhere(&["controller", "broker", "zookeeper"]))
+    } else if has_key(text, &of_bitnami)
+        || (has_replicas && has_key(text, &["controller", "broker", "zookeeper"]))
     {
         FileKind::HelmValues
     } else if has_replicas {
@@ -149,22 +157,23 @@ fn by_yaml_keys(text: &str) -> Option<FileKind> {
     })
 }
 
+fn starts_with_any(text: &str, prefixes: &[&str]) -> bool {
+    prefixes.iter().any(|prefix| text.starts_with(prefix))
+}
+
 fn by_name(name: &str) -> Option<FileKind> {
     let name = Path::new(name).file_name()?.to_string_lossy().to_lowercase();
     let (stem, extension) = name.rsplit_once('.').unwrap_or((&name, ""));
-    let starts_with = |words: [&str; 2]| words.iter().any(|word| stem.starts_with(word));
     match extension {
         "yaml" if stem == "chart" => Some(FileKind::Auxiliary),
         "yml" | "yaml" => Some(FileKind::Compose),
         "j2" | "jinja" | "jinja2" => Some(FileKind::Template),
         "tf" | "tfvars" => Some(FileKind::Terraform),
-        "properties"
-            if starts_with(["producer", "consumer"]) || stem.starts_with("application") =>
-        {
+        "properties" if starts_with_any(stem, &["producer", "consumer", "application"]) => {
             Some(FileKind::Client)
         }
-        "cfg" | "properties" if starts_with(["zoo", "zk"]) => Some(FileKind::ZooKeeper),
-        "properties" if starts_with(["server", "broker"]) || stem.starts_with("controller") => {
+        "cfg" | "properties" if starts_with_any(stem, &["zoo", "zk"]) => Some(FileKind::ZooKeeper),
+        "properties" if starts_with_any(stem, &["server", "broker", "controller"]) => {
             Some(FileKind::Broker)
         }
         _ if name == "myid"
@@ -180,10 +189,6 @@ fn by_name(name: &str) -> Option<FileKind> {
 }
 
 fn by_content(text: &str) -> Option<FileKind> {
-    let is_compose = |line: &str| {
-        let rest = line.trim_end().strip_prefix("services:");
-        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
-    };
     if text.lines().any(is_tool_output) {
         return Some(FileKind::ToolOutput);
     }
@@ -193,21 +198,29 @@ fn by_content(text: &str) -> Option<FileKind> {
     if text.contains("kafka-configs") && text.contains("--alter") {
         return Some(FileKind::ConfigCommands);
     }
-    if text.lines().any(is_compose) {
+    if text.lines().any(|line| line.trim_end() == "services:" || line.starts_with("services: ")) {
         return Some(FileKind::Compose);
     }
-    let zookeeper_keys =
-        "tickTime dataDir dataLogDir clientPort initLimit syncLimit maxClientCnxns";
+    let zookeeper_keys = [
+        "tickTime",
+        "dataDir",
+        "dataLogDir",
+        "clientPort",
+        "initLimit",
+        "syncLimit",
+        "maxClientCnxns",
+    ];
     let entries = properties::parse(text);
-    let keys = || entries.iter().map(|entry| entry.key.trim());
-    if keys().any(|key| matches!(key, "bootstrap.servers" | "acks" | "group.id")) {
+    let keys: Vec<&str> = entries.iter().map(|entry| entry.key.trim()).collect();
+    if keys.iter().any(|key| matches!(*key, "bootstrap.servers" | "acks" | "group.id")) {
         return Some(FileKind::Client);
     }
-    let is_zookeeper = |key: &&str| {
-        key.starts_with("server.") || zookeeper_keys.split(' ').any(|known| known == *key)
-    };
-    let zookeeper = keys().filter(is_zookeeper).count();
-    match keys().filter(|key| broker::config::is_broker_key(key)).count() {
+    // The file belongs to the server that knows more of its keys.
+    let zookeeper = keys
+        .iter()
+        .filter(|key| key.starts_with("server.") || zookeeper_keys.contains(key))
+        .count();
+    match keys.iter().filter(|key| broker::config::is_broker_key(key)).count() {
         0 if zookeeper == 0 => None,
         broker if zookeeper > broker => Some(FileKind::ZooKeeper),
         _ => Some(FileKind::Broker),

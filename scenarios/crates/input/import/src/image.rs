@@ -70,25 +70,30 @@ const KNOWN_IMAGES: [(&str, Vendor, Server); 18] = [
 /// Identifies a known image, even if it is pulled from a private registry, proxy or mirror
 /// (`registry.corp/proxy/confluentinc/cp-kafka`).
 fn known_image(path: &str, is_mirrored: bool) -> Option<(&'static str, Vendor, Server)> {
+    let exact = KNOWN_IMAGES
+        .into_iter()
+        .find(|(repository, ..)| path == *repository || path.ends_with(&format!("/{repository}")));
+    if exact.is_some() {
+        return exact;
+    }
     let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
     // Mirrors of official images have no vendor in their path, and mirrors of Confluent images
     // often omit it.
-    let has_vendor = |known: &str| match name {
-        "zookeeper" => {
-            let proxies = ["cache", "hub", "mirror", "proxy", "remote"];
-            let is_proxy = is_mirrored && proxies.iter().any(|proxy| directory.contains(proxy));
-            (directory.is_empty() || is_proxy) && known == "library/zookeeper"
-        }
-        _ => {
-            name.starts_with("cp-")
-                && (is_mirrored || directory.is_empty())
-                && known.ends_with(&format!("/{name}"))
-        }
+    let proxies = ["cache", "hub", "mirror", "proxy", "remote"];
+    let is_proxy = is_mirrored && proxies.iter().any(|proxy| directory.contains(proxy));
+    let original = if name == "zookeeper" && (directory.is_empty() || is_proxy) {
+        format!("library/{name}")
+    } else if name.starts_with("cp-") && (directory.is_empty() || is_mirrored) {
+        format!("confluentinc/{name}")
+    } else {
+        return None;
     };
-    let is_copy = |known: &str| path == known || path.ends_with(&format!("/{known}"));
-    let all = || KNOWN_IMAGES.into_iter();
-    let found = all().find(|(known, ..)| is_copy(known));
-    found.or_else(|| all().find(|(known, ..)| has_vendor(known)))
+    KNOWN_IMAGES.into_iter().find(|(repository, ..)| *repository == original)
+}
+
+/// Whether the first component of an image's path is a registry rather than a user name.
+fn is_registry(component: &str) -> bool {
+    component.contains(['.', ':']) || component == "localhost"
 }
 
 impl Image {
@@ -100,17 +105,18 @@ impl Image {
             Some((path, tag)) if !tag.contains('/') => (path, tag),
             _ => (name, "latest"),
         };
-        let is_registry = |part: &str| part.contains(['.', ':']) || part == "localhost";
         let (registry, path) = match path.split_once('/') {
             Some((registry, rest)) if is_registry(registry) => (registry, rest),
             _ => ("docker.io", path),
         };
         let is_mirrored = !registry.ends_with("docker.io");
         let (repository, vendor, server) = known_image(path, is_mirrored).unwrap_or_else(|| {
-            let server = match path {
-                _ if path.ends_with("zookeeper") => Server::ZooKeeper,
-                _ if path.ends_with("kafka") => Server::Kafka,
-                _ => Server::Other,
+            let server = if path.ends_with("zookeeper") {
+                Server::ZooKeeper
+            } else if path.ends_with("kafka") {
+                Server::Kafka
+            } else {
+                Server::Other
             };
             (path, Vendor::Unknown, server)
         });

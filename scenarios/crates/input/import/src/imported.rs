@@ -6,7 +6,7 @@ use std::ops::Range;
 use cluster::{Broker, ComposeService, Topic, ZooKeeper};
 use report::origin::Location;
 
-use super::compose::{Mount, PortMapping};
+use super::compose::{Mount, PortMapping, is_within};
 use super::image::Version;
 use super::storage_tool::FormatArguments;
 
@@ -33,12 +33,15 @@ impl<'a> ListedController<'a> {
     /// Parses the listed controllers. `setting` looks up a value by key.
     pub fn all(setting: &dyn Fn(&str) -> Option<&'a str>) -> Vec<Self> {
         let list = QUORUM_KEYS.into_iter().filter_map(setting).find(|list| !list.is_empty());
-        let parse = |entry: &'a str| {
+        let mut controllers = Vec::new();
+        for entry in list.unwrap_or_default().split(',') {
             let (id, address) = entry.split_once('@').unwrap_or(("", entry));
             let (host, port) = split_address(address.trim());
-            (port != 0).then(|| Self { id: id.trim().parse().ok(), host, port })
-        };
-        list.unwrap_or_default().split(',').filter_map(parse).collect()
+            if port != 0 {
+                controllers.push(Self { id: id.trim().parse().ok(), host, port });
+            }
+        }
+        controllers
     }
 }
 
@@ -69,19 +72,19 @@ impl Storage {
     ) -> Self {
         let mut storage = Self::default();
         for directory in directories {
-            let is_above = |volume: &&str| {
-                directory
-                    .strip_prefix(*volume)
-                    .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-            };
-            let volume =
-                image_volumes.iter().copied().filter(is_above).max_by_key(|volume| volume.len());
+            let volume = image_volumes
+                .iter()
+                .copied()
+                .filter(|volume| is_within(directory, volume))
+                .max_by_key(|volume| volume.len());
             let mount = mounts.iter().filter(|mount| mount.contains(directory));
             let mount = mount.max_by_key(|mount| mount.target.len());
             // Docker mounts an anonymous volume on each directory that the image declares as a
             // volume. Only a mount at or below that directory overrides it.
-            let is_hidden = |mount: &&Mount| mount.target.len() < volume.map_or(0, str::len);
-            if mount.is_some_and(|mount| mount.source.is_some() && !is_hidden(&mount)) {
+            if let Some(mount) = mount
+                && mount.source.is_some()
+                && mount.target.len() >= volume.map_or(0, str::len)
+            {
                 continue;
             }
             storage.lost.push((*directory).to_owned());
@@ -172,7 +175,10 @@ impl ImportedBroker {
 
     /// The controllers that this node lists. Empty in ZooKeeper mode.
     pub fn listed_controllers(&self) -> Vec<ListedController<'_>> {
-        ListedController::all(&|key| if self.broker.is_kraft() { self.setting(key) } else { None })
+        if !self.broker.is_kraft() {
+            return Vec::new();
+        }
+        ListedController::all(&|key| self.setting(key))
     }
 
     /// The host in a controller's own entry of `controller.quorum.voters`.

@@ -28,17 +28,17 @@ pub(super) struct Located<T> {
 }
 
 /// A location that a finding can point to.
-pub(super) trait Place {
+pub(super) trait FindingPlace {
     fn locate(&self, importer: &Importer<'_>) -> Location;
 }
 
-impl Place for Location {
+impl FindingPlace for Location {
     fn locate(&self, _: &Importer<'_>) -> Location {
         self.clone()
     }
 }
 
-impl Place for Range<usize> {
+impl FindingPlace for Range<usize> {
     fn locate(&self, importer: &Importer<'_>) -> Location {
         importer.location(self)
     }
@@ -56,6 +56,13 @@ pub(super) struct Environment<'a> {
     pub variable: Lookup<'a>,
 }
 
+/// A service that appears to be a broker, but cannot be simulated.
+pub(super) struct UnknownBroker {
+    pub name: String,
+    pub reason: String,
+    pub span: Range<usize>,
+}
+
 pub(super) struct Importer<'a> {
     files: Vec<SourceFile>,
     surroundings: Environment<'a>,
@@ -71,8 +78,8 @@ pub(super) struct Importer<'a> {
     pub name_prefix: String,
     /// If set, only these nodes are imported.
     pub selection: Option<SortedSet<String>>,
-    /// The first broker that cannot be simulated: its name, the reason and a location.
-    pub unknown_broker: Option<(String, String, Range<usize>)>,
+    /// The first broker that cannot be simulated.
+    pub unknown_broker: Option<UnknownBroker>,
     /// Variables that the files reference but that are not set.
     pub unset_variables: SortedSet<String>,
     /// Whether some servers have no file, in which case the cluster may also have more brokers.
@@ -124,6 +131,7 @@ impl<'a> Importer<'a> {
 
     /// Adds a file. Returns the offset of its text.
     pub fn add_file(&mut self, name: &str, text: &str) -> usize {
+        // The gap of one byte keeps the end of a file distinct from the start of the next.
         let base = self.files.last().map_or(0, |last| last.base + last.text.len() + 1);
         let line_ends = text.match_indices('\n').map(|(newline, _)| newline + 1);
         let line_starts = std::iter::once(0).chain(line_ends).collect();
@@ -249,13 +257,14 @@ impl<'a> Importer<'a> {
         &mut self,
         severity: Severity,
         rule: FindingCode,
-        place: &impl Place,
+        place: &impl FindingPlace,
         node: &str,
         message: impl Into<String>,
         help: impl Into<String>,
     ) {
         let location = place.locate(self);
-        let [message, help] = [message.into(), help.into()].map(|text: String| mask_text(&text));
+        let message = mask_text(&message.into());
+        let help = mask_text(&help.into());
         let finding = Finding { rule, severity, location, message, help, is_simulated: true };
         self.findings.push((self.full_name(node), finding));
     }
@@ -264,7 +273,7 @@ impl<'a> Importer<'a> {
     pub fn report_unsimulated(
         &mut self,
         rule: FindingCode,
-        place: &impl Place,
+        place: &impl FindingPlace,
         node: &str,
         message: impl Into<String>,
         help: impl Into<String>,
@@ -280,7 +289,7 @@ impl<'a> Importer<'a> {
         &mut self,
         severity: Severity,
         rule: FindingCode,
-        place: &impl Place,
+        place: &impl FindingPlace,
         node: &str,
         message: impl Into<String>,
     ) {
@@ -288,25 +297,25 @@ impl<'a> Importer<'a> {
     }
 
     /// F08: records an assumption that the results depend on.
-    pub fn assume(&mut self, place: &impl Place, message: impl Into<String>) {
+    pub fn assume(&mut self, place: &impl FindingPlace, message: impl Into<String>) {
         self.remark(Severity::Information, FindingCode::Assumption, place, "", message);
     }
 
     /// F09: records that zone placement is a guess, which makes any `what-if` requirement about
     /// zones fail.
-    pub fn guess_zones(&mut self, place: &impl Place, message: impl Into<String>) {
+    pub fn guess_zones(&mut self, place: &impl FindingPlace, message: impl Into<String>) {
         self.remark(Severity::Warning, FindingCode::GuessedZones, place, "", message);
     }
 
     /// F10: records that skipped input may affect fault tolerance, which makes every `what-if`
     /// requirement fail.
-    pub fn leave_out(&mut self, place: &impl Place, message: impl Into<String>) {
+    pub fn leave_out(&mut self, place: &impl FindingPlace, message: impl Into<String>) {
         self.remark(Severity::Warning, FindingCode::SkippedInput, place, "", message);
     }
 
     /// Reports a setting with an unknown value: F10 if it may affect fault tolerance, and F05
     /// otherwise.
-    pub fn leave_out_setting(&mut self, place: &impl Place, key: &str, message: String) {
+    pub fn leave_out_setting(&mut self, place: &impl FindingPlace, key: &str, message: String) {
         let words = ["replica", "isr", "unclean", "session.timeout", "broker.rack"];
         if words.iter().any(|word| key.contains(word)) {
             self.leave_out(place, message);
@@ -334,7 +343,8 @@ impl<'a> Importer<'a> {
         let location = self.location(span);
         let node = self.full_name(node);
         let value = mask_value(name, value);
-        let [name, reason] = [name, reason].map(mask_text);
+        let name = mask_text(name);
+        let reason = mask_text(reason);
         let ignored = IgnoredSetting { node, name, value, location, reason };
         if !self.ignored.contains(&ignored) {
             self.ignored.push(ignored);
@@ -350,38 +360,47 @@ impl<'a> Importer<'a> {
 
     /// The first error about this Kafka node whose effect is simulated.
     pub fn first_error_of(&self, node: &str) -> Option<&Finding> {
-        let mut own = self.findings.iter().filter(|(of, _)| of == node).map(|(_, finding)| finding);
-        own.find(|finding| finding.severity == Severity::Error && finding.is_simulated)
+        self.findings
+            .iter()
+            .filter(|(subject, _)| subject == node)
+            .map(|(_, finding)| finding)
+            .find(|finding| finding.severity == Severity::Error && finding.is_simulated)
     }
 
     /// All findings, the most severe first. Identical findings about several nodes are merged.
     pub fn take_findings(&mut self) -> Vec<Finding> {
         let mut groups: Vec<(Vec<String>, Finding)> = Vec::new();
-        let findings = std::mem::take(&mut self.findings);
-        let selected = |(node, _): &(String, Finding)| node.is_empty() || self.is_selected(node);
-        for (node, finding) in findings.into_iter().filter(selected) {
-            let is_same = |(_, first): &&mut (Vec<String>, Finding)| {
+        for (node, finding) in std::mem::take(&mut self.findings) {
+            if !node.is_empty() && !self.is_selected(&node) {
+                continue;
+            }
+            let identical = groups.iter_mut().find(|(_, first)| {
                 first.rule == finding.rule
                     && first.message == finding.message
                     && first.help == finding.help
-            };
-            match groups.iter_mut().find(is_same) {
+            });
+            match identical {
                 Some((nodes, _)) if nodes.contains(&node) => {}
                 Some((nodes, _)) => nodes.push(node),
                 None => groups.push((vec![node], finding)),
             }
         }
         groups.sort_by_key(|(_, finding)| finding.severity);
-        let name = |(nodes, finding): (Vec<String>, Finding)| match join_names(&nodes).as_str() {
-            "" => finding,
-            names => Finding { message: format!("{names}: {}", finding.message), ..finding },
-        };
-        groups.into_iter().map(name).collect()
+        let mut findings = Vec::new();
+        for (nodes, mut finding) in groups {
+            let names = join_names(&nodes);
+            if !names.is_empty() {
+                finding.message = format!("{names}: {}", finding.message);
+            }
+            findings.push(finding);
+        }
+        findings
     }
 }
 
 /// Lists with more names than this are truncated.
 const NAMES_MAX: usize = 12;
+const NAME_CHARS_MAX: usize = 60;
 
 /// Joins names into a list: `a`, `a and b`, `a, b and c`.
 pub fn join_names<S: AsRef<str>>(names: &[S]) -> String {
@@ -390,8 +409,8 @@ pub fn join_names<S: AsRef<str>>(names: &[S]) -> String {
     match names.as_slice() {
         [] => String::new(),
         [only] => (*only).to_owned(),
-        [first @ .., _, _, _] if names.len() > NAMES_MAX => {
-            let shown = &first[..NAMES_MAX - 2];
+        _ if names.len() > NAMES_MAX => {
+            let shown = &names[..NAMES_MAX - 2];
             format!("{} and {} others", shown.join(", "), names.len() - shown.len())
         }
         [first @ .., last] => format!("{} and {last}", first.join(", ")),
@@ -401,9 +420,12 @@ pub fn join_names<S: AsRef<str>>(names: &[S]) -> String {
 /// Sanitises a name for use in scenarios and reports. The result has at most 60 characters:
 /// letters, digits, `.`, `_` and `-`.
 pub(super) fn sanitize_name(name: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
-    let plain = name.chars().take(60).map(|letter| if is_plain(letter) { letter } else { '-' });
-    plain.collect::<String>().trim_matches(['-', '.']).to_owned()
+    let mut plain = String::new();
+    for letter in name.chars().take(NAME_CHARS_MAX) {
+        let is_allowed = letter.is_ascii_alphanumeric() || "._-".contains(letter);
+        plain.push(if is_allowed { letter } else { '-' });
+    }
+    plain.trim_matches(['-', '.']).to_owned()
 }
 
 /// Resolves `path` relative to the directory of `file`.
@@ -421,7 +443,9 @@ pub(super) fn normalize_path(path: &str) -> String {
     for part in path.split(['/', '\\']) {
         match part {
             "" | "." => {}
-            ".." if parts.last().is_some_and(|last| *last != "..") => drop(parts.pop()),
+            ".." if parts.last().is_some_and(|last| *last != "..") => {
+                parts.pop();
+            }
             part => parts.push(part),
         }
     }

@@ -69,23 +69,37 @@ pub(super) fn text_of(importer: &mut Importer<'_>, node: &YamlNode) -> Option<St
     }
 }
 
-pub(super) fn located_text(
+/// Like [`text_of`], for the value of a key in a mapping.
+pub(super) fn field_text(
     importer: &mut Importer<'_>,
-    node: &YamlNode,
+    mapping: &YamlNode,
+    key: &str,
+) -> Option<String> {
+    text_of(importer, mapping.get(key)?)
+}
+
+pub(super) fn located_field(
+    importer: &mut Importer<'_>,
+    mapping: &YamlNode,
+    key: &str,
 ) -> Option<Located<String>> {
+    let node = mapping.get(key)?;
     Some(Located { value: text_of(importer, node)?, span: node.span.clone() })
 }
 
 /// Finds the first variable in `span` that is empty or unset and has no default.
 pub(super) fn empty_variable(importer: &Importer<'_>, span: &Range<usize>) -> Option<Range<usize>> {
     let text = importer.text_in(span);
-    text.match_indices('$').find_map(|(at, _)| {
+    for (at, _) in text.match_indices('$') {
         let name = variable_name(text[at + 1..].trim_start_matches('{'));
         let is_empty = importer.variable(name).unwrap_or_default().is_empty();
         let end = text[at..].find('}').map_or(at + 1 + name.len(), |end| at + end + 1);
         let has_default = text[at..end].contains('-');
-        (is_empty && !has_default && !name.is_empty()).then(|| span.start + at..span.start + end)
-    })
+        if is_empty && !has_default && !name.is_empty() {
+            return Some(span.start + at..span.start + end);
+        }
+    }
+    None
 }
 
 /// Interpolates the variables in `text`. Also returns the names of unset variables that have no
@@ -182,22 +196,25 @@ impl Interpolation<'_> {
 /// Finds the matching `}` in `inner`, which is the text after an opening `${`.
 fn closing_brace(inner: &str) -> Option<usize> {
     let mut depth = 1_usize;
-    inner.char_indices().find_map(|(at, letter)| {
+    for (at, letter) in inner.char_indices() {
         match letter {
             '{' => depth += 1,
             '}' => depth -= 1,
             _ => {}
         }
-        (depth == 0).then_some(at)
-    })
+        if depth == 0 {
+            return Some(at);
+        }
+    }
+    None
 }
 
 fn variable_name(text: &str) -> &str {
-    let is_part = |(at, letter): (usize, char)| {
-        letter.is_ascii_alphabetic() || letter == '_' || (at > 0 && letter.is_ascii_digit())
-    };
-    let end = text.char_indices().find(|part| !is_part(*part));
-    &text[..end.map_or(text.len(), |(at, _)| at)]
+    if text.starts_with(|letter: char| letter.is_ascii_digit()) {
+        return "";
+    }
+    let end = text.find(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+    &text[..end.unwrap_or(text.len())]
 }
 
 /// A line of an `.env` file or `env_file`.
@@ -236,19 +253,27 @@ pub(super) fn parse_env_lines(text: &str) -> Vec<EnvLine> {
             lines.push(EnvLine { name: String::new(), value: None, is_literal: false, span });
             continue;
         }
-        let quoted = |quote: char| value?.strip_prefix(quote)?.strip_suffix(quote);
-        let bare = value.map(|value| {
-            if value.starts_with('#') {
-                ""
-            } else {
-                value.split(" #").next().unwrap_or_default().trim_end()
-            }
-        });
-        let is_literal = quoted('\'').is_some();
-        let value = quoted('"').or(quoted('\'')).or(bare).map(str::to_owned);
+        let is_literal = value.is_some_and(|value| unquote(value, '\'').is_some());
+        let value = value.map(|value| bare_value(value).to_owned());
         lines.push(EnvLine { name: name.to_owned(), value, is_literal, span });
     }
     lines
+}
+
+/// The text between the quotes, if `value` starts and ends with `quote`.
+pub(super) fn unquote(value: &str, quote: char) -> Option<&str> {
+    value.strip_prefix(quote)?.strip_suffix(quote)
+}
+
+/// A value without its quotes or, if it has none, without its comment.
+fn bare_value(value: &str) -> &str {
+    if let Some(inner) = unquote(value, '"').or(unquote(value, '\'')) {
+        inner
+    } else if value.starts_with('#') {
+        ""
+    } else {
+        value.split(" #").next().unwrap_or_default().trim_end()
+    }
 }
 
 /// The first line with its line break, and the further lines of a quoted value that starts in it.
@@ -273,11 +298,14 @@ fn first_entry(text: &str) -> &str {
 fn parse_env_file(text: &str, expansion: &Expansion) -> SortedMap<String, String> {
     let mut variables = SortedMap::new();
     for line in parse_env_lines(text) {
-        let Some(value) = line.value else { continue };
-        let known = |name: &str| variables.get(name).cloned();
-        let resolved =
-            if line.is_literal { None } else { interpolate(&value, &known, expansion).ok() };
-        variables.insert(line.name, resolved.map_or(value, |(text, _)| text));
+        let Some(mut value) = line.value else { continue };
+        if !line.is_literal
+            && let Ok((resolved, _)) =
+                interpolate(&value, &|name| variables.get(name).cloned(), expansion)
+        {
+            value = resolved;
+        }
+        variables.insert(line.name, value);
     }
     variables
 }

@@ -140,12 +140,14 @@ pub fn import_files_with(
     if !errors.is_empty() {
         return Err(errors);
     }
-    // Referenced files must be regular files, because reading a pipe could block forever.
-    let is_file = |path: &Path| path.metadata().is_ok_and(|data| data.is_file());
     let source_files = std::cell::RefCell::new(files.to_vec());
     let first_outside = std::cell::OnceCell::new();
     let find = |path: &str| {
-        let path = Some(Path::new(path)).filter(|path| is_file(path))?;
+        let path = Path::new(path);
+        // Referenced files must be regular files, because reading a pipe could block forever.
+        if !path.is_file() {
+            return None;
+        }
         if let Some(outside) = project.location_outside(path) {
             first_outside.get_or_init(|| outside);
             return None;
@@ -227,12 +229,16 @@ pub fn import_sources_with(
             .find(|source| normalize_path(&source.name) == path)
             .map(|source| source.text.clone())
     };
-    let variable = |name: &str| matches!(name, "HOME" | "PWD").then(|| ".".to_owned());
+    let variable = |name: &str| match name {
+        "HOME" | "PWD" => Some(".".to_owned()),
+        _ => None,
+    };
     import_with(sources, Environment { file: &find, variable: &variable }, options)
 }
 
 fn read_limited(file: &Path) -> Result<String, String> {
     let mut text = String::new();
+    // One extra byte shows whether the file exceeds the limit.
     let length = yaml::BYTES_MAX as u64 + 1;
     let read = match file.to_str() {
         Some("-") => std::io::stdin().take(length).read_to_string(&mut text),
@@ -270,9 +276,9 @@ fn import_with(
     };
     let recording = Environment { variable: &variable, ..surroundings };
     let cluster = import_chosen_cluster(sources, recording, options)?;
-    let import =
-        |options: &ImportOptions| import_chosen_cluster(sources, surroundings, options).ok();
-    let import_options = essentials::essential_options(&used.take(), &cluster, &import);
+    let import_options = essentials::essential_options(&used.take(), &cluster, &|options| {
+        import_chosen_cluster(sources, surroundings, options).ok()
+    });
     Ok(Cluster { import_options, ..cluster })
 }
 
@@ -310,9 +316,9 @@ fn import_chosen_cluster(
 }
 
 /// The given files with their kinds.
-struct Files<'s>(Vec<(FileKind, &'s Source)>);
+struct InputFiles<'s>(Vec<(FileKind, &'s Source)>);
 
-impl<'s> Files<'s> {
+impl<'s> InputFiles<'s> {
     fn sort(sources: &'s [Source]) -> Result<Self, Vec<Diagnostic>> {
         let kinds: Vec<_> = sources.iter().map(file_kind::detect_kind).collect();
         let has_inventory = kinds.contains(&Some(FileKind::Inventory));
@@ -392,7 +398,7 @@ fn import_nodes(
             "no files to import a cluster from",
         )]);
     };
-    let files = Files::sort(sources)?;
+    let files = InputFiles::sort(sources)?;
     let mut importer = Importer::new(surroundings);
     importer.selection = selection;
     let resources = Resources::read(&mut importer, &files.of_kind(FileKind::Kubernetes));
@@ -454,7 +460,7 @@ fn import_nodes(
 /// types.
 fn import_servers(
     importer: &mut Importer<'_>,
-    files: &Files<'_>,
+    files: &InputFiles<'_>,
     resources: &Resources,
     tools: &ToolOutput,
     options: &ImportOptions,
@@ -465,7 +471,9 @@ fn import_servers(
     };
     let mut kinds =
         vec![Snapshot, Compose, Kubernetes, HelmValues, Terraform, Inventory, Broker, ZooKeeper];
-    kinds.retain(|kind| *kind != Kubernetes || !resources.are_only_topics());
+    if resources.are_only_topics() {
+        kinds.retain(|kind| *kind != Kubernetes);
+    }
     let main = kinds.iter().copied().find(|kind| !files.of_kind(*kind).is_empty());
     let mut read = main.map(|kind| files.of_kind(kind)).unwrap_or_default();
     let cluster = match main {
@@ -481,12 +489,13 @@ fn import_servers(
         #[cfg(feature = "ansible")]
         Some(Inventory) => {
             read.truncate(1);
-            let [playbooks, templates] =
-                [FileKind::Playbook, FileKind::Template].map(|kind| files.of_kind(kind));
+            let playbooks = files.of_kind(FileKind::Playbook);
+            let templates = files.of_kind(FileKind::Template);
             ansible::import_ansible(importer, read[0], &playbooks, &templates)
         }
         Some(_) => {
-            let [zookeepers, brokers] = [ZooKeeper, Broker].map(|kind| files.of_kind(kind));
+            let zookeepers = files.of_kind(ZooKeeper);
+            let brokers = files.of_kind(Broker);
             let others = assumed_servers::OtherBrokers {
                 ids: tools.topics.broker_ids(),
                 count: options.brokers,
@@ -559,13 +568,16 @@ fn import_compose_files(importer: &mut Importer<'_>, files: Vec<&Source>) -> Clu
     compose_import::import_compose(importer, &files)
 }
 
+/// Whether another of the files mentions the name of `file`.
+fn is_mentioned(file: &Source, files: &[&Source]) -> bool {
+    let Some(name) = Path::new(&file.name).file_name() else { return false };
+    let name = name.to_string_lossy();
+    files.iter().any(|other| other.name != file.name && other.text.contains(&*name))
+}
+
 /// The compose files that are not included or extended by others.
 fn main_compose_files(files: Vec<&Source>) -> Vec<&Source> {
-    let is_named = |file: &Source| {
-        let name = Path::new(&file.name).file_name().map(|name| name.to_string_lossy());
-        let mut others = files.iter().filter(|other| other.name != file.name);
-        name.is_some_and(|name| others.any(|other| other.text.contains(&*name)))
-    };
-    let main: Vec<&Source> = files.iter().copied().filter(|file| !is_named(file)).collect();
+    let main: Vec<&Source> =
+        files.iter().copied().filter(|file| !is_mentioned(file, &files)).collect();
     if main.is_empty() { files } else { main }
 }

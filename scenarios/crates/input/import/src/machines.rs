@@ -9,7 +9,7 @@ use report::inspect::Severity::{Error, Information};
 use report::origin::Location;
 
 use super::assembly::{ImportedNodes, build_cluster};
-use super::assumed_servers::assume_ensemble;
+use super::assumed_servers::{ServerPlace, assume_ensemble};
 use super::compose::{self, Service};
 use super::compose_import::{
     NAME_HELP, add_servers_elsewhere, has_alias, host_elsewhere, host_of_service, own_address,
@@ -42,21 +42,23 @@ pub(super) fn are_separate_machines(importer: &mut Importer<'_>, files: &[&Sourc
         return false;
     }
     let ids: Vec<_> = files.iter().map(|file| ids_of_services(importer, file)).collect();
-    let differ = |first: &SortedMap<String, String>, other: &SortedMap<String, String>| {
-        first.iter().any(|(service, id)| other.get(service).is_some_and(|other| other != id))
-    };
-    let mut pairs = ids
-        .iter()
-        .enumerate()
-        .flat_map(|(at, first)| ids[..at].iter().map(move |other| (first, other)));
-    pairs.all(|(first, other)| differ(first, other))
+    for (index, later) in ids.iter().enumerate() {
+        for earlier in &ids[..index] {
+            let has_other_id = later
+                .iter()
+                .any(|(service, id)| earlier.get(service).is_some_and(|other| other != id));
+            if !has_other_id {
+                return false;
+            }
+        }
+    }
+    true
 }
 
 /// The node ids in a file, keyed by service. Skips services without an image, which only override
 /// another definition.
 fn ids_of_services(importer: &mut Importer<'_>, file: &Source) -> SortedMap<String, String> {
     open_project(importer, &file.name);
-    let variable = |name: &str| importer.variable(name);
     let mut ids = SortedMap::new();
     let documents = yaml::parse(&file.text, 0).unwrap_or_default();
     for (name, service) in documents.iter().flat_map(|root| root.entries_of("services")) {
@@ -69,7 +71,8 @@ fn ids_of_services(importer: &mut Importer<'_>, file: &Source) -> SortedMap<Stri
         let mapped = mapped.filter_map(|(key, value)| Some((&*key.text, value.text()?)));
         let id = listed.chain(mapped).find(|(name, _)| ID_VARIABLES.contains(name));
         if let Some((_, id)) = id
-            && let Ok((id, _)) = interpolate(id, &variable, &importer.expansion)
+            && let Ok((id, _)) =
+                interpolate(id, &|name| importer.variable(name), &importer.expansion)
         {
             ids.insert(name.text.to_string(), id);
         }
@@ -99,7 +102,7 @@ pub(super) fn import_machines(importer: &mut Importer<'_>, files: &[&Source]) ->
         let hosts = &mut nodes.hosts;
         nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
             let host = host_elsewhere(hosts, address);
-            (host.clone(), format!("{host}-zookeeper"))
+            ServerPlace { name: format!("{host}-zookeeper"), host }
         });
     }
     add_servers_elsewhere(importer, &mut nodes);
@@ -118,10 +121,11 @@ pub(super) fn import_machines(importer: &mut Importer<'_>, files: &[&Source]) ->
 
 /// Names a machine after its file's directory, falling back to `machine-N`.
 fn machine_name(file: &str, index: usize, hosts: &[Host]) -> String {
-    let parts: Vec<&str> = file.split(['/', '\\']).collect();
-    let directory = parts.iter().rev().nth(1).map(|directory| sanitize_name(directory));
-    let is_free = |name: &String| !name.is_empty() && hosts.iter().all(|host| host.name != *name);
-    directory.filter(is_free).unwrap_or_else(|| format!("machine-{}", index + 1))
+    let directory = sanitize_name(file.rsplit(['/', '\\']).nth(1).unwrap_or_default());
+    if directory.is_empty() || hosts.iter().any(|host| host.name == directory) {
+        return format!("machine-{}", index + 1);
+    }
+    directory
 }
 
 /// Adds a machine and its services. Each container is a separate host, which other machines reach
@@ -135,7 +139,9 @@ fn add_machine(
     let mut names: Vec<&str> = Vec::new();
     for service in services {
         names.push(&service.name);
-        names.extend(service.container_name.as_ref().map(|name| &*name.value));
+        if let Some(name) = &service.container_name {
+            names.push(&name.value);
+        }
     }
     let mut addresses = vec![machine.clone()];
     for service in services {
@@ -161,7 +167,9 @@ fn add_machine(
             server.zookeeper.name = format!("{machine}-{}", server.zookeeper.name);
             server.zookeeper.host.clone_from(&host);
             server.zookeeper.container = Some(service.container);
-            addresses.extend(own_address(&server).map(str::to_owned));
+            if let Some(address) = own_address(&server) {
+                addresses.push(address.to_owned());
+            }
             nodes.zookeepers.push(server);
         }
         if let Some(mut broker) = broker {
@@ -171,18 +179,19 @@ fn add_machine(
             for line in &mut broker.broker.properties {
                 line.value = PropertyValue::new(&line.value.replace(DOCKER_HOST, &machine));
             }
+            // Volumes with the same name on different machines are not shared.
             for source in broker.mounts.iter_mut().filter_map(|mount| mount.source.as_mut()) {
                 source.push_str(&format!(" of {machine}"));
             }
-            let hosts = brokers::referenced_hosts(&broker).into_iter();
-            let advertised = hosts.filter(|(_, key)| *key != "zookeeper.connect");
-            addresses.extend(advertised.map(|(host, _)| host.to_owned()));
+            for (host, _) in brokers::advertised_hosts(&broker) {
+                addresses.push(host.to_owned());
+            }
             nodes.brokers.push(broker);
         }
     }
-    let is_address =
-        |name: &String| !names.contains(&&**name) && !is_loopback(name) && !is_wildcard(name);
-    addresses.retain(is_address);
+    // An address that does not name a container is one of the machine's.
+    addresses
+        .retain(|name| !names.contains(&name.as_str()) && !is_loopback(name) && !is_wildcard(name));
     let networks = vec![Network { name: MACHINES.to_owned(), aliases: addresses }];
     nodes.hosts.push(Host { name: machine, networks, machine: None });
 }
@@ -207,13 +216,13 @@ fn container_on(importer: &mut Importer<'_>, machine: &str, service: &Service) -
 /// Adds machine addresses that appear only in other servers' lists. A server in a container lists
 /// itself as `0.0.0.0`.
 fn add_listed_addresses(nodes: &mut ImportedNodes) {
-    let lines = |server: &ImportedZooKeeper| server.zookeeper.properties.clone();
-    let listed: Vec<_> = nodes.zookeepers.iter().flat_map(lines).collect();
+    let listed: Vec<_> =
+        nodes.zookeepers.iter().flat_map(|server| &server.zookeeper.properties).collect();
     for server in &nodes.zookeepers {
         let Some(id) = &server.zookeeper.myid else { continue };
         let key = format!("server.{}", id.value.trim());
-        let own = listed.iter().filter(|line| line.key == key);
-        let mut hosts = own.filter_map(|line| line.value.split(':').next());
+        let entries = listed.iter().filter(|line| line.key == key);
+        let mut hosts = entries.filter_map(|line| line.value.split(':').next());
         let address = hosts.find(|host| !is_loopback(host) && !is_wildcard(host));
         let Some(address) = address.filter(|name| !has_alias(&nodes.hosts, name)) else { continue };
         let container = nodes.hosts.iter().find(|host| host.name == server.zookeeper.host);
@@ -231,8 +240,10 @@ fn ports_for_peers(server: &ImportedZooKeeper) -> Vec<u16> {
     let Ok((config, _)) = server.zookeeper.config(release, release.mechanisms()) else {
         return Vec::new();
     };
-    let own = config.servers.get(&config.id);
-    own.into_iter().flat_map(|own| [own.quorum_port, own.election_port]).collect()
+    match config.servers.get(&config.id) {
+        Some(entry) => vec![entry.quorum_port, entry.election_port],
+        None => Vec::new(),
+    }
 }
 
 /// N04: the quorum and election ports must be published for ensemble members on other machines.

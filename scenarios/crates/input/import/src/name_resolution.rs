@@ -42,6 +42,15 @@ pub(super) fn is_wildcard(name: &str) -> bool {
     matches!(name, "" | "0.0.0.0" | "::")
 }
 
+pub(super) fn is_numeric(host: &str) -> bool {
+    !host.chars().any(|letter| letter.is_ascii_alphabetic())
+}
+
+/// Returns `kafka-1` for `kafka-1.example.org`. A numeric address has no labels.
+pub(super) fn first_label(host: &str) -> &str {
+    if is_numeric(host) { host } else { host.split('.').next().unwrap_or_default() }
+}
+
 impl<'h> NameResolver<'h> {
     /// The host that `name` resolves to on the host `from`.
     pub fn resolve_from(&self, from: &str, name: &str) -> Option<&'h str> {
@@ -87,9 +96,10 @@ impl<'h> NameResolver<'h> {
 
     /// The destination of a published port.
     pub fn published_destination(&self, by: &str, port: u16) -> Option<Destination<'h>> {
-        let is_match =
-            |mapping: &&PublishedPort| mapping.host_port == port && mapping.published_by == by;
-        let published = self.published.iter().find(is_match)?;
+        let published = self
+            .published
+            .iter()
+            .find(|mapping| mapping.host_port == port && mapping.published_by == by)?;
         let host = &published.host;
         let port = published.container_port;
         Some(Destination { host, port, is_loopback: published.is_loopback })
@@ -101,11 +111,13 @@ impl<'h> NameResolver<'h> {
     }
 
     fn find_host(&self, name: &str, is_network: impl Fn(&str) -> bool) -> Option<&'h str> {
-        let is_called = |host: &&Host| {
-            let networks = host.networks.iter().filter(|network| is_network(&network.name));
-            let mut aliases = networks.flat_map(|network| &network.aliases);
-            aliases.any(|alias| alias.eq_ignore_ascii_case(name))
-        };
-        self.hosts.iter().find(is_called).map(|host| host.name.as_str())
+        for host in self.hosts {
+            for network in host.networks.iter().filter(|network| is_network(&network.name)) {
+                if network.aliases.iter().any(|alias| alias.eq_ignore_ascii_case(name)) {
+                    return Some(&host.name);
+                }
+            }
+        }
+        None
     }
 }

@@ -17,8 +17,9 @@ impl Project {
         let parents = files.filter_map(|file| file.parent()).chain([Path::new(".")]);
         let mut directories = Vec::new();
         for directory in parents.flat_map(Path::canonicalize) {
-            let work_tree = directory.ancestors().find(|path| path.join(".git").exists());
-            directories.extend(work_tree.map(Path::to_owned));
+            if let Some(work_tree) = directory.ancestors().find(|path| path.join(".git").exists()) {
+                directories.push(work_tree.to_owned());
+            }
             directories.push(directory);
         }
         // These hold keys and credentials, and are no project even if a file was saved there.

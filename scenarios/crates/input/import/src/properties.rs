@@ -8,7 +8,7 @@
 use std::ops::Range;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
+pub struct PropertiesEntry {
     pub key: String,
     /// Includes trailing whitespace.
     pub value: String,
@@ -19,13 +19,14 @@ pub struct Entry {
 }
 
 /// All entries in file order, including duplicates.
-pub fn parse(text: &str) -> Vec<Entry> {
+pub fn parse(text: &str) -> Vec<PropertiesEntry> {
     logical_lines(text).map(|line| parse_entry(&line)).collect()
 }
 
 /// Formats one entry, without a line ending. Java reads back exactly this key and value, whichever
 /// encoding it assumes.
 pub fn format_entry(key: &str, value: &str) -> String {
+    // Java skips whitespace before a value, unless it is escaped.
     let start = if value.starts_with(' ') { "\\" } else { "" };
     format!("{}={start}{}", escape(key, "\\ =:#!"), escape(value, "\\"))
 }
@@ -109,7 +110,12 @@ fn is_continued(letters: &[char]) -> bool {
     letters.iter().rev().take_while(|letter| **letter == '\\').count() % 2 == 1
 }
 
-fn parse_entry(line: &LogicalLine) -> Entry {
+/// The position of the first character at or after `from` that is not blank.
+fn skip_blanks(letters: &[char], from: usize) -> usize {
+    from + letters[from..].iter().take_while(|letter| is_blank(**letter)).count()
+}
+
+fn parse_entry(line: &LogicalLine) -> PropertiesEntry {
     let letters = &line.chars;
     let mut is_escaped = false;
     let end = letters.iter().position(|letter| {
@@ -118,13 +124,11 @@ fn parse_entry(line: &LogicalLine) -> Entry {
         is_end
     });
     let end = end.unwrap_or(letters.len());
-    let skip_blanks =
-        |from: usize| from + letters[from..].iter().take_while(|letter| is_blank(**letter)).count();
-    let mut value = skip_blanks(end);
+    let mut value = skip_blanks(letters, end);
     if matches!(letters.get(value), Some('=' | ':')) {
-        value = skip_blanks(value + 1);
+        value = skip_blanks(letters, value + 1);
     }
-    Entry {
+    PropertiesEntry {
         key: unescape(&letters[..end]),
         value: unescape(&letters[value..]),
         line: line.number,
@@ -134,6 +138,7 @@ fn parse_entry(line: &LogicalLine) -> Entry {
 
 fn unescape(letters: &[char]) -> String {
     let mut text = String::with_capacity(letters.len());
+    // Consecutive `\u` escapes are decoded together, because two may form a surrogate pair.
     let mut units: Vec<u16> = Vec::new();
     let mut at = 0;
     while let Some(letter) = letters.get(at) {
@@ -166,6 +171,7 @@ fn unescape(letters: &[char]) -> String {
 /// Parses four hexadecimal digits as one UTF-16 code unit.
 fn code_unit(letters: &[char], at: usize) -> Option<u16> {
     let digits: String = letters.get(at..at + 4)?.iter().collect();
+    // `from_str_radix` accepts a sign, but Java does not.
     if digits.starts_with('+') { None } else { u16::from_str_radix(&digits, 16).ok() }
 }
 

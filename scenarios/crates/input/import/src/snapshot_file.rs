@@ -37,8 +37,10 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
         importer.assume(&line.span, line.text().unwrap_or_default());
     }
     let stated_version = version.stated();
-    let elr = root.at("features").map(|all| all.get_text("eligible.leader.replicas.version"));
-    if version.is_at_least(4, 1) && matches!(elr, Some(None | Some("0"))) {
+    let lacks_elr = root.at("features").is_some_and(|features| {
+        matches!(features.get_text("eligible.leader.replicas.version"), None | Some("0"))
+    });
+    if version.is_at_least(4, 1) && lacks_elr {
         let message =
             format!("Kafka {version} without eligible leader replicas is simulated as 4.0");
         importer.assume(&location, message);
@@ -46,9 +48,9 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
     }
     let mut declared = DeclaredCluster::new(version, location);
     declared.platform.cluster_id = root.text_at("cluster-id").map(str::to_owned);
-    let level_of = |feature| root.at("features")?.get_text(feature)?.parse().ok();
-    declared.platform.metadata_version = level_of("metadata.version");
-    declared.has_dynamic_voters = level_of("kraft.version").is_some_and(|level| level != 0);
+    declared.platform.metadata_version = feature_level(&root, "metadata.version");
+    declared.has_dynamic_voters =
+        feature_level(&root, "kraft.version").is_some_and(|level| level != 0);
     let common = read_settings(importer, root.at("settings"));
     let mut state = ClusterState::default();
     for (key, role) in [
@@ -76,7 +78,9 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
         return None;
     }
     let mut cluster = Cluster { state, ..declared.build(importer) };
-    cluster.kafka_nodes_mut().for_each(|node| node.stated_version = stated_version);
+    for node in cluster.kafka_nodes_mut() {
+        node.stated_version = stated_version;
+    }
     share_machines(importer, root.items_of("brokers"), &mut cluster);
     let groups = root.items_of("groups").iter().filter_map(|group| group.text_at("name"));
     cluster.state.groups.extend(groups.map(str::to_owned));
@@ -84,8 +88,15 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
         let draft = read_topic(importer, topic)?;
         add_topic_draft(importer, draft, &mut cluster);
     }
-    root.items_of("brokers").iter().for_each(|entry| add_volume(importer, entry, &mut cluster));
+    // Volumes come last, because their usable space depends on the sizes of the topics.
+    for entry in root.items_of("brokers") {
+        add_volume(importer, entry, &mut cluster);
+    }
     Some(cluster)
+}
+
+fn feature_level(root: &YamlNode, feature: &str) -> Option<u16> {
+    root.at("features")?.get_text(feature)?.parse().ok()
 }
 
 /// Snapshots are edited by hand, and ignoring a misspelt key would analyse another cluster.
@@ -203,8 +214,9 @@ fn add_node(
         return None;
     };
     let location: Location = importer.location(&entry.span);
-    let mut brokers = cluster.nodes.iter_mut();
-    if let (Role::Controller, Some(broker)) = (role, brokers.find(|node| node.id == id)) {
+    if role == Role::Controller
+        && let Some(broker) = cluster.nodes.iter_mut().find(|node| node.id == id)
+    {
         broker.role = Role::Combined;
         return Some(broker.name.clone());
     }

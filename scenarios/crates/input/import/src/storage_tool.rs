@@ -49,15 +49,9 @@ impl VotersArgument {
     /// Parses the value of `--initial-controllers`: a comma-separated list of
     /// `id@host:port:directory-id`.
     pub fn parse_list(text: &str) -> Self {
-        let parse = |entry: &str| {
-            let (id, rest) = entry.split_once('@')?;
-            let (address, directory) = rest.rsplit_once(':')?;
-            address.rsplit_once(':')?.1.parse::<u16>().ok()?;
-            Some((BrokerId(id.parse().ok()?), address.to_owned(), parse_uuid(directory)?))
-        };
         let mut voters = Vec::new();
         for entry in text.split(',').map(str::trim) {
-            match parse(entry) {
+            match parse_voter(entry) {
                 Some(voter) => voters.push(voter),
                 None if entry.is_empty() || entry.contains('$') => return Self::Unknown,
                 None => return Self::Invalid(entry.to_owned()),
@@ -65,6 +59,15 @@ impl VotersArgument {
         }
         Self::Given(InitialControllers::List(voters))
     }
+}
+
+/// Parses `id@host:port:directory-id` as an entry of [`InitialControllers::List`].
+fn parse_voter(entry: &str) -> Option<(BrokerId, String, Uuid)> {
+    let (id, rest) = entry.split_once('@')?;
+    let (address, directory) = rest.rsplit_once(':')?;
+    let (_, port) = address.rsplit_once(':')?;
+    port.parse::<u16>().ok()?;
+    Some((BrokerId(id.parse().ok()?), address.to_owned(), parse_uuid(directory)?))
 }
 
 /// Parses a UUID like `Uuid.fromString`, which also accepts padding.

@@ -8,7 +8,7 @@ use report::finding_code::FindingCode;
 use report::origin::Location;
 
 use super::Source;
-use super::declared::{DeclaredCluster, DeclaredNode, Role, is_generated_key};
+use super::declared::{ASSUMED_QUORUM_SIZE, DeclaredCluster, DeclaredNode, Role, is_generated_key};
 use super::image::Version;
 use super::imported::ListedController;
 use super::importer::Importer;
@@ -38,7 +38,7 @@ pub(super) struct ToolOutput {
 }
 
 /// The entity that the following config lines belong to.
-enum Section {
+enum ConfigSection {
     None,
     Broker(Option<i32>),
     Topic(String),
@@ -55,13 +55,13 @@ pub(super) fn is_tool_output(line: &str) -> bool {
 
 /// Parses a section header: `Dynamic configs for topic orders are:`, `All configs for broker 1
 /// are:`.
-fn section_of(line: &str) -> Option<Section> {
+fn section_of(line: &str) -> Option<ConfigSection> {
     let (_, entity) = line.strip_suffix(" are:")?.split_once(" configs for ")?;
     Some(match entity.split_once(' ')? {
-        ("topic", name) => Section::Topic(name.to_owned()),
-        ("brokers", _) => Section::Broker(None),
-        ("broker", id) => Section::Broker(Some(id.parse().ok()?)),
-        _ => Section::None,
+        ("topic", name) => ConfigSection::Topic(name.to_owned()),
+        ("brokers", _) => ConfigSection::Broker(None),
+        ("broker", id) => ConfigSection::Broker(Some(id.parse().ok()?)),
+        _ => ConfigSection::None,
     })
 }
 
@@ -75,12 +75,12 @@ fn node_ids(list: &str) -> Vec<i32> {
 impl ToolOutput {
     pub fn read(importer: &mut Importer<'_>, sources: &[&Source]) -> Self {
         let mut output = Self::default();
-        for source in sources.iter().rev() {
-            output.location = Location::line(&source.name, 1);
-            output.has_topic_ids |= source.text.contains("TopicId:");
-            output.has_eligible_replicas |= source.text.contains("Elr:");
+        if let Some(first) = sources.first() {
+            output.location = Location::line(&first.name, 1);
         }
         for source in sources {
+            output.has_topic_ids |= source.text.contains("TopicId:");
+            output.has_eligible_replicas |= source.text.contains("Elr:");
             output.read_file(importer, source);
         }
         output
@@ -88,7 +88,7 @@ impl ToolOutput {
 
     fn read_file(&mut self, importer: &mut Importer<'_>, source: &Source) {
         let mut start = importer.add_file(&source.name, &source.text);
-        let mut section = Section::None;
+        let mut section = ConfigSection::None;
         let is_about_quorum =
             source.text.contains("CurrentVoters:") || source.text.contains("LogEndOffset");
         for line in source.text.split_inclusive('\n') {
@@ -109,14 +109,14 @@ impl ToolOutput {
             let setting = content.split(" sensitive=").next().and_then(|pair| pair.split_once('='));
             match (&section, setting) {
                 (_, Some((_, "null" | ""))) => {}
-                (Section::Topic(name), Some((key, value))) => {
+                (ConfigSection::Topic(name), Some((key, value))) => {
                     self.topics.set_config(name, key, value, &span);
                 }
-                (Section::Broker(id), Some((key, value))) if is_broker_key(key) => {
+                (ConfigSection::Broker(id), Some((key, value))) if is_broker_key(key) => {
                     let property = Property::new(key, value, importer.origin(&span));
                     self.broker_settings.entry(*id).or_default().push(property);
                 }
-                (Section::Broker(_), Some(_)) => {}
+                (ConfigSection::Broker(_), Some(_)) => {}
                 _ if is_about_quorum => {}
                 _ => {
                     importer.ignore("", content, "", &span, "not `kafka-topics --describe` output")
@@ -128,12 +128,13 @@ impl ToolOutput {
     /// Reads a line of `describe --status` or `describe --replication` that names nodes.
     fn read_quorum_line(&mut self, line: &str) -> bool {
         let words: Vec<&str> = line.split_whitespace().collect();
-        if let [id, .., fetched, _, "Leader" | "Follower"] = words[..] {
-            self.last_fetches.extend(id.parse().ok().zip(fetched.parse().ok()));
+        if let [id, .., fetched, _, "Leader" | "Follower"] = words[..]
+            && let (Ok(id), Ok(fetched)) = (id.parse(), fetched.parse())
+        {
+            self.last_fetches.insert(id, fetched);
         }
         if let ["MaxFollowerLagTimeMs:", time] = words[..] {
-            let is_short = |ms: i64| (0..=VOTER_SILENCE_MS).contains(&ms);
-            self.has_silent_voter = !time.parse().is_ok_and(is_short);
+            self.has_silent_voter = !matches!(time.parse::<i64>(), Ok(0..=VOTER_SILENCE_MS));
         }
         if let Some(list) = line.strip_prefix("CurrentVoters:") {
             self.voters.extend(node_ids(list));
@@ -141,11 +142,17 @@ impl ToolOutput {
             self.observers.extend(node_ids(list));
         } else if let ["LeaderId:", id] | [id, .., "Leader"] = words[..] {
             self.active_controller = id.parse().ok();
-            self.voters.extend(self.active_controller.filter(|id| *id >= 0));
+            if let Some(id @ 0..) = self.active_controller {
+                self.voters.insert(id);
+            }
         } else if let [id, .., "Follower"] = words[..] {
-            self.voters.extend(id.parse::<i32>());
+            if let Ok(id) = id.parse() {
+                self.voters.insert(id);
+            }
         } else if let [id, .., "Observer"] = words[..] {
-            self.observers.extend(id.parse::<i32>());
+            if let Ok(id) = id.parse() {
+                self.observers.insert(id);
+            }
         } else {
             return false;
         }
@@ -156,8 +163,8 @@ impl ToolOutput {
     /// described broker, except for the rack.
     fn settings_of(&self, id: i32) -> Vec<Property> {
         let mut settings = self.broker_settings.get(&None).cloned().unwrap_or_default();
-        if let Some(own) = self.broker_settings.get(&Some(id)) {
-            settings.extend(own.iter().cloned());
+        if let Some(described) = self.broker_settings.get(&Some(id)) {
+            settings.extend(described.iter().cloned());
         } else if let Some((_, first)) = self.broker_settings.iter().find(|(id, _)| id.is_some()) {
             settings.extend(first.iter().filter(|line| line.key != "broker.rack").cloned());
         }
@@ -204,7 +211,7 @@ impl ToolOutput {
             } else {
                 (Role::ZooKeeper, "ZooKeeper servers")
             };
-            let count = servers.unwrap_or(3);
+            let count = servers.unwrap_or(ASSUMED_QUORUM_SIZE);
             declared.add_quorum(role, count);
             let hint = "for KRaft, add the output of `kafka-metadata-quorum describe --status`";
             importer.assume(location, format!("assuming a quorum of {count} {noun}; {hint}"));
@@ -232,23 +239,31 @@ impl ToolOutput {
 
     /// Applies the reported settings and quorum state to nodes imported from other files.
     pub fn apply_to(&self, importer: &mut Importer<'_>, cluster: &mut Cluster) {
+        // The output does not say when it was taken, so the latest fetch stands for the present.
         let now = self.last_fetches.values().max().copied().unwrap_or_default();
-        let is_silent = |id: i32| {
-            self.last_fetches.get(&id).is_some_and(|at| *at < now.saturating_sub(VOTER_SILENCE_MS))
-        };
-        let down = cluster.all_controllers().filter(|node| node.id().is_some_and(is_silent));
-        let down: Vec<String> = down.map(|node| node.name.clone()).collect();
+        let mut down = Vec::new();
+        for node in cluster.all_controllers() {
+            if let Some(id) = node.id()
+                && let Some(fetched) = self.last_fetches.get(&id)
+                && *fetched < now.saturating_sub(VOTER_SILENCE_MS)
+            {
+                down.push(node.name.clone());
+            }
+        }
         cluster.state.down.extend(down);
         if self.has_silent_voter && self.last_fetches.is_empty() {
             let message = "a voter is far behind and may be down; to identify it, add the output \
                  of `kafka-metadata-quorum describe --replication`";
             importer.leave_out(&self.location, message);
         }
-        let is_active = |id: i32| cluster.kafka_nodes().find(|node| node.id() == Some(id));
-        if let Some(node) = self.active_controller.and_then(is_active) {
+        let active = self
+            .active_controller
+            .and_then(|id| cluster.kafka_nodes().find(|node| node.id() == Some(id)));
+        if let Some(node) = active {
             cluster.state.active_controller = Some(node.name.clone());
         }
         for node in cluster.kafka_nodes_mut() {
+            // The cluster-wide defaults come first, so that the broker's settings override them.
             let described =
                 [None, node.id()].into_iter().filter_map(|id| self.broker_settings.get(&id));
             for line in described.flatten().filter(|line| !is_generated_key(&line.key)) {

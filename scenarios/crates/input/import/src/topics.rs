@@ -201,30 +201,40 @@ fn adopt_internal_topic(
         topic.config.entry(key).or_insert(value);
     }
     let count = Property::new(key, &topic.partitions.to_string(), importer.origin(span));
-    cluster.brokers.iter_mut().for_each(|broker| broker.set(count.clone()));
+    for broker in &mut cluster.brokers {
+        broker.set(count.clone());
+    }
+}
+
+fn is_column(word: &str) -> bool {
+    word.starts_with(|letter: char| letter.is_ascii_uppercase())
+        && word.chars().all(|letter| letter.is_ascii_alphanumeric())
 }
 
 /// Parses `Name: value` pairs. A name starts with a capital letter and ends with a colon.
 fn columns(line: &str) -> Vec<(&str, &str)> {
-    let is_column = |word: &str| {
-        word.starts_with(|letter: char| letter.is_ascii_uppercase())
-            && word.chars().all(|letter| letter.is_ascii_alphanumeric())
-    };
-    let mut starts: Vec<(usize, usize)> = Vec::new(); // offsets of the name and the value
+    let mut names: Vec<Range<usize>> = Vec::new();
     let mut word = 0;
     for (at, letter) in line.char_indices() {
         if letter.is_whitespace() {
             word = at + letter.len_utf8();
         } else if letter == ':' && is_column(&line[word..at]) {
             let before = line[..word].trim_end();
-            let two = ["Adding", "Removing"].into_iter().find(|first| before.ends_with(first));
-            starts.push((two.map_or(word, |first| before.len() - first.len()), at + 1));
+            // `Adding Replicas` and `Removing Replicas` have two words.
+            let start = before
+                .strip_suffix("Adding")
+                .or(before.strip_suffix("Removing"))
+                .map_or(word, str::len);
+            names.push(start..at);
             word = at + 1;
         }
     }
-    let ends = starts.iter().skip(1).map(|(name, _)| *name).chain([line.len()]);
-    let pairs = starts.iter().zip(ends);
-    pairs.map(|((name, value), end)| (&line[*name..value - 1], line[*value..end].trim())).collect()
+    let mut columns = Vec::new();
+    for (index, name) in names.iter().enumerate() {
+        let value_end = names.get(index + 1).map_or(line.len(), |next| next.start);
+        columns.push((&line[name.clone()], line[name.end + 1..value_end].trim()));
+    }
+    columns
 }
 
 fn read_line(importer: &mut Importer<'_>, draft: &mut TopicDraft, line: &DescribeLine<'_>) {
@@ -259,16 +269,16 @@ fn read_topic_line(importer: &mut Importer<'_>, draft: &mut TopicDraft, line: &D
     draft.partitions = line.parse("PartitionCount");
     draft.factor = line.parse("ReplicationFactor");
     let configs = line.get("Configs").or(line.get("Config")).unwrap_or_default();
-    let mut last = String::new();
+    let mut last_key = String::new();
     for part in configs.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         if let Some((key, value)) = part.split_once('=') {
-            last = key.trim().to_owned();
+            last_key = key.trim().to_owned();
             read_topic_config(importer, draft, &line.span, key.trim(), value.trim());
-        } else if let Some(value) = draft.config.get_mut(&last) {
+        } else if let Some(value) = draft.config.get_mut(&last_key) {
             // `cleanup.policy=compact,delete`: the comma is part of the value.
             value.push(',');
             value.push_str(part);
-        } else if last.is_empty() {
+        } else if last_key.is_empty() {
             importer.ignore(&draft.name, part, "", &line.span, "not a topic setting");
         }
     }
@@ -383,8 +393,8 @@ fn check_replicas(
     brokers: &[Broker],
 ) {
     let ids: SortedSet<i32> = brokers.iter().filter_map(Broker::id).collect();
-    let is_missing = |id: &&i32| !ids.contains(id);
-    let mut missing: Vec<&i32> = topic.assignment.values().flatten().filter(is_missing).collect();
+    let mut missing: Vec<&i32> =
+        topic.assignment.values().flatten().filter(|id| !ids.contains(id)).collect();
     missing.sort_unstable();
     missing.dedup();
     let missing: Vec<String> = missing.into_iter().map(ToString::to_string).collect();

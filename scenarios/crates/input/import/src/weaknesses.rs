@@ -42,15 +42,15 @@ fn check_voters(importer: &mut Importer<'_>, cluster: &Cluster, start: &Location
         return;
     }
     for (zone, nodes) in zones {
-        let there: Vec<&str> = nodes.into_iter().filter(|node| voters.contains(node)).collect();
-        if voters.len() - there.len() < majority_of(voters.len()) {
+        let in_zone: Vec<&str> = nodes.into_iter().filter(|node| voters.contains(node)).collect();
+        if voters.len() - in_zone.len() < majority_of(voters.len()) {
             let message = format!(
                 "zone {zone} has {} of {} voters ({}), so the quorum is lost if this zone fails",
-                there.len(),
+                in_zone.len(),
                 voters.len(),
-                join_names(&there)
+                join_names(&in_zone)
             );
-            let node = cluster.kafka_nodes().find(|node| node.name == there[0]);
+            let node = cluster.kafka_nodes().find(|node| node.name == in_zone[0]);
             let line = node.and_then(|node| node.property("broker.rack")?.origin.location());
             let help = "spread the voters across three zones";
             importer.report(
@@ -79,12 +79,12 @@ fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&
         .brokers
         .iter()
         .any(|broker| broker.container.is_some_and(|container| container.pod.is_some()));
-    for ((factor, least), topics) in alike {
+    for ((factor, min_isr), topics) in alike {
         let Some((names, location)) = describe(importer, &topics) else { continue };
-        let least = u32::try_from(least).unwrap_or(u32::MAX);
+        let min_isr = u32::try_from(min_isr).unwrap_or(u32::MAX);
         let factor = u32::try_from(factor).unwrap_or_default();
-        check_min_insync_replicas(importer, &location, "", &names, least, factor, is_capped);
-        if are_pods && factor > 1 && least >= factor {
+        check_min_insync_replicas(importer, &location, "", &names, min_isr, factor, is_capped);
+        if are_pods && factor > 1 && min_isr >= factor {
             let message =
                 format!("every rolling update also interrupts writes with acks=all to {names}");
             let help = "no restart order can avoid this, so a Kubernetes operator ignores these \
@@ -131,21 +131,34 @@ fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&
 /// K34: reports partitions that one zone failure would take below `min.insync.replicas`.
 fn check_zones(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&Topic]) {
     let zones = cluster.nodes_by_zone();
+    if zones.len() < 2 {
+        return;
+    }
     let mut zone_of: SortedMap<i32, &str> = SortedMap::new();
     for broker in &cluster.brokers {
         let zone = zones.iter().find(|(_, nodes)| nodes.contains(&&*broker.name));
-        zone_of.extend(broker.id().zip(zone.map(|(zone, _)| *zone)));
+        if let Some(id) = broker.id()
+            && let Some((zone, _)) = zone
+        {
+            zone_of.insert(id, zone);
+        }
     }
-    let is_crowded = |topic: &&Topic| {
-        let needed = cluster.min_insync_replicas(topic);
-        topic.assignment.values().filter(|replicas| replicas.len() > needed).any(|replicas| {
-            let outside =
-                |zone| replicas.iter().filter(|id| zone_of.get(*id) != Some(zone)).count();
-            zones.keys().any(|zone| outside(zone) < needed)
-        })
-    };
-    let crowded: Vec<&Topic> = topics.iter().copied().filter(is_crowded).collect();
-    if let (Some((names, location)), 2..) = (describe(importer, &crowded), zones.len()) {
+    let mut crowded = Vec::new();
+    for topic in topics {
+        let min_isr = cluster.min_insync_replicas(topic);
+        // A partition without a spare replica is at risk wherever it is placed.
+        let mut with_spare = topic.assignment.values().filter(|replicas| replicas.len() > min_isr);
+        let is_crowded = with_spare.any(|replicas| {
+            zones.keys().any(|zone| {
+                let survivors = replicas.iter().filter(|id| zone_of.get(*id) != Some(zone));
+                survivors.count() < min_isr
+            })
+        });
+        if is_crowded {
+            crowded.push(*topic);
+        }
+    }
+    if let Some((names, location)) = describe(importer, &crowded) {
         let message = format!(
             "replicas of {names} share a zone, and losing that zone leaves fewer replicas than \
              min.insync.replicas"
@@ -188,7 +201,9 @@ fn check_state(
             if state.isr.len() < replicas.len() {
                 behind.extend(replicas.iter().filter(|id| !state.isr.contains(id)).copied());
                 partitions += 1;
-                at_limit += usize::from(state.isr.len() <= cluster.min_insync_replicas(topic));
+                if state.isr.len() <= cluster.min_insync_replicas(topic) {
+                    at_limit += 1;
+                }
             }
         }
         if partitions > before {
@@ -242,9 +257,11 @@ fn check_unclean_election(
             help,
         );
     }
-    let is_unclean =
-        |topic: &&Topic| cluster.allows_unclean_election(topic) && !is_internal(&topic.name);
-    let unclean: Vec<&Topic> = topics.iter().copied().filter(is_unclean).collect();
+    let unclean: Vec<&Topic> = topics
+        .iter()
+        .copied()
+        .filter(|topic| cluster.allows_unclean_election(topic) && !is_internal(&topic.name))
+        .collect();
     if let Some((names, location)) = describe(importer, &unclean) {
         importer.report(
             Warning,

@@ -15,6 +15,8 @@ use crate::expansion::{EXPANSION_BYTES_MAX, Expansion, VALUE_BYTES};
 pub(super) const BYTES_MAX: usize = 128 << 20;
 /// The maximum nesting depth after resolving aliases.
 const DEPTH_MAX: usize = 64;
+/// The parser's anchor id for a value without an anchor.
+const NO_ANCHOR: usize = 0;
 
 #[derive(Debug)]
 pub struct YamlNode {
@@ -39,10 +41,10 @@ pub enum YamlValue {
     },
     List(Vec<Rc<YamlNode>>),
     /// The entries in file order, followed by merged entries.
-    Map(Vec<Entry>),
+    Map(Vec<YamlEntry>),
 }
 
-pub type Entry = (YamlKey, Rc<YamlNode>);
+pub type YamlEntry = (YamlKey, Rc<YamlNode>);
 
 #[derive(Clone, Debug)]
 pub struct YamlKey {
@@ -71,7 +73,7 @@ impl YamlNode {
         Self { value, span, is_flow: false, tag: None, size, depth }
     }
 
-    pub fn map(entries: Vec<Entry>, span: Range<usize>) -> Rc<Self> {
+    pub fn map(entries: Vec<YamlEntry>, span: Range<usize>) -> Rc<Self> {
         Rc::new(Self::new(YamlValue::Map(entries), span))
     }
 
@@ -93,8 +95,8 @@ impl YamlNode {
 
     /// Whether the value is null: `key:`, `key: null` or `key: ~`.
     pub fn is_null(&self) -> bool {
-        let is_nothing = |text: &str| matches!(text, "" | "~" | "null" | "Null" | "NULL");
-        matches!(&self.value, YamlValue::Scalar { text, plain: true } if is_nothing(text))
+        let YamlValue::Scalar { text, plain: true } = &self.value else { return false };
+        matches!(text.as_str(), "" | "~" | "null" | "Null" | "NULL")
     }
 
     /// The items of a list; empty for other types.
@@ -111,14 +113,14 @@ impl YamlNode {
     }
 
     /// The entries of a mapping; empty for other types.
-    pub fn entries(&self) -> &[Entry] {
+    pub fn entries(&self) -> &[YamlEntry] {
         match &self.value {
             YamlValue::Map(entries) => entries,
             _ => &[],
         }
     }
 
-    pub fn entry(&self, key: &str) -> Option<&Entry> {
+    pub fn entry(&self, key: &str) -> Option<&YamlEntry> {
         self.entries().iter().find(|(known, _)| &*known.text == key)
     }
 
@@ -137,7 +139,7 @@ impl YamlNode {
         for key in path.split('.') {
             node = node.get(key)?;
         }
-        (!node.is_null()).then_some(node)
+        if node.is_null() { None } else { Some(node) }
     }
 
     pub fn text_at(&self, path: &str) -> Option<&str> {
@@ -154,7 +156,7 @@ impl YamlNode {
     }
 
     /// The entries of the mapping at a key.
-    pub fn entries_of(&self, key: &str) -> &[Entry] {
+    pub fn entries_of(&self, key: &str) -> &[YamlEntry] {
         self.get(key).map_or(&[], |value| value.entries())
     }
 
@@ -192,7 +194,11 @@ pub fn parse(text: &str, base: usize) -> Result<Vec<Rc<YamlNode>>, YamlError> {
             Event::SequenceEnd | Event::MappingEnd => tree.close(span)?,
             Event::Alias(id) => tree.alias(id, span)?,
             Event::DocumentEnd => {
-                documents.extend(tree.root.take().filter(|root| !root.is_null()));
+                if let Some(root) = tree.root.take()
+                    && !root.is_null()
+                {
+                    documents.push(root);
+                }
                 // Anchors are scoped to their document.
                 tree.anchors.clear();
             }
@@ -276,7 +282,7 @@ impl TreeBuilder<'_> {
             return Err(yaml_error(span.start, &format!("more than {DEPTH_MAX} levels deep")));
         }
         let node = Rc::new(node);
-        if anchor != 0 {
+        if anchor != NO_ANCHOR {
             self.anchors.insert(anchor, node.clone());
         }
         self.attach(node, span)
@@ -309,17 +315,21 @@ impl TreeBuilder<'_> {
     }
 
     /// Adds the entries from `<<` mappings, except for keys that the mapping already defines.
-    fn resolve_merge_keys(&mut self, entries: Vec<Entry>) -> Result<Vec<Entry>, YamlError> {
-        let (merges, mut own): (Vec<Entry>, Vec<Entry>) =
+    fn resolve_merge_keys(&mut self, entries: Vec<YamlEntry>) -> Result<Vec<YamlEntry>, YamlError> {
+        let (merges, mut resolved): (Vec<YamlEntry>, Vec<YamlEntry>) =
             entries.into_iter().partition(|(key, _)| &*key.text == "<<");
-        let mut known: SortedSet<Rc<str>> = own.iter().map(|(key, _)| key.text.clone()).collect();
+        let mut defined: SortedSet<Rc<str>> =
+            resolved.iter().map(|(key, _)| key.text.clone()).collect();
         for (_, merge) in &merges {
             for source in merge.one_or_many() {
-                let new = source.entries().iter().filter(|(key, _)| known.insert(key.text.clone()));
-                own.extend(new.cloned());
+                for (key, value) in source.entries() {
+                    if defined.insert(key.text.clone()) {
+                        resolved.push((key.clone(), value.clone()));
+                    }
+                }
             }
         }
-        Ok(own)
+        Ok(resolved)
     }
 
     fn range(&self, span: &Span) -> Range<usize> {
@@ -328,8 +338,9 @@ impl TreeBuilder<'_> {
     }
 
     fn offset(&self, marker: Marker) -> usize {
-        let by_characters = || self.text.char_indices().nth(marker.index()).map(|(at, _)| at);
-        let offset = marker.byte_offset().or_else(by_characters);
+        let offset = marker
+            .byte_offset()
+            .or_else(|| self.text.char_indices().nth(marker.index()).map(|(at, _)| at));
         self.base + offset.unwrap_or(self.text.len()).min(self.text.len())
     }
 }

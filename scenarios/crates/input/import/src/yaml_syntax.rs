@@ -8,6 +8,9 @@ use report::finding_code::FindingCode;
 use super::importer::Importer;
 use super::yaml::{self, YamlError, YamlNode, YamlValue};
 
+/// Limits the search for tabs, which visits an aliased value once for each alias.
+const VISITED_NODES_MAX: usize = 50_000;
+
 /// Parses the file at offset `base`. Returns its documents, or `None` if it is invalid.
 pub(super) fn parse_file(importer: &mut Importer<'_>, base: usize) -> Option<Vec<Rc<YamlNode>>> {
     let text = importer.text_at(base);
@@ -32,7 +35,9 @@ pub(super) fn parse_file(importer: &mut Importer<'_>, base: usize) -> Option<Vec
     }
     let mut starts = Vec::new();
     let mut visited = 0;
-    documents.iter().for_each(|root| collect_starts(root, &mut starts, &mut visited));
+    for root in &documents {
+        collect_starts(root, &mut starts, &mut visited);
+    }
     if let Some(tab) = starts.into_iter().filter_map(|at| tab_before(&text, at - base)).min() {
         report_tab(importer, base, tab);
         return None;
@@ -59,7 +64,10 @@ fn parse_with_tabs_in_quotes(text: &str, base: usize) -> Option<Vec<Rc<YamlNode>
             with_spaces += line;
         }
         if is_in_quotes || !content.starts_with('#') {
-            is_in_quotes ^= !content.replace("\\\"", "").matches('"').count().is_multiple_of(2);
+            let quotes = content.replace("\\\"", "").matches('"').count();
+            if !quotes.is_multiple_of(2) {
+                is_in_quotes = !is_in_quotes;
+            }
         }
     }
     yaml::parse(&with_spaces, base).ok()
@@ -120,14 +128,16 @@ fn report_tab(importer: &mut Importer<'_>, base: usize, tab: usize) {
 /// The first tab in the indentation of a line that is neither blank nor a comment.
 fn first_tab(text: &str) -> Option<usize> {
     let mut start = 0;
-    text.split_inclusive('\n').find_map(|line| {
+    for line in text.split_inclusive('\n') {
         let content = line.trim_start_matches([' ', '\t']);
         let indentation = &line[..line.len() - content.len()];
         let is_blank = content.trim_end().is_empty() || content.starts_with('#');
-        let tab = if is_blank { None } else { indentation.find('\t').map(|tab| start + tab) };
+        if !is_blank && let Some(tab) = indentation.find('\t') {
+            return Some(start + tab);
+        }
         start += line.len();
-        tab
-    })
+    }
+    None
 }
 
 /// The tab in the indentation before a token, if there is only whitespace before it.
@@ -136,20 +146,22 @@ fn tab_before(text: &str, start: usize) -> Option<usize> {
     let before = &text[line..start];
     let is_indentation = before.chars().all(|letter| matches!(letter, ' ' | '\t' | '-'));
     let tab = before.find('\t').filter(|tab| before[..*tab].chars().all(|letter| letter == ' '))?;
-    is_indentation.then_some(line + tab)
+    if is_indentation { Some(line + tab) } else { None }
 }
 
 /// Collects the start offsets of keys and values in block collections. Flow collections are
 /// skipped, because they allow tabs.
 fn collect_starts(node: &YamlNode, starts: &mut Vec<usize>, visited: &mut usize) {
     *visited += 1;
-    if node.is_flow || *visited > 50_000 {
+    if node.is_flow || *visited > VISITED_NODES_MAX {
         return;
     }
     if let YamlValue::Scalar { .. } = node.value {
         starts.push(node.span.start);
     }
-    node.items().iter().for_each(|item| collect_starts(item, starts, visited));
+    for item in node.items() {
+        collect_starts(item, starts, visited);
+    }
     for (key, value) in node.entries() {
         starts.push(key.span.start);
         collect_starts(value, starts, visited);
@@ -160,13 +172,20 @@ fn collect_starts(node: &YamlNode, starts: &mut Vec<usize>, visited: &mut usize)
 fn placeholder_before(text: &str, end: usize) -> Option<Range<usize>> {
     let newlines = text[..end].rmatch_indices('\n');
     let mut start = newlines.map(|(at, _)| at + 1).nth(1).unwrap_or(0);
-    text[start..end].split_inclusive('\n').find_map(|line| {
-        let line_start = start;
+    for line in text[start..end].split_inclusive('\n') {
+        if let Some(span) = placeholder_in(line) {
+            return Some(start + span.start..start + span.end);
+        }
         start += line.len();
-        let code = line.split(" #").next().unwrap_or_default();
-        let (open, _) = code.match_indices('{').find(|(open, _)| !code[..*open].ends_with('$'))?;
-        let close = open + code[open..].find('}')?;
-        let is_path = code[close + 1..].trim_start_matches(['"', '\'']).starts_with([':', '/']);
-        is_path.then_some(line_start + open..line_start + close + 1)
-    })
+    }
+    None
+}
+
+fn placeholder_in(line: &str) -> Option<Range<usize>> {
+    let code = line.split(" #").next().unwrap_or_default();
+    // `${` starts a variable instead.
+    let (open, _) = code.match_indices('{').find(|(open, _)| !code[..*open].ends_with('$'))?;
+    let close = open + code[open..].find('}')?;
+    let is_path = code[close + 1..].trim_start_matches(['"', '\'']).starts_with([':', '/']);
+    if is_path { Some(open..close + 1) } else { None }
 }

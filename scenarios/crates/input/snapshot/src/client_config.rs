@@ -10,6 +10,7 @@ use import::properties;
 use crate::{Error, TOOLS_HELP, tls};
 
 const MECHANISMS: [&str; 3] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
+const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The settings for connecting to brokers. Defaults to PLAINTEXT.
 #[derive(Clone)]
@@ -31,7 +32,7 @@ pub(crate) struct Login {
 
 impl Default for ClientConfig {
     fn default() -> Self {
-        Self { tls: None, login: None, timeout: Duration::from_secs(30), store_files: Vec::new() }
+        Self { tls: None, login: None, timeout: DEFAULT_REQUEST_TIMEOUT, store_files: Vec::new() }
     }
 }
 
@@ -40,10 +41,10 @@ impl ClientConfig {
     /// Fails if the file or one of its stores cannot be read, or if it specifies an unsupported
     /// authentication mechanism.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        let text = std::fs::read_to_string(path);
-        Self::parse(&text.map_err(|error| {
+        let text = std::fs::read_to_string(path).map_err(|error| {
             Error::new(format!("cannot read `{}`: {error}", path.display()), "")
-        })?)
+        })?;
+        Self::parse(&text)
     }
 
     /// # Errors
@@ -105,8 +106,14 @@ pub fn jaas_options(config: &str) -> BTreeMap<String, String> {
     while let Some(first) = letters.next() {
         let mut token = String::new();
         if matches!(first, '"' | '\'') {
-            while let Some(letter) = letters.next().filter(|letter| *letter != first) {
-                token.extend(if letter == '\\' { letters.next() } else { Some(letter) });
+            while let Some(letter) = letters.next()
+                && letter != first
+            {
+                if letter != '\\' {
+                    token.push(letter);
+                } else if let Some(escaped) = letters.next() {
+                    token.push(escaped);
+                }
             }
         } else if first.is_whitespace() || matches!(first, '=' | ';') {
             continue;

@@ -35,7 +35,7 @@ pub(crate) struct Connection {
 
 /// Kafka's name for an error code; `None` for no error.
 pub(crate) fn error_name(code: i16) -> Option<String> {
-    (code != error::NONE).then(|| error::name(code).into_owned())
+    if code == error::NONE { None } else { Some(error::name(code).into_owned()) }
 }
 
 fn connect(address: &str, config: &ClientConfig) -> io::Result<Box<dyn Stream>> {
@@ -83,14 +83,16 @@ impl Connection {
     /// The highest version of this request that both sides support, or `None` if there is none.
     pub fn version_of<R: ApiRequest>(&self) -> Option<i16> {
         let theirs = self.versions.api_keys.iter().find(|api| api.api_key == R::API.key())?;
-        Some(theirs.max_version.min(R::API.highest_version()))
-            .filter(|version| *version >= theirs.min_version)
+        let version = theirs.max_version.min(R::API.highest_version());
+        if version >= theirs.min_version { Some(version) } else { None }
     }
 
     pub fn ask<R: ApiRequest + Clone>(&mut self, request: &R) -> Result<R::Response, Error> {
-        let unknown =
-            || Error::new(format!("{} does not support {}", self.address, R::API.name()), "");
-        self.exchange(request, self.version_of::<R>().ok_or_else(unknown)?)
+        let Some(version) = self.version_of::<R>() else {
+            let message = format!("{} does not support {}", self.address, R::API.name());
+            return Err(Error::new(message, ""));
+        };
+        self.exchange(request, version)
     }
 
     fn exchange<R: ApiRequest + Clone>(
@@ -124,6 +126,8 @@ impl Connection {
         self.stream.write_all(&frame)?;
         self.stream.flush()?;
 
+        // Check the length and the correlation id before reading on: the first bytes of another
+        // protocol, such as TLS, would be taken for a length.
         let mut head = [0; 8];
         self.stream.read_exact(&mut head)?;
         let (length, id) = head.split_at(4);
@@ -147,7 +151,7 @@ impl Connection {
         };
         let mechanism = StrBytes::from_string(login.mechanism.clone());
         let handshake = self.ask(&m::SaslHandshakeRequest::default().with_mechanism(mechanism))?;
-        if handshake.error_code != 0 {
+        if handshake.error_code != error::NONE {
             let offered: Vec<&str> =
                 handshake.mechanisms.iter().map(|name| name.as_str()).collect();
             return Err(refused(&format!(

@@ -11,7 +11,7 @@ mod tls;
 use std::fmt;
 
 pub use client_config::{ClientConfig, jaas_options};
-pub use key_store::KeyStore;
+pub use key_store::{KeyStore, StoreKind};
 pub use snapshot::Snapshot;
 
 /// A failure to take a snapshot. It never contains secrets.

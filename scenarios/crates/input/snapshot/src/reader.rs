@@ -14,7 +14,7 @@ use kafka_wire::messages::describe_configs_response::{
 use kafka_wire::messages::describe_quorum_request::{PartitionData, TopicData};
 
 use crate::connection::{Connection, error_name};
-use crate::snapshot::{Broker, Partition, Settings, Snapshot, Topic, Voter};
+use crate::snapshot::{Broker, DiskSpace, Partition, Settings, Snapshot, Topic, Voter};
 use crate::{ClientConfig, Error};
 
 /// `ConfigResource.Type`
@@ -24,6 +24,9 @@ const BROKER_RESOURCE: i8 = 4;
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 const DEFAULT_CONFIG: i8 = 5;
 const TOPICS_PER_REQUEST: usize = 500;
+/// The number of ZooKeeper servers or KRaft voters to assume if the cluster does not list them.
+const ASSUMED_QUORUM_SIZE: usize = 3;
+const FIRST_ASSUMED_VOTER_ID: i32 = 9_001;
 
 /// Maps the highest supported `metadata.version` level to the Kafka release (`MetadataVersion`).
 const RELEASES: [(i16, &str); 12] = [
@@ -64,7 +67,7 @@ impl Snapshot {
             }
         }
         let (metadata, mut first) = attempt?;
-        let mut reader = Reader::default();
+        let mut reader = SnapshotReader::default();
         reader.add_metadata(metadata);
         reader.read_topic_settings(&mut first);
         let brokers = reader
@@ -95,11 +98,18 @@ enum Part {
     Groups,
 }
 
+/// A [`Part`] that could not be read.
+struct ReadFailure {
+    /// The affected brokers or topics.
+    names: Vec<String>,
+    /// The first error.
+    reason: String,
+}
+
 #[derive(Default)]
-struct Reader {
+struct SnapshotReader {
     snapshot: Snapshot,
-    /// For each part that could not be read, the affected brokers or topics and the first error.
-    failures: BTreeMap<Part, (Vec<String>, String)>,
+    failures: BTreeMap<Part, ReadFailure>,
     /// Broker configs that are not written to the snapshot but identify the kind of cluster.
     zookeeper_connect: Option<String>,
     static_voters: Option<String>,
@@ -118,18 +128,16 @@ fn describe(
     kind: i8,
     names: &[String],
 ) -> Result<Vec<DescribeConfigsResult>, Error> {
-    let resource = |name: &String| {
+    let resources = names.iter().map(|name| {
         DescribeConfigsResource::default()
             .with_resource_type(kind)
             .with_resource_name(StrBytes::from_string(name.clone()))
             .with_configuration_keys(None)
-    };
-    let request =
-        m::DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
+    });
+    let request = m::DescribeConfigsRequest::default().with_resources(resources.collect());
     Ok(connection.ask(&request)?.results)
 }
 
-/// Returns the configs that match `is_wanted`, have a value and are not sensitive.
 /// Whether a topic inherits a durability setting that differs from Apache Kafka's default.
 fn is_inherited_durability(entry: &DescribeConfigsResourceResult) -> bool {
     let default = match entry.name.as_str() {
@@ -140,22 +148,25 @@ fn is_inherited_durability(entry: &DescribeConfigsResourceResult) -> bool {
     entry.config_source != DYNAMIC_TOPIC_CONFIG && entry.value.as_deref() != Some(default)
 }
 
+/// Returns the configs that match `is_wanted`, have a value and are not sensitive.
 fn settings(
     result: &DescribeConfigsResult,
     is_wanted: fn(&DescribeConfigsResourceResult) -> bool,
 ) -> Settings {
-    let is_open = |entry: &&DescribeConfigsResourceResult| {
-        !entry.is_sensitive && !cluster::secrets::is_secret(&entry.name)
-    };
-    let wanted = result.configs.iter().filter(is_open).filter(|entry| is_wanted(entry));
-    wanted
+    result
+        .configs
+        .iter()
+        .filter(|entry| !entry.is_sensitive && !cluster::secrets::is_secret(&entry.name))
+        .filter(|entry| is_wanted(entry))
         .filter_map(|entry| Some((entry.name.to_string(), entry.value.as_ref()?.to_string())))
         .collect()
 }
 
-impl Reader {
-    fn fail(&mut self, part: Part, of: String, reason: String) {
-        self.failures.entry(part).or_insert((Vec::new(), reason)).0.push(of);
+impl SnapshotReader {
+    fn fail(&mut self, part: Part, name: String, reason: String) {
+        let failure =
+            self.failures.entry(part).or_insert(ReadFailure { names: Vec::new(), reason });
+        failure.names.push(name);
     }
 
     /// Adds the metadata response. A broker that hosts replicas but is not listed is considered
@@ -202,12 +213,15 @@ impl Reader {
     fn read_topic_settings(&mut self, connection: &mut Connection) {
         let names: Vec<String> = self.snapshot.topics.keys().cloned().collect();
         for names in names.chunks(TOPICS_PER_REQUEST) {
-            let results = describe(connection, TOPIC_RESOURCE, names).unwrap_or_else(|error| {
-                names.iter().for_each(|name| {
-                    self.fail(Part::TopicSettings, name.clone(), error.message.clone())
-                });
-                Vec::new()
-            });
+            let results = match describe(connection, TOPIC_RESOURCE, names) {
+                Ok(results) => results,
+                Err(error) => {
+                    for name in names {
+                        self.fail(Part::TopicSettings, name.clone(), error.message.clone());
+                    }
+                    continue;
+                }
+            };
             for result in results {
                 let name = result.resource_name.to_string();
                 if let Some(error) = error_name(result.error_code) {
@@ -244,10 +258,10 @@ impl Reader {
             self.static_voters = all.remove("controller.quorum.voters");
             self.protocol_version = all.remove("inter.broker.protocol.version");
             self.has_several_log_dirs |= all.get("log.dirs").is_some_and(|list| list.contains(','));
-            let own = settings(&result, |entry| {
+            let overrides = settings(&result, |entry| {
                 entry.config_source != DEFAULT_CONFIG && is_simulated_setting(&entry.name)
             });
-            self.snapshot.brokers.entry(id).or_default().settings = Some(own);
+            self.snapshot.brokers.entry(id).or_default().settings = Some(overrides);
         }
         Ok(())
     }
@@ -259,8 +273,8 @@ impl Reader {
             && only.total_bytes > 0
             && only.usable_bytes >= 0
         {
-            let disk = Some((only.total_bytes, only.usable_bytes));
-            self.snapshot.brokers.entry(id).or_default().disk = disk;
+            let disk = DiskSpace { total_bytes: only.total_bytes, free_bytes: only.usable_bytes };
+            self.snapshot.brokers.entry(id).or_default().disk = Some(disk);
         }
         for described in response.results.iter().flat_map(|directory| &directory.topics) {
             let Some(topic) = self.snapshot.topics.get_mut(described.name.as_str()) else {
@@ -292,29 +306,36 @@ impl Reader {
         let has_kraft = connection.version_of::<m::DescribeQuorumRequest>().is_some()
             && self.zookeeper_connect.is_none();
         if !has_kraft {
-            let connect = self.zookeeper_connect.clone();
-            let servers = connect
-                .as_deref()
-                .map(|text| text.split('/').next().unwrap_or_default().split(','));
-            self.snapshot.zookeepers = servers
-                .map_or(vec!["unknown".to_owned(); 3], |all| all.map(str::to_owned).collect());
-            let count = self.snapshot.zookeepers.len();
-            let why = if connect.is_some() {
-                "based on `zookeeper.connect`"
-            } else {
-                "because `zookeeper.connect` could not be read"
-            };
-            return self.snapshot.assumed.push(format!(
-                "ZooKeeper was not queried: assuming {count} servers, all up, {why}"
-            ));
+            self.assume_zookeepers();
+        } else if let Err(error) = self.read_voters(connection) {
+            self.assume_voters(&error);
         }
-        let Err(error) = self.read_voters(connection) else { return };
+    }
+
+    fn assume_zookeepers(&mut self) {
+        let why = if let Some(connect) = &self.zookeeper_connect {
+            let without_chroot = connect.split('/').next().unwrap_or_default();
+            self.snapshot.zookeepers = without_chroot.split(',').map(str::to_owned).collect();
+            "based on `zookeeper.connect`"
+        } else {
+            self.snapshot.zookeepers = vec!["unknown".to_owned(); ASSUMED_QUORUM_SIZE];
+            "because `zookeeper.connect` could not be read"
+        };
+        let count = self.snapshot.zookeepers.len();
+        let text = format!("ZooKeeper was not queried: assuming {count} servers, all up, {why}");
+        self.snapshot.assumed.push(text);
+    }
+
+    /// Fills in the quorum after DescribeQuorum has failed with `error`.
+    fn assume_voters(&mut self, error: &Error) {
         let listed = self.static_voters.iter().flat_map(|list| list.split(','));
         let mut voters: Vec<i32> =
             listed.filter_map(|entry| entry.split('@').next()?.trim().parse().ok()).collect();
         if voters.is_empty() {
-            voters =
-                (9_001..).filter(|id| !self.snapshot.brokers.contains_key(id)).take(3).collect();
+            voters = (FIRST_ASSUMED_VOTER_ID..)
+                .filter(|id| !self.snapshot.brokers.contains_key(id))
+                .take(ASSUMED_QUORUM_SIZE)
+                .collect();
         }
         // A broker times out if the quorum is down, but rejects an unauthorised client immediately.
         let is_down =
@@ -338,6 +359,7 @@ impl Reader {
         let quorum = response.topics.iter().flat_map(|topic| &topic.partitions).next();
         let quorum = quorum.ok_or_else(|| Error::new("empty response", ""))?;
         check(quorum.error_code)?;
+        // The timestamps are from the leader's clock, so the latest one stands for the present.
         let now = quorum
             .current_voters
             .iter()
@@ -370,26 +392,23 @@ impl Reader {
             .supported_features
             .iter()
             .find(|feature| feature.name.as_str() == "metadata.version");
-        let release = |level: i16| {
-            RELEASES.iter().find(|(highest, _)| level <= *highest).map(|(_, name)| *name)
-        };
         let protocol = self.protocol_version.as_deref().and_then(|text| text.split('-').next());
         let by_level = if self.snapshot.controllers.is_empty() {
             None
         } else {
-            supported.and_then(|feature| release(feature.max_version))
+            supported.and_then(|feature| release_of_level(feature.max_version))
         };
-        self.snapshot.kafka_version =
-            by_level.or(protocol).map(str::to_owned).unwrap_or_else(|| {
-                self.snapshot
-                    .assumed
-                    .push("the Kafka version could not be determined: assuming 3.9".to_owned());
-                "3.9".to_owned()
-            });
+        if let Some(version) = by_level.or(protocol) {
+            self.snapshot.kafka_version = version.to_owned();
+        } else {
+            let text = "the Kafka version could not be determined: assuming 3.9";
+            self.snapshot.assumed.push(text.to_owned());
+            self.snapshot.kafka_version = "3.9".to_owned();
+        }
     }
 
     fn finish(mut self) -> Snapshot {
-        for (part, (names, reason)) in self.failures {
+        for (part, ReadFailure { names, reason }) in self.failures {
             let brokers = if names.len() == 1 { "broker" } else { "brokers" };
             let names = import::join_names(&names);
             self.snapshot.assumed.push(match part {
@@ -431,6 +450,13 @@ impl Reader {
     }
 }
 
+fn release_of_level(level: i16) -> Option<&'static str> {
+    RELEASES.iter().find(|(highest, _)| level <= *highest).map(|(_, name)| *name)
+}
+
 fn check(error_code: i16) -> Result<(), Error> {
-    error_name(error_code).map_or(Ok(()), |name| Err(Error::new(name, "")))
+    match error_name(error_code) {
+        Some(name) => Err(Error::new(name, "")),
+        None => Ok(()),
+    }
 }

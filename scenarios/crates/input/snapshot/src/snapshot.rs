@@ -32,8 +32,14 @@ pub(crate) struct Broker {
     pub rack: Option<String>,
     /// The configs that differ from the defaults, or `None` if they could not be read.
     pub settings: Option<Settings>,
-    /// The total and the free bytes of the only log directory. Reported since Kafka 3.3 (KIP-827).
-    pub disk: Option<(i64, i64)>,
+    /// The space of the only log directory. Reported since Kafka 3.3 (KIP-827).
+    pub disk: Option<DiskSpace>,
+}
+
+#[derive(Debug)]
+pub(crate) struct DiskSpace {
+    pub total_bytes: i64,
+    pub free_bytes: i64,
 }
 
 #[derive(Debug)]
@@ -59,14 +65,30 @@ pub(crate) struct Partition {
 
 /// Quotes arbitrary text as a YAML scalar.
 fn quoted(text: &str) -> String {
-    let escape = |letter: char| match letter {
-        '"' | '\\' => format!("\\{letter}"),
-        _ if letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}') => {
-            format!("\\u{:04x}", u32::from(letter))
+    let mut escaped = String::new();
+    for letter in text.chars() {
+        if matches!(letter, '"' | '\\') {
+            escaped.extend(['\\', letter]);
+        } else if letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}') {
+            escaped.push_str(&format!("\\u{:04x}", u32::from(letter)));
+        } else {
+            escaped.push(letter);
         }
-        _ => letter.to_string(),
-    };
-    format!("\"{}\"", text.chars().map(escape).collect::<String>())
+    }
+    format!("\"{escaped}\"")
+}
+
+fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Appends a top-level key with its entries, unless there are none.
+fn push_section(lines: &mut Vec<String>, name: &str, entries: impl Iterator<Item = String>) {
+    let mut entries = entries.peekable();
+    if entries.peek().is_some() {
+        lines.push(format!("\n{name}:"));
+        lines.extend(entries.map(|entry| format!("  {entry}")));
+    }
 }
 
 fn mapping<'s>(settings: impl Iterator<Item = (&'s String, &'s String)>) -> String {
@@ -84,9 +106,6 @@ impl Snapshot {
             down => format!(" ({down} down)"),
         };
         let partitions: usize = self.topics.values().map(|topic| topic.partitions.len()).sum();
-        let count = |number: usize, noun: &str| {
-            format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-        };
         format!(
             "Kafka {}: {}{down}, {} with {}, {}",
             self.kafka_version,
@@ -99,9 +118,11 @@ impl Snapshot {
 
     /// The configs shared by all brokers whose configs could be read.
     fn common_settings(&self) -> Settings {
-        let mut known = self.brokers.values().filter_map(|broker| broker.settings.as_ref());
-        let mut common = known.next().cloned().unwrap_or_default();
-        known.for_each(|own| common.retain(|key, value| own.get(key) == Some(value)));
+        let mut per_broker = self.brokers.values().filter_map(|broker| broker.settings.as_ref());
+        let mut common = per_broker.next().cloned().unwrap_or_default();
+        for settings in per_broker {
+            common.retain(|key, value| settings.get(key) == Some(value));
+        }
         common
     }
 
@@ -115,43 +136,28 @@ impl Snapshot {
             format!("cluster-id: {}", quoted(&self.cluster_id)),
             format!("kafka-version: {}", quoted(&self.kafka_version)),
         ];
-        let mut section = |name: &str, entries: Vec<String>| {
-            if !entries.is_empty() {
-                lines.push(format!("\n{name}:"));
-                lines.extend(entries.into_iter().map(|entry| format!("  {entry}")));
-            }
-        };
         let mut common = self.inherited.clone();
         common.extend(self.common_settings());
-        section(
-            "features",
-            self.features.iter().map(|(name, level)| format!("{name}: {level}")).collect(),
-        );
-        section("assumed", self.assumed.iter().map(|text| format!("- {}", quoted(text))).collect());
-        section(
-            "brokers",
-            self.brokers.iter().map(|(id, broker)| broker.to_yaml(*id, &common)).collect(),
-        );
-        section(
-            "controllers",
-            self.controllers.iter().map(|(id, voter)| voter.to_yaml(*id)).collect(),
-        );
-        let server = |(id, address): (i32, &String)| {
+        let features = self.features.iter().map(|(name, level)| format!("{name}: {level}"));
+        push_section(&mut lines, "features", features);
+        let assumed = self.assumed.iter().map(|text| format!("- {}", quoted(text)));
+        push_section(&mut lines, "assumed", assumed);
+        let brokers = self.brokers.iter().map(|(id, broker)| broker.to_yaml(*id, &common));
+        push_section(&mut lines, "brokers", brokers);
+        let controllers = self.controllers.iter().map(|(id, voter)| voter.to_yaml(*id));
+        push_section(&mut lines, "controllers", controllers);
+        let zookeepers = (1..).zip(&self.zookeepers).map(|(id, address)| {
             format!("- {{ id: {id}, address: {}, zone: null }}", quoted(address))
-        };
-        section("zookeepers", (1..).zip(&self.zookeepers).map(server).collect());
-        section(
-            "settings",
-            common.iter().map(|(key, value)| format!("{key}: {}", quoted(value))).collect(),
-        );
-        section(
-            "topics",
-            self.topics.iter().flat_map(|(name, topic)| topic.to_yaml(name)).collect(),
-        );
-        let group = |(name, state): (&String, &String)| {
+        });
+        push_section(&mut lines, "zookeepers", zookeepers);
+        let settings = common.iter().map(|(key, value)| format!("{key}: {}", quoted(value)));
+        push_section(&mut lines, "settings", settings);
+        let topics = self.topics.iter().flat_map(|(name, topic)| topic.to_yaml(name));
+        push_section(&mut lines, "topics", topics);
+        let groups = self.groups.iter().map(|(name, state)| {
             format!("- {{ name: {}, state: {} }}", quoted(name), quoted(state))
-        };
-        section("groups", self.groups.iter().map(group).collect());
+        });
+        push_section(&mut lines, "groups", groups);
         lines.join("\n") + "\n"
     }
 }
@@ -159,23 +165,24 @@ impl Snapshot {
 impl Broker {
     fn to_yaml(&self, id: i32, common: &Settings) -> String {
         let mut fields = vec![format!("id: {id}")];
-        fields.push(
-            self.address
-                .as_ref()
-                .map_or("down: true".to_owned(), |at| format!("address: {}", quoted(at))),
-        );
-        fields.extend(self.rack.iter().map(|rack| format!("rack: {}", quoted(rack))));
-        fields.extend(
-            self.disk.map(|(size, free)| format!("disk-bytes: {size}, free-bytes: {free}")),
-        );
-        let mut own = self
+        match &self.address {
+            Some(address) => fields.push(format!("address: {}", quoted(address))),
+            None => fields.push("down: true".to_owned()),
+        }
+        if let Some(rack) = &self.rack {
+            fields.push(format!("rack: {}", quoted(rack)));
+        }
+        if let Some(DiskSpace { total_bytes, free_bytes }) = self.disk {
+            fields.push(format!("disk-bytes: {total_bytes}, free-bytes: {free_bytes}"));
+        }
+        let mut overrides = self
             .settings
             .iter()
             .flatten()
             .filter(|(key, value)| common.get(*key) != Some(value))
             .peekable();
-        if own.peek().is_some() {
-            fields.push(format!("settings: {}", mapping(own)));
+        if overrides.peek().is_some() {
+            fields.push(format!("settings: {}", mapping(overrides)));
         }
         format!("- {{ {} }}", fields.join(", "))
     }

@@ -10,15 +10,16 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
 use crate::Error;
-use crate::key_store::KeyStore;
+use crate::key_store::{KeyStore, StoreKind};
+
+fn setup_error(error: impl Display) -> Error {
+    Error::new(format!("cannot set up TLS: {error}"), "check the `ssl.*` settings")
+}
 
 pub(crate) fn client_config(
     settings: &BTreeMap<String, String>,
 ) -> Result<rustls::ClientConfig, Error> {
-    let failed = |error: &dyn Display| {
-        Error::new(format!("cannot set up TLS: {error}"), "check the `ssl.*` settings")
-    };
-    let trusted = match KeyStore::read("truststore", settings)? {
+    let trusted = match KeyStore::read(StoreKind::Truststore, settings)? {
         Some(store) => store.certificates,
         None => rustls_native_certs::load_native_certs().certs,
     };
@@ -32,23 +33,22 @@ pub(crate) fn client_config(
     let verifier = Verifier {
         chains: WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone())
             .build()
-            .map_err(|error| failed(&error))?,
+            .map_err(setup_error)?,
         trusted,
         checks_name: settings
             .get("ssl.endpoint.identification.algorithm")
             .is_none_or(|how| !how.is_empty()),
     };
-    let builder =
-        rustls::ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let builder = builder
-        .map_err(|error| failed(&error))?
+    let builder = rustls::ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(setup_error)?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
-    match KeyStore::read("keystore", settings)? {
+    match KeyStore::read(StoreKind::Keystore, settings)? {
         Some(KeyStore { certificates, key: Some(key) }) => {
-            builder.with_client_auth_cert(certificates, key).map_err(|error| failed(&error))
+            builder.with_client_auth_cert(certificates, key).map_err(setup_error)
         }
-        Some(_) => Err(failed(&"the keystore has no private key")),
+        Some(_) => Err(setup_error("the keystore has no private key")),
         None => Ok(builder.with_no_client_auth()),
     }
 }

@@ -78,6 +78,7 @@ fn parse_rule(section: &'static str) -> Option<Rule> {
     let (wrong, right) = examples.split_once("\nRight:\n")?;
     let explanation = explanation.trim();
     let title = title.trim();
-    let lines = |text: &'static str| text.trim_matches('\n').trim_end();
-    Some(Rule { code, severity, title, explanation, wrong: lines(wrong), right: lines(right) })
+    let wrong = wrong.trim_matches('\n').trim_end();
+    let right = right.trim_matches('\n').trim_end();
+    Some(Rule { code, severity, title, explanation, wrong, right })
 }

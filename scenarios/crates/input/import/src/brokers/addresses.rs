@@ -50,9 +50,13 @@ pub(super) fn check_addresses(importer: &mut Importer<'_>, all: &BrokerSet<'_>) 
         if !node.broker.broker.is_broker() {
             continue;
         }
-        let endpoint = node.advertised(&node.config.inter_broker_listener);
-        let unreachable =
-            endpoint.filter(|endpoint| check_inter_broker_address(importer, all, node, endpoint));
+        // An address that no broker reaches is not reported a second time for clients.
+        let mut unreachable = None;
+        if let Some(endpoint) = node.advertised(&node.config.inter_broker_listener)
+            && check_inter_broker_address(importer, all, node, endpoint)
+        {
+            unreachable = Some(endpoint);
+        }
         for endpoint in &node.config.advertised_listeners {
             let is_for_clients = is_loopback(&endpoint.host) || is_docker_host(&endpoint.host);
             if is_for_clients && unreachable != Some(endpoint) {
@@ -100,8 +104,8 @@ fn check_bound_address(
             help,
         );
     }
-    let earlier = all.nodes().take_while(|other| other.name() != node.name());
-    let owner = earlier.into_iter().find(|other| {
+    let mut earlier = all.nodes().take_while(|other| other.name() != node.name());
+    let owner = earlier.find(|other| {
         let has_port = other.bound().any(|listener| listener.port == bound.port);
         other.host() == node.host() && has_port
     });
@@ -159,15 +163,16 @@ fn check_inter_broker_address(
     if all.peers(node).any(|other| other.advertises(endpoint)) {
         return false; // already reported as K05
     }
-    let is_cut_off = |other: &&StartingBroker<'_>| {
+    let mut cut_off = Vec::new();
+    for other in all.cluster_of(node) {
         let place = all.names.destination_from(other.host(), host, port);
         let found = place.and_then(|place| listener_at(all, place));
-        found.is_none_or(|(there, _)| there.name() != node.name())
-    };
-    let cut_off: Vec<&str> =
-        all.cluster_of(node).filter(is_cut_off).map(|other| other.name()).collect();
+        if found.is_none_or(|(reached, _)| reached.name() != node.name()) {
+            cut_off.push(other.name());
+        }
+    }
     if !cut_off.is_empty() {
-        let (rule, reason, help) = explain_unreachable(all, node, endpoint);
+        let UnreachableCause { rule, reason, help } = explain_unreachable(all, node, endpoint);
         let message = if cut_off == [node.name()] {
             format!("the broker cannot connect to its own address, {host}:{port} ({reason})")
         } else {
@@ -189,49 +194,52 @@ fn check_inter_broker_address(
     cut_off.len() == all.cluster_of(node).count()
 }
 
-/// Explains why an advertised address does not reach its broker. Returns the rule, reason and hint.
+/// Why an advertised address does not reach its broker.
+struct UnreachableCause {
+    rule: FindingCode,
+    reason: String,
+    help: String,
+}
+
 fn explain_unreachable(
     all: &BrokerSet<'_>,
     node: &StartingBroker<'_>,
     endpoint: &Endpoint,
-) -> (FindingCode, String, String) {
+) -> UnreachableCause {
     let host = &endpoint.host;
     let port = endpoint.port;
     let is_machine =
         all.names.resolve_anywhere(host) == Some(all.names.docker_host_of(node.host()));
     if is_docker_host(host) || is_machine {
-        let reason = format!("the Docker host does not publish port {port} for this broker");
-        return (
-            FindingCode::PublishedPortUsed,
-            reason,
-            format!("publish it: `\"{port}:{port}\"`"),
-        );
+        return UnreachableCause {
+            rule: FindingCode::PublishedPortUsed,
+            reason: format!("the Docker host does not publish port {port} for this broker"),
+            help: format!("publish it: `\"{port}:{port}\"`"),
+        };
     }
     let mapping = node.broker.ports.iter().find(|mapping| mapping.host_port == Some(port));
-    if let Some(inner) =
-        mapping.map(|mapping| mapping.container_port).filter(|inner| *inner != port)
+    if let Some(mapping) = mapping
+        && mapping.container_port != port
     {
-        let reason =
-            format!("{port} is the port on the Docker host; the container port is {inner}");
-        return (
-            FindingCode::PublishedPortUsed,
-            reason,
-            format!("advertise {host}:{inner} on the inter-broker listener"),
-        );
+        let inner = mapping.container_port;
+        return UnreachableCause {
+            rule: FindingCode::PublishedPortUsed,
+            reason: format!("{port} is the port on the Docker host; the container port is {inner}"),
+            help: format!("advertise {host}:{inner} on the inter-broker listener"),
+        };
     }
     if all.names.resolve_anywhere(host).is_none() && !is_loopback(host) {
-        return (
-            FindingCode::UnknownHost,
-            format!("unknown host `{host}`"),
-            all.names.help.to_owned(),
-        );
+        return UnreachableCause {
+            rule: FindingCode::UnknownHost,
+            reason: format!("unknown host `{host}`"),
+            help: all.names.help.to_owned(),
+        };
     }
-    let reason = "either nothing or a different broker is listening on that address".to_owned();
-    (
-        FindingCode::PublishedPortUsed,
-        reason,
-        "advertise the broker's own host name and a port that it binds".to_owned(),
-    )
+    UnreachableCause {
+        rule: FindingCode::PublishedPortUsed,
+        reason: "either nothing or a different broker is listening on that address".to_owned(),
+        help: "advertise the broker's own host name and a port that it binds".to_owned(),
+    }
 }
 
 /// K08: checks that clients on the Docker host reach the right listener at an advertised address.
@@ -294,21 +302,35 @@ pub(super) fn choose_bootstrap_addresses(
             listeners.push(&endpoint.name);
         }
     }
-    let reached =
-        |name: &str| all.brokers.iter().filter(|node| is_reachable(all, node, name)).count();
-    let most = listeners.iter().map(|name| reached(name)).max().unwrap_or_default();
-    let chosen = listeners.into_iter().find(|name| reached(name) == most).unwrap_or_default();
-    report_client_listener(importer, all, chosen, most);
-    let address = |node: &StartingBroker<'_>| match node.advertised(chosen) {
-        Some(endpoint) if is_reachable(all, node, chosen) => {
-            Some(format!("{}:{}", endpoint.host, endpoint.port))
+    let mut chosen = listeners.first().copied().unwrap_or_default();
+    let mut most_reached = 0;
+    for listener in listeners {
+        let reached = all.brokers.iter().filter(|node| is_reachable(all, node, listener)).count();
+        if reached > most_reached {
+            chosen = listener;
+            most_reached = reached;
         }
-        _ => {
-            let bound = node.config.listeners.iter().find(|bound| !is_loopback(&bound.host))?;
-            Some(format!("{}:{}", node.host(), bound.port))
-        }
-    };
-    all.brokers.iter().map(|node| (node.name().to_owned(), address(node))).collect()
+    }
+    report_client_listener(importer, all, chosen, most_reached);
+    all.brokers
+        .iter()
+        .map(|node| (node.name().to_owned(), bootstrap_address(all, node, chosen)))
+        .collect()
+}
+
+/// The address advertised on `listener` if clients can reach it, or else a port that is bound.
+fn bootstrap_address(
+    all: &BrokerSet<'_>,
+    node: &StartingBroker<'_>,
+    listener: &str,
+) -> Option<String> {
+    if let Some(endpoint) = node.advertised(listener)
+        && is_reachable(all, node, listener)
+    {
+        return Some(format!("{}:{}", endpoint.host, endpoint.port));
+    }
+    let bound = node.config.listeners.iter().find(|bound| !is_loopback(&bound.host))?;
+    Some(format!("{}:{}", node.host(), bound.port))
 }
 
 fn report_client_listener(

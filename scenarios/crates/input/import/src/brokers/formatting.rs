@@ -14,6 +14,13 @@ use crate::storage_tool::{ClusterIdArgument, VotersArgument, parse_uuid};
 const STATIC_VOTERS_HELP: &str =
     "list the controllers in `controller.quorum.voters`: `1@kafka-1:9093,2@kafka-2:9093,…`";
 
+fn is_advertised(node: &ImportedBroker, name: &str) -> bool {
+    node.broker
+        .list("advertised.listeners")
+        .filter_map(|listener| listener.split_once(':'))
+        .any(|(advertised, _)| advertised.eq_ignore_ascii_case(name))
+}
+
 /// Checks K09, K25, K27 and K30. Returns the reason if the node exits on startup.
 pub(super) fn check_formatting(
     importer: &mut Importer<'_>,
@@ -23,16 +30,11 @@ pub(super) fn check_formatting(
     let mut fail = |rule, location: &Location, reason: String, help: &str| {
         let message = format!("startup fails: {reason}");
         importer.report(Error, rule, location, node.name(), message, help);
-        Some(reason.to_string())
+        Some(reason)
     };
     let version = node.version;
     let broker = &node.broker;
     let is_static = !config.quorum.voters.is_empty();
-    let is_advertised = |name: &str| {
-        let mut all =
-            broker.list("advertised.listeners").filter_map(|listener| listener.split_once(':'));
-        all.any(|(known, _)| known.eq_ignore_ascii_case(name))
-    };
     // KIP-853 (Kafka 3.9) added both dynamic quorums and advertised controller listeners.
     if !version.is_at_least(3, 9) {
         if !is_static {
@@ -44,7 +46,7 @@ pub(super) fn check_formatting(
                 STATIC_VOTERS_HELP,
             );
         }
-        let name = config.controller_listener_names.iter().find(|name| is_advertised(name));
+        let name = config.controller_listener_names.iter().find(|name| is_advertised(node, name));
         if let Some(name) = name
             && version.is_at_least(3, 1)
         {
@@ -62,7 +64,7 @@ pub(super) fn check_formatting(
     let mut bound =
         config.controller_listeners.iter().filter(|listener| listener.host == "0.0.0.0");
     if version.is_release([3, 9, 0])
-        && let Some(bound) = bound.find(|listener| !is_advertised(&listener.name))
+        && let Some(bound) = bound.find(|listener| !is_advertised(node, &listener.name))
     {
         let reason = format!(
             "Kafka 3.9.0 treats {bound} as an advertised listener and rejects its address \

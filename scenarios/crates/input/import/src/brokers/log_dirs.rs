@@ -26,8 +26,12 @@ pub(super) fn check_log_dirs(
     for (broker, config) in brokers.iter_mut().zip(configs) {
         let Some(config) = config else { continue };
         let mut directories = Vec::new();
-        directories.extend(broker.broker.is_broker().then(|| config.log_dir.trim_end_matches('/')));
-        directories.extend(config.roles.map(|_| config.metadata_log_dir.trim_end_matches('/')));
+        if broker.broker.is_broker() {
+            directories.push(config.log_dir.trim_end_matches('/'));
+        }
+        if config.roles.is_some() {
+            directories.push(config.metadata_log_dir.trim_end_matches('/'));
+        }
         directories.dedup();
         let directory = directories[0];
         if broker.is_container {
@@ -42,13 +46,14 @@ pub(super) fn check_log_dirs(
         }
         let mounts = broker.mounts.iter().filter(|mount| mount.contains(directory));
         let mount = mounts.max_by_key(|mount| mount.target.len());
-        let (disk, path) = match mount
-            .map(|mount| (&mount.source, &directory[mount.target.len()..]))
+        let (disk, path) = if !broker.is_container {
+            (format!("the disk of {}", broker.broker.host), directory)
+        } else if broker.storage.is_persistent()
+            && let Some(Mount { source: Some(source), target, .. }) = mount
         {
-            _ if !broker.is_container => (format!("the disk of {}", broker.broker.host), directory),
-            _ if !broker.storage.is_persistent() => continue,
-            Some((Some(source), path)) => (format!("volume `{source}`"), path),
-            _ => continue,
+            (format!("volume `{source}`"), &directory[target.len()..])
+        } else {
+            continue;
         };
         let name = broker.name().to_owned();
         let owner = owners.entry((disk.clone(), path.to_owned())).or_insert_with(|| name.clone());
@@ -78,6 +83,17 @@ pub(super) fn check_log_dirs(
     }
 }
 
+/// Whether the brokers of a namespace may open their sessions on this server.
+fn is_used(
+    server: &ImportedZooKeeper,
+    namespace: &Namespace,
+    endpoints: &[ZooKeeperEndpoint],
+) -> bool {
+    endpoints
+        .iter()
+        .any(|endpoint| namespace.contains(endpoint) && endpoint.server == server.zookeeper.name)
+}
+
 /// Z12, K13, K21: reports data that is lost when containers are recreated. If ZooKeeper loses its
 /// data but a broker does not, the broker can no longer start.
 pub(super) fn check_storage(
@@ -90,36 +106,31 @@ pub(super) fn check_storage(
     let mut is_reported = vec![false; servers.len()];
     let mut lost: Vec<(FindingCode, &ImportedBroker)> = Vec::new();
     for (broker, namespace) in brokers.iter().zip(namespaces) {
-        let is_used = |server: &&ImportedZooKeeper| {
-            let mut used = endpoints.iter().filter(|endpoint| namespace.contains(endpoint));
-            used.any(|endpoint| endpoint.server == server.zookeeper.name)
-        };
-        let used: Vec<&ImportedZooKeeper> = servers.iter().filter(is_used).collect();
+        let used: Vec<&ImportedZooKeeper> =
+            servers.iter().filter(|server| is_used(server, namespace, endpoints)).collect();
         let is_forgotten =
             !used.is_empty() && used.iter().all(|server| !server.storage.is_persistent());
         if !broker.storage.is_persistent() {
             // If ZooKeeper also loses its data, use the ZooKeeper rule (Z12) so that the findings
             // are merged.
-            lost.push((
-                if is_forgotten {
-                    FindingCode::EphemeralZooKeeperData
-                } else {
-                    FindingCode::EphemeralBrokerData
-                },
-                broker,
-            ));
+            let rule = if is_forgotten {
+                FindingCode::EphemeralZooKeeperData
+            } else {
+                FindingCode::EphemeralBrokerData
+            };
+            lost.push((rule, broker));
         } else if is_forgotten
             && broker.version.is_at_least(2, 4) // KAFKA-7335
             && broker.broker.startup_failure.is_none()
         {
             report_forgotten_cluster(importer, broker, &used);
             for (server, is_reported) in servers.iter().zip(&mut is_reported) {
-                *is_reported |= is_used(&server);
+                *is_reported |= is_used(server, namespace, endpoints);
             }
         }
     }
-    for (server, _) in servers.iter().zip(is_reported).filter(|(_, is_reported)| !is_reported) {
-        if !server.storage.is_persistent() {
+    for (server, is_reported) in servers.iter().zip(is_reported) {
+        if !is_reported && !server.storage.is_persistent() {
             let location = &server.location;
             let name = &server.zookeeper.name;
             report_lost_data(
@@ -133,9 +144,10 @@ pub(super) fn check_storage(
     }
     for (rule, broker) in lost {
         let location = broker.location_of(&["log.dirs"]);
-        let is_for_data =
-            |mount: &&Mount| mount.source.is_some() && mount.target.ends_with("/data");
-        let unused = broker.mounts.iter().find(is_for_data);
+        let unused = broker
+            .mounts
+            .iter()
+            .find(|mount| mount.source.is_some() && mount.target.ends_with("/data"));
         if broker.storage.is_in_container
             && let Some(Mount { target, span, .. }) = unused
         {
@@ -159,14 +171,20 @@ fn check_controller_storage(
     nodes: &[ImportedBroker],
     namespaces: &[Namespace],
 ) {
-    let all = || {
-        nodes.iter().zip(namespaces).filter(|(broker, _)| broker.broker.startup_failure.is_none())
-    };
-    for (broker, namespace) in all().filter(|(broker, _)| broker.storage.is_persistent()) {
-        let controllers =
-            || all().filter(|(other, of)| *of == namespace && other.broker.is_controller());
-        let Some((first, _)) = controllers().next() else { continue };
-        if controllers().all(|(other, _)| !other.storage.is_persistent()) {
+    let starting: Vec<_> = nodes
+        .iter()
+        .zip(namespaces)
+        .filter(|(node, _)| node.broker.startup_failure.is_none())
+        .collect();
+    for (broker, namespace) in starting.iter().filter(|(node, _)| node.storage.is_persistent()) {
+        let mut controllers = Vec::new();
+        for (other, other_namespace) in &starting {
+            if other_namespace == namespace && other.broker.is_controller() {
+                controllers.push(other);
+            }
+        }
+        let Some(first) = controllers.first() else { continue };
+        if controllers.iter().all(|controller| !controller.storage.is_persistent()) {
             let message = "the broker has persistent storage but the controllers do not. After \
                  `docker compose down` and `up`, the controllers have no metadata for the \
                  broker's topics";

@@ -27,33 +27,48 @@ pub(crate) use settings::check_min_insync_replicas;
 
 /// The hosts that a broker advertises or connects to, each with the setting that names it.
 pub(crate) fn referenced_hosts(broker: &ImportedBroker) -> Vec<(&str, &'static str)> {
-    let line = |key| broker.setting(key).unwrap_or_default();
-    let advertised = line("advertised.listeners").split(',').map(|item| {
-        let address = item.rsplit_once("//").map_or("", |(_, address)| address);
-        (address.rsplit_once(':').map_or("", |(host, _)| host), "advertised.listeners")
-    });
-    let host_name = (line("advertised.host.name"), "advertised.host.name");
-    let servers = server_addresses(split_chroot(line("zookeeper.connect")).0);
-    let servers = servers.map(|(host, _)| (host, "zookeeper.connect"));
-    let as_voter = broker.own_voter_host().map(|host| (host, QUORUM_KEYS[0]));
-    advertised.chain([host_name]).chain(as_voter).chain(servers).collect()
+    let mut hosts = advertised_hosts(broker);
+    hosts.extend(zookeeper_hosts(broker).map(|host| (host, "zookeeper.connect")));
+    hosts
+}
+
+pub(crate) fn zookeeper_hosts(broker: &ImportedBroker) -> impl Iterator<Item = &str> {
+    let (servers, _) = split_chroot(broker.setting("zookeeper.connect").unwrap_or_default());
+    server_addresses(servers).map(|(host, _)| host)
+}
+
+/// The hosts that a broker gives as its own, each with the setting that names it.
+pub(crate) fn advertised_hosts(broker: &ImportedBroker) -> Vec<(&str, &'static str)> {
+    let mut hosts = Vec::new();
+    for listener in broker.setting("advertised.listeners").unwrap_or_default().split(',') {
+        let address = listener.rsplit_once("//").map_or("", |(_, address)| address);
+        let host = address.rsplit_once(':').map_or("", |(host, _)| host);
+        hosts.push((host, "advertised.listeners"));
+    }
+    let host_name = broker.setting("advertised.host.name").unwrap_or_default();
+    hosts.push((host_name, "advertised.host.name"));
+    if let Some(host) = broker.own_voter_host() {
+        hosts.push((host, QUORUM_KEYS[0]));
+    }
+    hosts
 }
 
 /// The ports that brokers publish or open on the Docker host, where clients can use them.
 pub(crate) fn ports_on_docker_host(brokers: &[ImportedBroker]) -> Vec<PublishedPort> {
-    let ports = |imported: &ImportedBroker| {
-        let host = imported.broker.host.clone();
-        let config = imported.broker.config(imported.broker.mechanisms()).ok();
-        let listeners = config.into_iter().flat_map(|(config, _)| config.listeners);
-        listeners.map(move |listener| PublishedPort {
-            published_by: DOCKER_HOST.to_owned(),
-            host_port: listener.port,
-            host: host.clone(),
-            container_port: listener.port,
-            is_loopback: is_loopback(&listener.host),
-        })
-    };
-    brokers.iter().filter(|broker| broker.uses_host_network).flat_map(ports).collect()
+    let mut ports = Vec::new();
+    for ImportedBroker { broker, .. } in brokers.iter().filter(|node| node.uses_host_network) {
+        let Ok((config, _)) = broker.config(broker.mechanisms()) else { continue };
+        for listener in config.listeners {
+            ports.push(PublishedPort {
+                published_by: DOCKER_HOST.to_owned(),
+                host_port: listener.port,
+                host: broker.host.clone(),
+                container_port: listener.port,
+                is_loopback: is_loopback(&listener.host),
+            });
+        }
+    }
+    ports
 }
 
 /// The result of [`check_brokers`].
@@ -81,22 +96,28 @@ pub(crate) fn check_brokers(
         .map(|connect| check_connect_string(importer, endpoints, names, connect))
         .collect();
     let (namespaces, clusters) = namespaces::find_namespaces(importer, brokers, endpoints, names);
+    assert_eq!(namespaces.len(), brokers.len(), "the checks pair each node with its namespace");
     namespaces::assign_broker_ids(importer, brokers, &namespaces);
     let configs: Vec<_> = brokers.iter_mut().map(|broker| read_config(importer, broker)).collect();
     log_dirs::check_log_dirs(importer, brokers, &configs);
     log_dirs::check_storage(importer, servers, brokers, &namespaces, endpoints);
-    let starting = brokers.iter().zip(configs).zip(&namespaces);
-    let starting = starting.filter_map(|((broker, config), namespace)| {
-        Some(StartingBroker { broker, config: config?, namespace })
-    });
-    let (starting, controllers) = starting.partition(|node| node.broker.broker.is_broker());
-    let all = BrokerSet { brokers: starting, controllers, names };
+    let mut all = BrokerSet { brokers: Vec::new(), controllers: Vec::new(), names };
+    for ((broker, config), namespace) in brokers.iter().zip(configs).zip(&namespaces) {
+        let Some(config) = config else { continue };
+        let node = StartingBroker { broker, config, namespace };
+        if broker.broker.is_broker() {
+            all.brokers.push(node);
+        } else {
+            all.controllers.push(node);
+        }
+    }
     let formats = quorums::check_quorums(importer, brokers, &all);
     settings::check_settings(importer, brokers, &all);
     let locked_out = security::check_authorizers(importer, &all);
     addresses::check_addresses(importer, &all);
     let addresses = addresses::choose_bootstrap_addresses(importer, &all);
     let topics = settings::created_topics(importer, brokers, &all);
+    // `all` borrows the nodes, so the results can only be stored in them after the last check.
     for (name, address) in addresses {
         let broker = brokers.iter_mut().find(|broker| broker.name() == name);
         broker.expect("it was checked").broker.bootstrap_address = address;
@@ -142,8 +163,8 @@ impl StartingBroker<'_> {
     }
 
     fn advertises(&self, endpoint: &Endpoint) -> bool {
-        let mut own = self.config.advertised_listeners.iter();
-        own.any(|address| address.port == endpoint.port && address.host == endpoint.host)
+        let mut advertised = self.config.advertised_listeners.iter();
+        advertised.any(|address| address.port == endpoint.port && address.host == endpoint.host)
     }
 }
 
@@ -183,21 +204,24 @@ fn read_config(importer: &mut Importer<'_>, broker: &mut ImportedBroker) -> Opti
     if broker.broker.startup_failure.is_some() {
         return None;
     }
-    let config = broker.broker.config(Mechanisms::of(broker.broker.release));
-    match config
-        .and_then(|parsed| security::check_sasl_mechanism(broker, &parsed.0).map(|()| parsed))
-    {
-        Ok((config, _)) if config.roles.is_some() => {
+    match parse_config(broker) {
+        Ok(config) if config.roles.is_some() => {
             broker.broker.startup_failure = formatting::check_formatting(importer, broker, &config);
-            broker.broker.startup_failure.is_none().then_some(config)
+            if broker.broker.startup_failure.is_some() { None } else { Some(config) }
         }
-        Ok((config, _)) => Some(config),
+        Ok(config) => Some(config),
         Err(error) => {
             report_config_error(importer, broker, &error);
             broker.broker.startup_failure = Some(format!("exits on startup: {error}"));
             None
         }
     }
+}
+
+fn parse_config(node: &ImportedBroker) -> Result<KafkaConfig, ConfigError> {
+    let (config, _) = node.broker.config(Mechanisms::of(node.broker.release))?;
+    security::check_sasl_mechanism(node, &config)?;
+    Ok(config)
 }
 
 /// K02, K09, K10, K25: configurations that the broker itself rejects.
@@ -251,12 +275,12 @@ fn connect_strings(brokers: &[ImportedBroker]) -> Vec<ImportedConnectString> {
         }
         let text = line.value.trim();
         let host = imported.broker.host.clone();
-        let loopback_host = imported.uses_host_network.then(|| host.clone());
+        let loopback_host = if imported.uses_host_network { Some(host.clone()) } else { None };
         let broker = (imported.broker.name.clone(), host);
-        let is_same = |other: &&mut ImportedConnectString| {
-            other.text == text && other.loopback_host == loopback_host
-        };
-        match all.iter_mut().find(is_same) {
+        match all
+            .iter_mut()
+            .find(|other| other.text == text && other.loopback_host == loopback_host)
+        {
             Some(connect) => connect.brokers.push(broker),
             None => all.push(ImportedConnectString {
                 text: text.to_owned(),

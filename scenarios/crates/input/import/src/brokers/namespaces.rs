@@ -3,6 +3,7 @@
 //! they list.
 
 use cluster::Property;
+use cluster::migration::RESERVED_BROKER_MAX_ID;
 use machine::{SortedMap, SortedSet};
 use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
@@ -11,7 +12,7 @@ use report::origin::Origin;
 use crate::connect_string::{ZooKeeperEndpoint, endpoint_at, server_addresses, split_chroot};
 use crate::imported::{ImportedBroker, QUORUM_KEYS};
 use crate::importer::{Importer, join_names};
-use crate::name_resolution::NameResolver;
+use crate::name_resolution::{Destination, NameResolver};
 use crate::storage_tool::ClusterIdArgument;
 
 const CONNECT: &[&str] = &["zookeeper.connect", QUORUM_KEYS[0], QUORUM_KEYS[1]];
@@ -63,14 +64,18 @@ pub(super) fn find_namespaces(
         }
         let broker = migrating.map_or(broker, |(controller, _)| controller);
         let (list, chroot) = split_chroot(broker.setting("zookeeper.connect").unwrap_or_default());
-        let endpoint = |(name, port): (&str, &str)| {
-            let place = names.destination_from(&broker.broker.host, name, port.parse().ok()?);
-            endpoint_at(endpoints, place).filter(|endpoint| endpoint.has_quorum)
-        };
-        let ensembles =
-            server_addresses(list).filter_map(endpoint).map(|endpoint| endpoint.ensemble);
+        let mut ensembles = SortedSet::new();
+        for (name, port) in server_addresses(list) {
+            let Ok(port) = port.parse() else { continue };
+            let place = names.destination_from(&broker.broker.host, name, port);
+            if let Some(endpoint) = endpoint_at(endpoints, place)
+                && endpoint.has_quorum
+            {
+                ensembles.insert(endpoint.ensemble);
+            }
+        }
         let chroot = chroot.trim_end_matches('/').to_owned();
-        namespaces.push(Namespace { chroot, ensembles: ensembles.collect(), quorum: None });
+        namespaces.push(Namespace { chroot, ensembles, quorum: None });
     }
     let clusters = check_one_cluster(importer, brokers, &namespaces, endpoints);
     for (broker, namespace) in brokers.iter().zip(&namespaces) {
@@ -82,43 +87,55 @@ pub(super) fn find_namespaces(
 
 /// Numbers the KRaft clusters. Nodes that reach no controller count as part of the first one.
 fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Option<usize>> {
-    let controllers = || nodes.iter().enumerate().filter(|(_, node)| node.broker.is_controller());
-    let any = || nodes.iter().position(|node| node.broker.is_kraft());
-    let Some(first) = controllers().next().map(|(index, _)| index).or_else(any) else {
+    let first_controller = nodes.iter().position(|node| node.broker.is_controller());
+    let first_kraft_node = nodes.iter().position(|node| node.broker.is_kraft());
+    let Some(first) = first_controller.or(first_kraft_node) else {
         return vec![None; nodes.len()];
     };
+    // Each node starts as a cluster of its own, and merges with those of the controllers it lists.
     let mut numbers: Vec<usize> = (0..nodes.len()).collect();
     for (index, node) in nodes.iter().enumerate().filter(|(_, node)| !node.uses_zookeeper()) {
         let listed = node.listed_controllers();
-        let places = listed
+        let places: Vec<_> = listed
             .iter()
-            .filter_map(|at| names.destination_from(&node.broker.host, at.host, at.port));
-        let places: Vec<_> = places.collect();
-        let is_listed = |other: &ImportedBroker| {
-            let binds =
-                |port| other.broker.list("listeners").any(|at| at.ends_with(&format!(":{port}")));
-            let mut there = places.iter().filter(|place| place.host == other.broker.host);
-            there.any(|place| !other.uses_host_network || binds(place.port))
-                || (listed.len() > 1 && listed == other.listed_controllers())
-        };
-        let mut joined: Vec<usize> = controllers()
-            .filter(|(_, other)| is_listed(other))
-            .map(|(at, _)| numbers[at])
+            .filter_map(|voter| names.destination_from(&node.broker.host, voter.host, voter.port))
             .collect();
+        let mut joined = Vec::new();
+        for (other, number) in nodes.iter().zip(&numbers) {
+            if !other.broker.is_controller() {
+                continue;
+            }
+            if places.iter().any(|place| is_at(other, place))
+                || (listed.len() > 1 && listed == other.listed_controllers())
+            {
+                joined.push(*number);
+            }
+        }
         if joined.is_empty() {
             joined.push(numbers[first]);
         }
-        let own = numbers[index];
-        numbers
-            .iter_mut()
-            .filter(|number| joined.contains(number))
-            .for_each(|number| *number = own);
+        let merged = numbers[index];
+        for number in &mut numbers {
+            if joined.contains(number) {
+                *number = merged;
+            }
+        }
     }
     nodes
         .iter()
         .zip(numbers)
-        .map(|(node, number)| (!node.uses_zookeeper()).then_some(number))
+        .map(|(node, number)| if node.uses_zookeeper() { None } else { Some(number) })
         .collect()
+}
+
+/// Whether a destination refers to this node. Only ports distinguish nodes on a host's network.
+fn is_at(node: &ImportedBroker, place: &Destination<'_>) -> bool {
+    if place.host != node.broker.host {
+        return false;
+    }
+    let port = format!(":{}", place.port);
+    !node.uses_host_network
+        || node.broker.list("listeners").any(|listener| listener.ends_with(&port))
 }
 
 /// K21: reports a broker that may connect to a different ensemble after a restart.
@@ -177,6 +194,28 @@ fn check_single_server(
     }
 }
 
+/// The nodes that may form one cluster.
+struct BrokerGroup<'a> {
+    /// The namespace of the first member.
+    namespace: &'a Namespace,
+    /// Never empty.
+    members: Vec<&'a ImportedBroker>,
+}
+
+impl BrokerGroup<'_> {
+    fn names(&self) -> Vec<String> {
+        self.members.iter().map(|broker| broker.name().to_owned()).collect()
+    }
+
+    fn is_kraft(&self) -> bool {
+        self.namespace.quorum.is_some()
+    }
+
+    fn has_id(&self, id: &str) -> bool {
+        self.members.iter().any(|broker| broker.setting("broker.id") == Some(id))
+    }
+}
+
 /// K16: reports brokers that form more than one cluster. This is an error unless each cluster has
 /// its own ZooKeeper, a common setup for trying out mirroring and UIs. In that case, returns the
 /// nodes of each cluster.
@@ -186,24 +225,21 @@ fn check_one_cluster(
     namespaces: &[Namespace],
     endpoints: &[ZooKeeperEndpoint],
 ) -> Vec<Vec<String>> {
-    let mut clusters: Vec<(&Namespace, Vec<&ImportedBroker>)> = Vec::new();
+    let mut clusters: Vec<BrokerGroup<'_>> = Vec::new();
     for (broker, namespace) in brokers.iter().zip(namespaces) {
-        match clusters.iter_mut().find(|(other, _)| other.may_share_cluster(namespace)) {
-            Some((_, members)) => members.push(broker),
-            None => clusters.push((namespace, vec![broker])),
+        match clusters.iter_mut().find(|cluster| cluster.namespace.may_share_cluster(namespace)) {
+            Some(cluster) => cluster.members.push(broker),
+            None => clusters.push(BrokerGroup { namespace, members: vec![broker] }),
         }
     }
-    let [_, (_, second), ..] = clusters.as_slice() else { return Vec::new() };
-    let location = second[0].location_of(CONNECT);
-    let names = |members: &[&ImportedBroker]| -> Vec<String> {
-        members.iter().map(|broker| broker.name().to_owned()).collect()
-    };
+    let [first, second, ..] = clusters.as_slice() else { return Vec::new() };
+    let location = second.members[0].location_of(CONNECT);
     if are_separate_on_purpose(&clusters) {
         let groups: Vec<String> =
-            clusters.iter().map(|(_, members)| join_names(&names(members))).collect();
+            clusters.iter().map(|cluster| join_names(&cluster.names())).collect();
         let message =
             format!("the files describe {} Kafka clusters: {}", clusters.len(), groups.join("; "));
-        let help = format!("select one with `--only {}`", clusters[0].1[0].name());
+        let help = format!("select one with `--only {}`", first.members[0].name());
         importer.report(
             Information,
             FindingCode::SeveralKafkaClusters,
@@ -212,25 +248,28 @@ fn check_one_cluster(
             message,
             help,
         );
-        let nodes = |(namespace, members): &(&Namespace, Vec<&ImportedBroker>)| {
-            let servers = endpoints.iter().filter(|endpoint| namespace.contains(endpoint));
-            let servers = servers.map(|endpoint| endpoint.server.clone());
-            names(members).into_iter().chain(servers).collect()
-        };
-        return clusters.iter().map(nodes).collect();
+        let mut nodes_by_cluster = Vec::new();
+        for cluster in &clusters {
+            let servers = endpoints.iter().filter(|endpoint| cluster.namespace.contains(endpoint));
+            let mut nodes = cluster.names();
+            nodes.extend(servers.map(|endpoint| endpoint.server.clone()));
+            nodes_by_cluster.push(nodes);
+        }
+        return nodes_by_cluster;
     }
-    let chroots_differ = clusters.iter().any(|(other, _)| other.chroot != clusters[0].0.chroot);
-    let groups = clusters.iter().map(|(namespace, members)| {
-        let names = join_names(&names(members));
-        match namespace.chroot.as_str() {
-            _ if namespace.quorum.is_some() || !chroots_differ => names,
+    let chroots_differ =
+        clusters.iter().any(|other| other.namespace.chroot != first.namespace.chroot);
+    let groups = clusters.iter().map(|cluster| {
+        let names = join_names(&cluster.names());
+        match cluster.namespace.chroot.as_str() {
+            _ if cluster.is_kraft() || !chroots_differ => names,
             "" => format!("{names} without a chroot"),
             chroot => format!("{names} under {chroot}"),
         }
     });
     let groups = groups.collect::<Vec<_>>().join("; ");
     let message = format!("the brokers form {} separate clusters: {groups}", clusters.len());
-    let help = if second[0].broker.is_kraft() {
+    let help = if second.members[0].broker.is_kraft() {
         "list all controllers in `controller.quorum.voters` on every node"
     } else if chroots_differ {
         "give all brokers in a cluster the same `zookeeper.connect`, including the chroot"
@@ -243,36 +282,35 @@ fn check_one_cluster(
 
 /// Whether the split looks intentional: each cluster has its own ensemble and connect string, and
 /// no cluster is a lone broker whose id is missing from a larger cluster.
-fn are_separate_on_purpose(clusters: &[(&Namespace, Vec<&ImportedBroker>)]) -> bool {
+fn are_separate_on_purpose(clusters: &[BrokerGroup<'_>]) -> bool {
     let mut connects: SortedSet<&str> = SortedSet::new();
     let mut ensembles: SortedSet<usize> = SortedSet::new();
-    let has_id = |members: &[&ImportedBroker], id: &str| {
-        members.iter().any(|broker| broker.setting("broker.id") == Some(id))
-    };
-    clusters.iter().all(|(namespace, members)| {
+    clusters.iter().all(|BrokerGroup { namespace, members }| {
         if namespace.quorum.is_some() {
-            let mut others =
-                clusters.iter().filter(|(other, _)| other.quorum.is_some() && other != namespace);
-            return others.all(|(_, others)| are_separate_quorums(members, others));
+            return clusters
+                .iter()
+                .filter(|other| other.is_kraft() && other.namespace != *namespace)
+                .all(|other| are_separate_quorums(members, &other.members));
         }
-        let own: SortedSet<&str> =
+        let member_connects: SortedSet<&str> =
             members.iter().filter_map(|broker| broker.setting("zookeeper.connect")).collect();
+        // An insertion fails if an earlier cluster has the same ensemble or connect string.
         let is_separate = namespace.ensembles.len() == 1
             && namespace.ensembles.iter().all(|ensemble| ensembles.insert(*ensemble))
-            && own.into_iter().all(|connect| connects.insert(connect));
+            && member_connects.into_iter().all(|connect| connects.insert(connect));
         let id = members[0].setting("broker.id").unwrap_or_default();
         let mut larger =
-            clusters.iter().filter(|(of, others)| of.quorum.is_none() && others.len() > 1);
-        let is_stray = members.len() == 1 && larger.any(|(_, others)| !has_id(others, id));
+            clusters.iter().filter(|other| !other.is_kraft() && other.members.len() > 1);
+        let is_stray = members.len() == 1 && larger.any(|other| !other.has_id(id));
         is_separate && !is_stray
     })
 }
 
 /// Whether two KRaft clusters have different cluster ids or overlapping node ids.
 fn are_separate_quorums(first: &[&ImportedBroker], second: &[&ImportedBroker]) -> bool {
-    let ids = [first, second].map(|nodes| &nodes[0].format.cluster_id);
-    ids[0] != ids[1]
-        || *ids[0] == ClusterIdArgument::Random
+    let cluster_id = &first[0].format.cluster_id;
+    *cluster_id != second[0].format.cluster_id
+        || *cluster_id == ClusterIdArgument::Random
         || first.iter().any(|node| second.iter().any(|other| node.broker.id() == other.broker.id()))
 }
 
@@ -297,7 +335,8 @@ pub(super) fn assign_broker_ids(
             continue;
         }
         let reserved = node.setting("reserved.broker.max.id").and_then(|id| id.parse().ok());
-        let id = next.entry(namespace).or_insert_with(|| reserved.unwrap_or(1000));
+        let id =
+            next.entry(namespace).or_insert_with(|| reserved.unwrap_or(RESERVED_BROKER_MAX_ID));
         *id += 1;
         let message =
             format!("broker.id is not set, so the cluster generates one ({id} in this simulation)");

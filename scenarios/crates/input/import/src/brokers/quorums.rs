@@ -1,6 +1,8 @@
 //! Checks KRaft controller quorums: whether all nodes agree on the cluster id and the voters,
 //! whether the voters are reachable, and how many voter failures the quorum tolerates.
 
+use std::cmp::Reverse;
+
 use broker::config::broker_key_default;
 use kafka_wire::id::{BrokerId, Uuid};
 use kraft::raft::{InitialControllers, StorageFormat};
@@ -14,6 +16,9 @@ use crate::imported::{ImportedBroker, QUORUM_KEYS, split_address};
 use crate::importer::{Importer, join_names};
 use crate::name_resolution::is_loopback;
 use crate::storage_tool::{ClusterIdArgument, VotersArgument};
+
+/// The first directory id of assumed voters. The lowest ids are reserved.
+const FIRST_DIRECTORY_ID: u128 = 1 << 64;
 
 /// Voters with their addresses.
 type ListedVoters = Vec<(BrokerId, String)>;
@@ -63,6 +68,14 @@ fn as_voter(node: &StartingBroker<'_>) -> (BrokerId, String) {
     (node.config.id, node.broker.broker.controller_address().unwrap_or_default())
 }
 
+fn known_cluster_id(node: &StartingBroker<'_>) -> Option<String> {
+    match &node.broker.format.cluster_id {
+        ClusterIdArgument::Given(id) => Some(id.clone()),
+        ClusterIdArgument::Random => Some(format!("generated-by-{}", node.name())),
+        ClusterIdArgument::Unknown => None,
+    }
+}
+
 fn describe_ids(voters: &ListedVoters) -> String {
     let mut ids: Vec<i32> = voters.iter().map(|(id, _)| id.0).collect();
     ids.sort_unstable();
@@ -76,13 +89,9 @@ impl<'s> KRaftCluster<'s> {
 
     /// The node's cluster id. If it is unknown, uses the first known id in the cluster.
     fn cluster_id(&self, node: &StartingBroker<'_>) -> String {
-        let known = |node: &StartingBroker<'_>| match &node.broker.format.cluster_id {
-            ClusterIdArgument::Given(id) => Some(id.clone()),
-            ClusterIdArgument::Random => Some(format!("generated-by-{}", node.name())),
-            ClusterIdArgument::Unknown => None,
-        };
-        let id = known(node).or_else(|| self.nodes.iter().find_map(|other| known(other)));
-        id.unwrap_or_else(|| format!("cluster-of-{}", self.nodes[0].name()))
+        known_cluster_id(node)
+            .or_else(|| self.nodes.iter().find_map(|other| known_cluster_id(other)))
+            .unwrap_or_else(|| format!("cluster-of-{}", self.nodes[0].name()))
     }
 
     /// Whether the files specify no initial voters for a dynamic quorum, in which case all
@@ -95,16 +104,21 @@ impl<'s> KRaftCluster<'s> {
     }
 
     fn initial_controllers(&self, node: &StartingBroker<'_>) -> InitialControllers {
-        match &node.broker.format.voters {
-            _ if !node.broker.broker.is_controller() => InitialControllers::None,
-            VotersArgument::Given(voters) => voters.clone(),
-            _ if self.are_voters_assumed() => {
-                // The lowest directory ids are reserved.
-                let voters = self.controllers().map(as_voter).zip(1 << 64..);
-                InitialControllers::List(voters.map(|((id, at), n)| (id, at, Uuid(n))).collect())
-            }
-            _ => InitialControllers::None,
+        if !node.broker.broker.is_controller() {
+            return InitialControllers::None;
         }
+        if let VotersArgument::Given(voters) = &node.broker.format.voters {
+            return voters.clone();
+        }
+        if !self.are_voters_assumed() {
+            return InitialControllers::None;
+        }
+        let mut voters = Vec::new();
+        for (controller, directory_id) in self.controllers().zip(FIRST_DIRECTORY_ID..) {
+            let (id, address) = as_voter(controller);
+            voters.push((id, address, Uuid(directory_id)));
+        }
+        InitialControllers::List(voters)
     }
 
     /// The voters that a node knows when it first starts. Voters in its metadata log take
@@ -120,9 +134,11 @@ impl<'s> KRaftCluster<'s> {
     /// K27: reports mismatched cluster ids.
     fn check_cluster_ids(&self, importer: &mut Importer<'_>) {
         let ids: Vec<String> = self.controllers().map(|node| self.cluster_id(node)).collect();
-        let votes = |id: &String| ids.iter().filter(|other| *other == id).count();
-        let most = ids.iter().map(votes).max();
-        let usual = self.controllers().zip(&ids).find(|(_, id)| Some(votes(id)) == most);
+        // The most common id is taken to be the intended one. In a tie, the first one wins.
+        let usual = self
+            .controllers()
+            .zip(&ids)
+            .min_by_key(|(_, id)| Reverse(ids.iter().filter(|other| other == id).count()));
         let Some((usual, usual_id)) = usual else { return };
         if self.nodes.iter().all(|node| self.cluster_id(node) == *usual_id) {
             return;
@@ -161,11 +177,11 @@ impl<'s> KRaftCluster<'s> {
         let first = lists.find(|node| !self.voters_of(node).is_empty());
         let voters = first.map(|node| self.voters_of(node)).unwrap_or_default();
         for node in &self.nodes {
-            let own = self.voters_of(node);
+            let listed = self.voters_of(node);
             let location = node.broker.location_of(&QUORUM_KEYS);
-            if own.is_empty() {
+            if listed.is_empty() {
                 self.check_bootstrap_servers(importer, node);
-            } else if describe_ids(&own) != describe_ids(&voters) {
+            } else if describe_ids(&listed) != describe_ids(&voters) {
                 let (severity, effect) = if node.broker.broker.is_controller() {
                     (Error, "the two nodes disagree on what counts as a majority")
                 } else {
@@ -175,11 +191,12 @@ impl<'s> KRaftCluster<'s> {
                          list",
                     )
                 };
-                let own = describe_ids(&own);
+                let listed = describe_ids(&listed);
                 let other = describe_ids(&voters);
                 let name = first.map_or("", |first| first.name());
-                let message =
-                    format!("this node lists voters {own}, but {name} lists {other}, so {effect}");
+                let message = format!(
+                    "this node lists voters {listed}, but {name} lists {other}, so {effect}"
+                );
                 let help = "give all nodes the same voters; only one node may use --standalone";
                 importer.report(
                     severity,
@@ -190,7 +207,8 @@ impl<'s> KRaftCluster<'s> {
                     help,
                 );
             }
-            for (id, address) in if own.is_empty() { &voters } else { &own } {
+            let contacted = if listed.is_empty() { &voters } else { &listed };
+            for (id, address) in contacted {
                 self.check_voter_address(importer, node, *id, address);
             }
         }
@@ -319,8 +337,10 @@ impl<'s> KRaftCluster<'s> {
         voters: &ListedVoters,
     ) {
         let location = first.broker.location_of(&QUORUM_KEYS);
-        let starts = |id: BrokerId| self.controllers().any(|node| node.config.id == id);
-        let starting = voters.iter().filter(|(id, _)| starts(*id)).count();
+        let starting = voters
+            .iter()
+            .filter(|(id, _)| self.controllers().any(|node| node.config.id == *id))
+            .count();
         let count = voters.len();
         let majority = majority_of(voters.len());
         let brokers = self.all.cluster_of(first).count();
@@ -413,19 +433,21 @@ impl<'s> KRaftCluster<'s> {
             ("unclean.leader.election.enable", "leader election uses"),
         ] {
             for node in self.nodes.iter().filter(|node| !node.broker.broker.is_controller()) {
-                let Some(own) = node.broker.setting(key) else { continue };
+                let Some(local) = node.broker.setting(key) else { continue };
                 let other = self.controllers().find_map(|controller| {
                     let release = controller.config.release;
                     let value =
                         controller.broker.setting(key).or(broker_key_default(key, release))?;
                     let is_read =
                         key != "min.insync.replicas" || release.has_cluster_wide_min_isr();
-                    (is_read && !value.eq_ignore_ascii_case(own))
-                        .then(|| (controller.name(), value))
+                    if !is_read || value.eq_ignore_ascii_case(local) {
+                        return None;
+                    }
+                    Some((controller.name(), value))
                 });
                 let Some((controller, value)) = other else { continue };
                 let message = format!(
-                    "`{key}` is {own} here but {value} on {controller}; {effect} the active \
+                    "`{key}` is {local} here but {value} on {controller}; {effect} the active \
                      controller's value"
                 );
                 let location = node.broker.location_of(&[key]);

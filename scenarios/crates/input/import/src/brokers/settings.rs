@@ -4,7 +4,7 @@
 use broker::config::{KafkaConfig, is_broker_key};
 use cluster::keys::KAFKA_KEYS;
 use cluster::{Topic, misspelt_key};
-use machine::SortedMap;
+use machine::SortedSet;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
 use report::origin::Location;
@@ -14,13 +14,19 @@ use super::{BrokerSet, StartingBroker};
 use crate::imported::{AutoCreateTopic, ImportedBroker};
 use crate::importer::Importer;
 
+/// Kafka's default replication factor for both internal topics.
+const INTERNAL_TOPIC_REPLICAS: usize = 3;
+const RECOMMENDED_REPLICAS: usize = 3;
+
 /// Checks the settings of all nodes (K05, K10, K14, K15, K18, K23, K24, Y04).
 pub(super) fn check_settings(
     importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
     all: &BrokerSet<'_>,
 ) {
-    brokers.iter().for_each(|broker| check_keys(importer, broker));
+    for broker in brokers {
+        check_keys(importer, broker);
+    }
     for node in all.nodes() {
         check_unique_id(importer, all, node);
         if !node.broker.broker.is_broker() {
@@ -57,11 +63,11 @@ fn check_unique_id(importer: &mut Importer<'_>, all: &BrokerSet<'_>, node: &Star
 
 /// K18, Y04: reports misspelt and duplicate keys.
 fn check_keys(importer: &mut Importer<'_>, node: &ImportedBroker) {
-    let mut seen: SortedMap<&str, ()> = SortedMap::new();
+    let mut seen = SortedSet::new();
     for property in &node.broker.properties {
         let Some(location) = property.origin.location() else { continue };
         let key = property.key.trim();
-        if seen.insert(key, ()).is_some() {
+        if !seen.insert(key) {
             let message = format!("duplicate key `{key}`: the last value is used");
             importer.report(
                 Warning,
@@ -167,6 +173,11 @@ fn check_advertised_addresses(
     }
 }
 
+fn internal_replication_factor(node: &StartingBroker<'_>, key: &str) -> usize {
+    let factor = node.broker.setting(key).and_then(|factor| factor.parse().ok());
+    factor.unwrap_or(INTERNAL_TOPIC_REPLICAS)
+}
+
 /// K14, K15, K23, K24: reports topics that need more brokers than the cluster has or that depend on
 /// a single broker. `is_split` is set if the files have more brokers than this cluster.
 fn check_replication_factors(
@@ -175,30 +186,29 @@ fn check_replication_factors(
     brokers: usize,
     is_split: bool,
 ) {
-    let factor_of = |key: &str| {
-        let setting = node.broker.setting(key);
-        setting.and_then(|factor| factor.parse().ok()).unwrap_or(3_usize)
-    };
-    let [offsets, transactions] =
-        ["offsets.topic.replication.factor", "transaction.state.log.replication.factor"];
-    let users = match (factor_of(offsets) > brokers, factor_of(transactions) > brokers) {
-        (true, true) => Some((offsets, "consumer groups and transactions cannot work")),
-        (true, false) => Some((offsets, "consumer groups cannot work")),
-        (false, true) => Some((transactions, "transactions cannot work")),
-        (false, false) => None,
-    };
-    if !importer.is_incomplete
-        && let Some((key, effect)) = users
-    {
+    let offsets = "offsets.topic.replication.factor";
+    let transactions = "transaction.state.log.replication.factor";
+    let offsets_factor = internal_replication_factor(node, offsets);
+    let groups_fail = offsets_factor > brokers;
+    let transactions_fail = internal_replication_factor(node, transactions) > brokers;
+    if !importer.is_incomplete && (groups_fail || transactions_fail) {
+        let (key, effect) = match (groups_fail, transactions_fail) {
+            (true, true) => (offsets, "consumer groups and transactions cannot work"),
+            (true, false) => (offsets, "consumer groups cannot work"),
+            (false, _) => (transactions, "transactions cannot work"),
+        };
         let default = if node.broker.setting(key).is_some() { "" } else { " by default" };
         let there =
             if brokers == 1 { "is only 1 broker" } else { &format!("are only {brokers} brokers") };
-        let factor = factor_of(key);
+        let factor = internal_replication_factor(node, key);
         let place = if is_split { " in this cluster" } else { "" };
         let message =
             format!("`{key}` is {factor}{default}, but there {there}{place}, so {effect}");
-        let both =
-            if effect.contains(" and ") { format!(" and `{transactions}`") } else { String::new() };
+        let both = if groups_fail && transactions_fail {
+            format!(" and `{transactions}`")
+        } else {
+            String::new()
+        };
         let help = if is_split {
             format!(
                 "if all brokers should form one cluster, fix that first; otherwise set \
@@ -216,10 +226,11 @@ fn check_replication_factors(
             help,
         );
     }
-    if brokers > 1 && factor_of(offsets) == 1 {
+    let recommended = brokers.min(RECOMMENDED_REPLICAS);
+    if brokers > 1 && offsets_factor == 1 {
         let message =
             format!("`{offsets}` is 1, so consumer groups stall while their coordinator is down");
-        let help = format!("set it to {} before the cluster first starts", brokers.min(3));
+        let help = format!("set it to {recommended} before the cluster first starts");
         let location = node.broker.location_of(&[offsets]);
         importer.report(
             Warning,
@@ -234,8 +245,7 @@ fn check_replication_factors(
         let key = "default.replication.factor";
         let message = "new topics have replication factor 1, so a partition is offline while its \
              broker is down";
-        let help =
-            format!("set `{key}` to {}, or create topics with more replicas", brokers.min(3));
+        let help = format!("set `{key}` to {recommended}, or create topics with more replicas");
         importer.report(
             Warning,
             FindingCode::UnreplicatedTopics,
@@ -248,17 +258,17 @@ fn check_replication_factors(
     if node.broker.setting("min.insync.replicas").is_some() {
         let location = node.broker.location_of(&["min.insync.replicas"]);
         let factor = u32::try_from(node.config.replication_factor).unwrap_or_default();
-        let least = node.config.topic_defaults.min_insync_replicas;
+        let min_isr = node.config.topic_defaults.min_insync_replicas;
         let topics = "topics with default settings";
         let is_capped = node.broker.broker.caps_min_isr();
         let name = node.name();
-        check_min_insync_replicas(importer, location, name, topics, least, factor, is_capped);
+        check_min_insync_replicas(importer, location, name, topics, min_isr, factor, is_capped);
         // The setting also applies to `__consumer_offsets`, where offset commits are written with
         // acks=all (`GroupCoordinator.offsetsTopicConfigs` does not override it).
-        if factor_of(offsets) <= brokers {
-            let factor = u32::try_from(factor_of(offsets)).unwrap_or(u32::MAX);
+        if !groups_fail {
+            let factor = u32::try_from(offsets_factor).unwrap_or(u32::MAX);
             let topics = "topic __consumer_offsets";
-            check_min_insync_replicas(importer, location, name, topics, least, factor, is_capped);
+            check_min_insync_replicas(importer, location, name, topics, min_isr, factor, is_capped);
         }
     }
 }
@@ -270,11 +280,11 @@ pub(crate) fn check_min_insync_replicas(
     location: &Location,
     node: &str,
     topics: &str,
-    least: u32,
+    min_isr: u32,
     factor: u32,
     is_capped: bool,
 ) {
-    let (effect, help) = if least > factor && is_capped {
+    let (effect, help) = if min_isr > factor && is_capped {
         (
             if factor == 1 {
                 "since Kafka 3.7, writes with acks=all are acknowledged by a single replica"
@@ -284,12 +294,12 @@ pub(crate) fn check_min_insync_replicas(
             },
             "use a replication factor higher than min.insync.replicas",
         )
-    } else if least > factor {
+    } else if min_isr > factor {
         (
             "every write with acks=all is rejected (NotEnoughReplicas)",
             "use a replication factor higher than min.insync.replicas",
         )
-    } else if least == factor && factor > 1 {
+    } else if min_isr == factor && factor > 1 {
         (
             "writes with acks=all are rejected while one broker is down",
             "add a replica, or lower min.insync.replicas",
@@ -299,7 +309,7 @@ pub(crate) fn check_min_insync_replicas(
     };
     let replicas = if factor == 1 { "replica" } else { "replicas" };
     let message = format!(
-        "min.insync.replicas is {least} with {factor} {replicas} per partition for {topics}; \
+        "min.insync.replicas is {min_isr} with {factor} {replicas} per partition for {topics}; \
          {effect}"
     );
     importer.report(Warning, FindingCode::MinIsrTooHigh, location, node, message, help);

@@ -6,7 +6,7 @@ use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use crate::importer::Importer;
-use crate::interpolate::text_of;
+use crate::interpolate::{field_text, text_of};
 use crate::yaml::YamlNode;
 
 /// Reads `restart` and `stop_grace_period`. `deploy.restart_policy` overrides `restart`
@@ -18,33 +18,33 @@ pub(super) fn read_container(
 ) -> Container {
     let mut container = Container::default();
     if let Some(policy) = node.get("deploy").and_then(|deploy| deploy.get("restart_policy")) {
-        let mut read = |name: &str| policy.get(name).and_then(|value| text_of(importer, value));
-        let condition = read("condition").unwrap_or_else(|| "any".to_owned());
-        let max_retries = read("max_attempts").and_then(|count| count.trim().parse().ok());
+        let condition =
+            field_text(importer, policy, "condition").unwrap_or_else(|| "any".to_owned());
+        let max_retries = field_text(importer, policy, "max_attempts")
+            .and_then(|count| count.trim().parse().ok());
         container.restart_policy =
             restart_policy(&condition, max_retries.unwrap_or(0)).unwrap_or_default();
     } else if let Some(value) = node.get("restart")
         && let Some(text) = text_of(importer, value)
     {
         let (name, count) = text.split_once(':').unwrap_or((&text, "0"));
-        container.restart_policy = restart_policy(name, count.trim().parse().unwrap_or(0))
-            .unwrap_or_else(|| {
-                let message = format!(
-                    "`restart: {text}` is not a valid restart policy, so Docker rejects it"
-                );
-                let help = "use `no`, `always`, `unless-stopped` or `on-failure`";
-                importer.report(
-                    Warning,
-                    FindingCode::NoRestartPolicy,
-                    &value.span,
-                    service,
-                    message,
-                    help,
-                );
-                RestartPolicy::No
-            });
+        if let Some(policy) = restart_policy(name, count.trim().parse().unwrap_or(0)) {
+            container.restart_policy = policy;
+        } else {
+            let message =
+                format!("`restart: {text}` is not a valid restart policy, so Docker rejects it");
+            let help = "use `no`, `always`, `unless-stopped` or `on-failure`";
+            importer.report(
+                Warning,
+                FindingCode::NoRestartPolicy,
+                &value.span,
+                service,
+                message,
+                help,
+            );
+        }
     }
-    let grace_period = node.get("stop_grace_period").and_then(|value| text_of(importer, value));
+    let grace_period = field_text(importer, node, "stop_grace_period");
     if let Some(period) = grace_period.and_then(|text| parse_duration(&text)) {
         container.stop_grace_period = period;
     }

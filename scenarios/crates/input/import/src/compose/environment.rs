@@ -8,7 +8,7 @@ use report::inspect::Severity::{Information, Warning};
 
 use super::Variable;
 use crate::importer::Importer;
-use crate::interpolate::{interpolate, parse_env_lines, text_of};
+use crate::interpolate::{interpolate, parse_env_lines, text_of, unquote};
 use crate::yaml::{YamlNode, YamlValue};
 
 const NOT_IN_SHELL: &str = "has no value and is not set in the shell environment";
@@ -63,8 +63,7 @@ pub(super) fn read_environment(
             }
             continue;
         };
-        let quoted = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote);
-        if let Some(bare) = quoted('"').or(quoted('\'')) {
+        if let Some(bare) = unquote(value, '"').or(unquote(value, '\'')) {
             let message = format!("the quotes in `{text}` are part of the value");
             let help = format!("use `{name}={bare}`");
             importer.report(
@@ -91,7 +90,9 @@ fn check_yaml_type(importer: &mut Importer<'_>, service: &str, node: &YamlNode) 
     const BOOLEANS: [&str; 8] = ["yes", "no", "on", "off", "true", "false", "y", "n"];
     let YamlValue::Scalar { text, plain: true } = &node.value else { return };
     let is_digits = text.bytes().all(|byte| byte.is_ascii_digit());
-    let is_hex = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let is_hex = text
+        .strip_prefix("0x")
+        .is_some_and(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
     if BOOLEANS.contains(&text.to_lowercase().as_str()) {
         let message = format!("unquoted `{text}` is a boolean, which Compose 1.x rejects");
         return importer.remark(
@@ -104,7 +105,7 @@ fn check_yaml_type(importer: &mut Importer<'_>, service: &str, node: &YamlNode) 
     }
     let message = if text.len() > 1 && text.starts_with('0') && is_digits {
         format!("unquoted `{text}` is a number in YAML and may lose its leading zeros")
-    } else if text.strip_prefix("0x").is_some_and(is_hex) {
+    } else if is_hex {
         format!("unquoted `{text}` is a hexadecimal number in YAML")
     } else {
         return;
@@ -125,8 +126,8 @@ fn read_env_files(
     node: &YamlNode,
     variables: &mut SortedMap<String, Variable>,
 ) {
-    let listed = node.get("env_file").filter(|files| !files.is_null());
-    for file in listed.map_or(&[][..], |files| files.one_or_many()) {
+    let Some(listed) = node.get("env_file").filter(|files| !files.is_null()) else { return };
+    for file in listed.one_or_many() {
         let path = file.get("path").unwrap_or(file);
         let Some(name) = text_of(importer, path) else { continue };
         let full_name = importer.resolve_path(&name);
@@ -160,7 +161,7 @@ fn read_env_file(
     variables: &mut SortedMap<String, Variable>,
 ) {
     let base = importer.add_file(name, text);
-    let mut known: SortedMap<String, String> = SortedMap::new();
+    let mut defined: SortedMap<String, String> = SortedMap::new();
     for line in parse_env_lines(text) {
         let span = line.span.start + base..line.span.end + base;
         let Some(value) = line.value else {
@@ -174,10 +175,11 @@ fn read_env_file(
             value
         } else {
             // A dollar sign that does not start a variable is kept.
-            let known = |name: &str| known.get(name).cloned().or_else(|| importer.variable(name));
-            interpolate(&value, &known, &importer.expansion).map_or(value, |(text, _)| text)
+            let lookup =
+                |name: &str| defined.get(name).cloned().or_else(|| importer.variable(name));
+            interpolate(&value, &lookup, &importer.expansion).map_or(value, |(text, _)| text)
         };
-        known.insert(line.name.clone(), value.clone());
+        defined.insert(line.name.clone(), value.clone());
         let variable = Variable { name: line.name.clone(), value, span };
         if let Some(old) = variables.insert(line.name, variable) {
             let reason = "overridden by a later `env_file` line";

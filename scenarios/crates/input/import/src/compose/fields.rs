@@ -20,13 +20,18 @@ fn known_fields() -> impl Iterator<Item = (&'static str, &'static str)> {
 const COMMANDS: [&str; 2] = ["command", "entrypoint"];
 
 const EXTENSION: &str = "extension field, ignored by Compose";
+const SHOWN_VALUE_CHARS_MAX: usize = 80;
 
 /// Records the fields of a simulated service that have no effect. Reports unknown fields (Y03).
 pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Service) {
     for (key, value) in service.node.entries() {
         let name = &*key.text;
-        let known = known_fields().find(|(known, _)| *known == name).map(|(_, reason)| reason);
-        match known.or(name.starts_with("x-").then_some(EXTENSION)) {
+        let reason = match known_fields().find(|(field, _)| *field == name) {
+            Some((_, reason)) => Some(reason),
+            None if name.starts_with("x-") => Some(EXTENSION),
+            None => None,
+        };
+        match reason {
             Some("read") => {}
             Some(_) if !service.script_starts.is_empty() && COMMANDS.contains(&name) => {}
             Some(reason) if service.is_deployed() => {
@@ -83,8 +88,10 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
 
 /// The value as shown in reports; empty if it is long or not a scalar.
 fn single_word(node: &YamlNode) -> &str {
-    let is_short = |text: &&str| !text.contains('\n') && text.chars().count() <= 80;
-    node.text().filter(is_short).unwrap_or_default()
+    match node.text() {
+        Some(text) if !text.contains('\n') && text.chars().count() <= SHOWN_VALUE_CHARS_MAX => text,
+        _ => "",
+    }
 }
 
 /// Records the top-level keys that have no effect, and reports unknown ones. The usual mistake is a

@@ -11,11 +11,13 @@ use report::inspect::Severity::Information;
 use crate::Source;
 use crate::importer::{Importer, join_names, normalize_path};
 use crate::interpolate::text_of;
-use crate::yaml::{Entry, YamlKey, YamlNode, YamlValue};
+use crate::yaml::{YamlEntry, YamlKey, YamlNode, YamlValue};
 use crate::yaml_syntax::parse_file;
 
 /// Limits the number of merged values, as a protection against malicious files.
 const MERGED_NODES_MAX: usize = 50_000;
+/// Comparing two collections takes quadratic time. This many comparisons count as one merged value.
+const COMPARISONS_PER_NODE: usize = 100;
 /// The maximum depth of `include` and `extends`.
 const DEPTH_MAX: usize = 16;
 
@@ -33,8 +35,10 @@ pub(crate) fn load_compose_files(
 ) -> Option<Rc<YamlNode>> {
     let mut bases: Vec<usize> =
         files.iter().map(|file| importer.add_file(&file.name, &file.text)).collect();
-    if let [only] = files {
-        bases.extend(add_default_override(importer, &only.name));
+    if let [only] = files
+        && let Some(base) = add_default_override(importer, &only.name)
+    {
+        bases.push(base);
     }
     let mut merger = Merger { importer, merged_nodes: 0, files: SortedMap::new() };
     let mut root = merger.parse(bases[0])?;
@@ -128,17 +132,14 @@ impl Merger<'_, '_> {
         match (&below.value, &above.value) {
             (YamlValue::Map(_), YamlValue::Map(_)) => self.merge_mappings(below, above),
             (YamlValue::List(old), YamlValue::List(new)) => {
-                self.merged_nodes += old.len() + new.len() + old.len() * new.len() / 100;
+                self.merged_nodes +=
+                    old.len() + new.len() + old.len() * new.len() / COMPARISONS_PER_NODE;
                 if self.merged_nodes > MERGED_NODES_MAX {
                     return above.clone();
                 }
-                let is_kept = |item: &&Rc<YamlNode>| match key {
-                    "volumes" => new.iter().all(|added| mount_target(added) != mount_target(item)),
-                    _ => new
-                        .iter()
-                        .all(|added| added.text().is_none() || added.text() != item.text()),
-                };
-                let items = old.iter().filter(is_kept).chain(new).cloned().collect();
+                let kept =
+                    old.iter().filter(|item| !new.iter().any(|added| replaces(key, added, item)));
+                let items = kept.chain(new).cloned().collect();
                 YamlNode::list(items, above.span.clone())
             }
             _ => above.clone(),
@@ -147,10 +148,10 @@ impl Merger<'_, '_> {
 
     fn merge_mappings(&mut self, below: &YamlNode, above: &YamlNode) -> Rc<YamlNode> {
         self.merged_nodes += below.entries().len() + above.entries().len();
-        let new: SortedMap<&str, &Entry> =
+        let new: SortedMap<&str, &YamlEntry> =
             above.entries().iter().map(|entry| (&*entry.0.text, entry)).collect();
         let old: SortedSet<&str> = below.entries().iter().map(|(key, _)| &*key.text).collect();
-        let mut entries: Vec<Entry> = Vec::new();
+        let mut entries: Vec<YamlEntry> = Vec::new();
         for (key, value) in below.entries() {
             match new.get(&*key.text) {
                 Some((_, new)) if is_reset(new) => {}
@@ -160,8 +161,11 @@ impl Merger<'_, '_> {
                 None => entries.push((key.clone(), value.clone())),
             }
         }
-        let is_new = |(key, value): &&Entry| !old.contains(&*key.text) && !is_reset(value);
-        entries.extend(above.entries().iter().filter(is_new).cloned());
+        for (key, value) in above.entries() {
+            if !old.contains(&*key.text) && !is_reset(value) {
+                entries.push((key.clone(), value.clone()));
+            }
+        }
         YamlNode::map(entries, above.span.clone())
     }
 
@@ -177,8 +181,8 @@ impl Merger<'_, '_> {
         } else {
             normalize_path(&Path::new(&from.directory).join(path).display().to_string())
         };
-        if let Some(known) = self.files.get(&place) {
-            return known.clone();
+        if let Some(loaded) = self.files.get(&place) {
+            return loaded.clone();
         }
         let name = self.importer.resolve_path(&place);
         let file = if let Some(text) = self.importer.read(&name) {
@@ -228,12 +232,12 @@ impl Merger<'_, '_> {
 
     fn merge_included(
         &mut self,
-        own: &YamlNode,
+        including: &YamlNode,
         included: &YamlNode,
         span: &Range<usize>,
         name: &str,
     ) -> Rc<YamlNode> {
-        let mut entries = own.entries().to_vec();
+        let mut entries = including.entries().to_vec();
         for section in ["services", "networks", "volumes", "configs", "secrets"] {
             let Some(new) = included.get(section) else { continue };
             let Some(place) = entries.iter().position(|(key, _)| &*key.text == section) else {
@@ -242,21 +246,22 @@ impl Merger<'_, '_> {
                 continue;
             };
             let old = entries[place].1.clone();
-            self.merged_nodes += old.entries().len() * new.entries().len() / 100;
+            self.merged_nodes += old.entries().len() * new.entries().len() / COMPARISONS_PER_NODE;
             if self.merged_nodes > MERGED_NODES_MAX {
                 break;
             }
-            let is_duplicate = |(key, value): &&Entry| {
-                old.get(&key.text).is_some_and(|known| known.span != value.span)
-            };
-            if let Some((key, _)) = new.entries().iter().find(is_duplicate) {
+            // Equal spans mean that one definition was included twice, which is no conflict.
+            let duplicate = new.entries().iter().find(|(key, value)| {
+                old.get(&key.text).is_some_and(|existing| existing.span != value.span)
+            });
+            if let Some((key, _)) = duplicate {
                 let message = format!("`{}` is defined here and in {name}", key.text);
                 let help = "rename one of them, or merge the files with `-f`";
                 self.importer.refuse(FindingCode::DuplicateKey, span, message, "conflicts", help);
             }
             entries[place].1 = self.merge_mappings(&old, new);
         }
-        YamlNode::map(entries, own.span.clone())
+        YamlNode::map(entries, including.span.clone())
     }
 
     fn resolve_extends(&mut self, file: &ComposeFile) -> Rc<YamlNode> {
@@ -273,10 +278,12 @@ impl Merger<'_, '_> {
         let Some(extends) = service.get("extends") else { return service.clone() };
         let name = extends.get("service").unwrap_or(extends);
         let Some(wanted) = text_of(self.importer, name) else { return service.clone() };
-        let path = extends.get("file");
-        let other = match path.and_then(|path| Some((text_of(self.importer, path)?, path))) {
-            Some((text, path)) => self.load_file(file, &text, &path.span),
-            None => Some(file.clone()),
+        let other = if let Some(path) = extends.get("file")
+            && let Some(text) = text_of(self.importer, path)
+        {
+            self.load_file(file, &text, &path.span)
+        } else {
+            Some(file.clone())
         };
         let Some(other) = other else { return service.clone() };
         let place = (other.name.clone(), wanted.clone());
@@ -319,20 +326,29 @@ fn is_reset(node: &YamlNode) -> bool {
     node.tag.as_deref() == Some("reset")
 }
 
+/// Whether a later item in the list under `key` replaces an earlier one.
+fn replaces(key: &str, later: &YamlNode, earlier: &YamlNode) -> bool {
+    if key == "volumes" {
+        mount_target(later) == mount_target(earlier)
+    } else {
+        later.text().is_some() && later.text() == earlier.text()
+    }
+}
+
 /// Converts a list of names or `name=value` to a mapping.
 fn list_to_mapping(node: &Rc<YamlNode>) -> Rc<YamlNode> {
     let YamlValue::List(items) = &node.value else { return node.clone() };
-    let entry = |item: &Rc<YamlNode>| {
-        let text = item.text()?;
-        let span = item.span.clone();
-        let (name, value, is_null) = match text.split_once('=') {
-            Some((name, value)) => (name, value, false),
-            None => (text, "", true),
+    let mut entries = Vec::new();
+    for item in items {
+        let Some(text) = item.text() else { continue };
+        let (name, value) = match text.split_once('=') {
+            Some((name, value)) => (name, YamlNode::scalar(value, false, item.span.clone())),
+            // An empty plain scalar is null.
+            None => (text, YamlNode::scalar("", true, item.span.clone())),
         };
-        let key = YamlKey { text: name.into(), span: span.clone() };
-        Some((key, YamlNode::scalar(value, is_null, span)))
-    };
-    YamlNode::map(items.iter().filter_map(entry).collect(), node.span.clone())
+        entries.push((YamlKey { text: name.into(), span: item.span.clone() }, value));
+    }
+    YamlNode::map(entries, node.span.clone())
 }
 
 /// The mount point of a volume in the container.
@@ -372,19 +388,24 @@ fn rebase_paths(service: &Rc<YamlNode>, from: &str, to: &str) -> Rc<YamlNode> {
         (None, "") => from.to_owned(),
         (None, _) => format!("{}/{from}", vec![".."; to.split('/').count()].join("/")),
     };
-    let rebase = |node: &Rc<YamlNode>, is_mount: bool| match node.text() {
-        Some(path) if path.starts_with('.') || !(is_mount || path.starts_with('/')) => {
-            let path = path.strip_prefix("./").unwrap_or(path);
-            YamlNode::scalar(&format!("./{prefix}/{path}"), false, node.span.clone())
-        }
-        _ => node.clone(),
-    };
     map_values(service, |key, value| match (key, &value.value) {
         ("env_file" | "volumes", YamlValue::List(items)) => {
-            let items = items.iter().map(|item| rebase(item, key == "volumes")).collect();
+            let items =
+                items.iter().map(|item| rebase_path(item, &prefix, key == "volumes")).collect();
             YamlNode::list(items, value.span.clone())
         }
-        ("env_file", _) => rebase(value, false),
+        ("env_file", _) => rebase_path(value, &prefix, false),
         _ => value.clone(),
     })
+}
+
+fn rebase_path(node: &Rc<YamlNode>, prefix: &str, is_mount: bool) -> Rc<YamlNode> {
+    let Some(path) = node.text() else { return node.clone() };
+    // In a mount, a bare name refers to a volume.
+    let is_relative = if is_mount { path.starts_with('.') } else { !path.starts_with('/') };
+    if !is_relative {
+        return node.clone();
+    }
+    let path = path.strip_prefix("./").unwrap_or(path);
+    YamlNode::scalar(&format!("./{prefix}/{path}"), false, node.span.clone())
 }

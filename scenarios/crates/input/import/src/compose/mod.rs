@@ -20,7 +20,7 @@ use report::inspect::Severity::Warning;
 
 use super::image::{Image, Server, Vendor};
 use super::importer::{Importer, Located};
-use super::interpolate::{empty_variable, located_text, text_of};
+use super::interpolate::{empty_variable, field_text, located_field};
 use super::storage_tool::FormatArguments;
 use super::yaml::{YamlKey, YamlNode};
 
@@ -124,11 +124,15 @@ pub(super) struct Mount {
     pub span: Range<usize>,
 }
 
+/// Whether `path` is `directory` or is below it.
+pub(super) fn is_within(path: &str, directory: &str) -> bool {
+    path.strip_prefix(directory).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
 impl Mount {
     /// Whether the mount covers this container directory.
     pub fn contains(&self, directory: &str) -> bool {
-        let rest = directory.strip_prefix(&*self.target);
-        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        is_within(directory, &self.target)
     }
 }
 
@@ -145,8 +149,7 @@ impl Service {
 
     /// Whether a custom command, Dockerfile or mounted script may change how the image starts.
     pub fn has_own_scripts(&self) -> bool {
-        let is_set = |field: &&str| self.node.get(field).is_some_and(|value| !value.is_null());
-        ["build", "command", "entrypoint"].iter().any(is_set)
+        ["build", "command", "entrypoint"].iter().any(|field| self.node.at(field).is_some())
             || self.mounts.iter().any(|mount| mount.target.contains("/docker/"))
     }
 
@@ -198,18 +201,19 @@ fn read_service(
             "give it at least an `image:`",
         );
     }
-    let mode = node.get("network_mode").and_then(|mode| text_of(importer, mode));
+    let mode = field_text(importer, node, "network_mode");
     let uses_host_network = mode.as_deref() == Some("host");
-    if let (Some(mode), false) = (&mode, uses_host_network) {
+    if let Some(mode) = &mode
+        && !uses_host_network
+    {
         let message =
             format!("`network_mode: {mode}` is not modelled: the default network is used");
         let help = "use `networks:`, or `network_mode: host`";
         importer.report(Warning, FindingCode::UndeclaredResource, &key.span, &name, message, help);
     }
-    let mut read = |field: &str| node.get(field).and_then(|node| located_text(importer, node));
-    let image = read("image");
-    let container_name = read("container_name");
-    let hostname = read("hostname");
+    let image = located_field(importer, node, "image");
+    let container_name = located_field(importer, node, "container_name");
+    let hostname = located_field(importer, node, "hostname");
     let built = dockerfile::read_build(importer, node);
     let build = node.entry("build").filter(|(_, build)| !build.is_null());
     let unknown_build = if built.is_none() { build.map(|(key, _)| key.span.clone()) } else { None };

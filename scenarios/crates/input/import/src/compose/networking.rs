@@ -24,16 +24,15 @@ pub(super) fn read_ports(
     for item in node.items_of("ports") {
         let text = text_of(importer, item.get("target").unwrap_or(item));
         let Some(text) = text else { continue };
-        let (host, container) = match text.split('/').next().unwrap_or_default().rsplit_once(':') {
-            _ if let Some(published) = item.get("published") => {
-                (text_of(importer, published), text.as_str())
-            }
-            Some((host, container)) => {
-                check_sexagesimal(importer, service, item, host, container);
-                let host = host.rsplit(':').next().filter(|host| !host.is_empty());
-                (host.map(str::to_owned), container)
-            }
-            None => (None, text.split('/').next().unwrap_or_default()),
+        let without_protocol = text.split('/').next().unwrap_or_default();
+        let (host, container) = if let Some(published) = item.get("published") {
+            (text_of(importer, published), text.as_str())
+        } else if let Some((host, container)) = without_protocol.rsplit_once(':') {
+            check_sexagesimal(importer, service, item, host, container);
+            let host = host.rsplit(':').next().filter(|host| !host.is_empty());
+            (host.map(str::to_owned), container)
+        } else {
+            (None, without_protocol)
         };
         match expand_port_range(host.as_deref(), container, &item.span) {
             Some(range) => ports.extend(range),
@@ -53,20 +52,22 @@ pub(super) fn read_ports(
     ports
 }
 
+/// The first and the last port of `9092-9094` or `9092`.
+fn port_bounds(text: &str) -> Option<(u16, u16)> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    Some((first.trim().parse().ok()?, last.trim().parse().ok()?))
+}
+
 /// Expands a port or a range (`9092-9094:9092-9094`). Returns `None` if a port is not a number.
 fn expand_port_range(
     host: Option<&str>,
     container: &str,
     span: &Range<usize>,
 ) -> Option<Vec<PortMapping>> {
-    let bounds = |text: &str| {
-        let (first, last) = text.split_once('-').unwrap_or((text, text));
-        Some((first.trim().parse::<u16>().ok()?, last.trim().parse::<u16>().ok()?))
-    };
-    let (first, last) = bounds(container)?;
-    let host = if let Some(host) = host { Some(bounds(host)?) } else { None };
+    let (first, last) = port_bounds(container)?;
+    let host = if let Some(host) = host { Some(port_bounds(host)?) } else { None };
     let count = last.saturating_sub(first).min(RANGE_MAX);
-    let mapping = |offset: u16| PortMapping {
+    let mappings = (0..=count).map(|offset| PortMapping {
         host_port: match host {
             // Given a range of host ports for a single container port, Docker picks a free host
             // port.
@@ -76,8 +77,8 @@ fn expand_port_range(
         container_port: first.saturating_add(offset),
         is_chosen_by_docker: false,
         span: span.clone(),
-    };
-    Some((0..=count).map(mapping).collect())
+    });
+    Some(mappings.collect())
 }
 
 /// Y05: YAML 1.1 reads `22:22` as a number in base 60 if the right part is below 60.
@@ -124,17 +125,20 @@ pub(super) fn read_mounts(
         if text.starts_with('<') {
             report_placeholder(importer, &span);
         }
-        let is_volume = |source: &&String| {
-            source.starts_with(|letter: char| letter.is_ascii_alphanumeric())
-                && !source.contains(['/', '\\'])
-        };
-        if let Some(volume) = source.as_ref().filter(is_volume) {
-            check_declared(importer, root, "volumes", volume, &span);
+        if let Some(source) = &source
+            && is_volume_name(source)
+        {
+            check_declared(importer, root, "volumes", source, &span);
         }
         let target = target.trim_end_matches('/').to_owned();
         mounts.push(Mount { source, target, span });
     }
     mounts
+}
+
+fn is_volume_name(source: &str) -> bool {
+    source.starts_with(|letter: char| letter.is_ascii_alphanumeric())
+        && !source.contains(['/', '\\'])
 }
 
 /// Splits a short-syntax mount into source and target. A drive letter (`C:\data:/data`) is part of

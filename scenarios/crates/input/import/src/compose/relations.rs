@@ -1,6 +1,5 @@
 //! Checks services that refer to each other, use the same name or port, or have several replicas.
 use std::ops::Range;
-use std::rc::Rc;
 
 use cluster::RestartPolicy;
 use machine::{SortedMap, SortedSet};
@@ -16,6 +15,13 @@ use crate::yaml::YamlNode;
 /// The maximum number of simulated replicas of a service.
 const REPLICAS_MAX: usize = 16;
 
+/// An entry of `depends_on`.
+struct DependsOn<'y> {
+    name: &'y str,
+    span: &'y Range<usize>,
+    condition: Option<&'y str>,
+}
+
 /// Checks `depends_on` (N01, N06). Returns the reason if Compose would not start the service.
 pub(super) fn check_depends_on(
     importer: &mut Importer<'_>,
@@ -25,15 +31,20 @@ pub(super) fn check_depends_on(
     let depends = service.node.get("depends_on")?;
     let mut failure = None;
     let mut only_ordered = None;
-    let items = depends.items().iter().filter_map(|item| Some((item.text()?, &item.span, None)));
-    let keys = depends
-        .entries()
-        .iter()
-        .map(|(key, settings)| (&*key.text, &key.span, settings.get_text("condition")));
-    for (name, span, condition) in items.chain(keys) {
+    let items = depends.items().iter().filter_map(|item| {
+        Some(DependsOn { name: item.text()?, span: &item.span, condition: None })
+    });
+    let keys = depends.entries().iter().map(|(key, settings)| DependsOn {
+        name: &key.text,
+        span: &key.span,
+        condition: settings.get_text("condition"),
+    });
+    for DependsOn { name, span, condition } in items.chain(keys) {
         let Some(index) = find_service(importer, service, name, span, services) else { continue };
         if condition != Some("service_healthy") {
-            only_ordered = only_ordered.or(services[index].has_server().then_some(span));
+            if only_ordered.is_none() && services[index].has_server() {
+                only_ordered = Some(span);
+            }
         } else if !has_healthcheck(&services[index].node) {
             let message = format!(
                 "the service waits for {name} to become healthy, but {name} has no healthcheck, \
@@ -181,8 +192,9 @@ fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
     };
     let ids = ["KAFKA_BROKER_ID", "KAFKA_CFG_BROKER_ID", "BROKER_ID", "NODE_ID"];
     let fixed_id = ids.iter().find_map(|name| service.variable(name)).filter(|id| id.value != "-1");
-    let is_for_swarm = |port: &Rc<YamlNode>| port.get_text("mode") == Some("host");
-    let (problem, help) = if service.node.items_of("ports").iter().any(is_for_swarm) {
+    let is_for_swarm =
+        service.node.items_of("ports").iter().any(|port| port.get_text("mode") == Some("host"));
+    let (problem, help) = if is_for_swarm {
         let help = "pass one file per machine, with that broker's id and addresses";
         ("target a Docker swarm, which is not simulated".to_owned(), help)
     } else if service.server != Server::Kafka {
@@ -216,7 +228,9 @@ fn replica(service: &Service, number: usize, names: &[String]) -> Service {
         name.push_str("-copy");
     }
     let mut copy = Service { name, ..service.clone() };
-    copy.networks.iter_mut().for_each(|network| network.aliases.push(service.name.clone()));
+    for network in &mut copy.networks {
+        network.aliases.push(service.name.clone());
+    }
     copy
 }
 
@@ -278,12 +292,10 @@ pub(super) fn choose_host_ports(services: &mut [Service]) {
 /// The reason why the service is not started by default. `COMPOSE_PROFILES` activates profiles.
 pub(super) fn missing_profile(importer: &Importer<'_>, node: &YamlNode) -> Option<String> {
     let active = importer.variable("COMPOSE_PROFILES").unwrap_or_default();
-    let is_active =
-        |profile: &str| active.split(',').any(|name| ["*", profile].contains(&name.trim()));
     let profiles: Vec<&str> =
         node.items_of("profiles").iter().filter_map(|profile| profile.text()).collect();
     let first = profiles.first()?;
-    if profiles.iter().any(|profile| is_active(profile)) {
+    if active.split(',').map(str::trim).any(|name| name == "*" || profiles.contains(&name)) {
         return None;
     }
     Some(format!("only started with `--profile {first}`"))

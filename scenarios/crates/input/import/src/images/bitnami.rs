@@ -13,7 +13,7 @@ use report::finding_code::FindingCode;
 use report::inspect::Severity::{Information, Warning};
 
 use super::start_script::{StartScript, dotted_key, is_yes};
-use crate::compose::{Mount, Variable};
+use crate::compose::Variable;
 use crate::imported::QUORUM_KEYS;
 use crate::storage_tool::{ClusterIdArgument, VotersArgument};
 
@@ -21,17 +21,16 @@ const DATA_DIR: &str = "/bitnami/zookeeper/data";
 
 pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     let service = script.service;
-    let is_allowed = |name| is_yes(service.variable(name));
-    if !is_allowed("ALLOW_ANONYMOUS_LOGIN") && !is_allowed("ZOO_ENABLE_AUTH") {
+    if !is_yes(service.variable("ALLOW_ANONYMOUS_LOGIN"))
+        && !is_yes(service.variable("ZOO_ENABLE_AUTH"))
+    {
         let message = "The ZOO_ENABLE_AUTH environment variable does not configure authentication";
         let help = "set ALLOW_ANONYMOUS_LOGIN: 'yes'";
         script.fail(FindingCode::BitnamiSettingRequired, &service.image_span, message, help);
     }
-    let directories = ["/opt/bitnami/zookeeper/conf", "/bitnami/zookeeper/conf"];
-    if !directories
-        .iter()
-        .any(|directory| script.read_mounted_config(&format!("{directory}/zoo.cfg")))
-    {
+    let is_mounted = script.read_mounted_config("/opt/bitnami/zookeeper/conf/zoo.cfg")
+        || script.read_mounted_config("/bitnami/zookeeper/conf/zoo.cfg");
+    if !is_mounted {
         script.set_from_table("bitnami/zookeeper");
         let listens =
             script.variable("ZOO_LISTEN_ALLIPS_ENABLED").filter(|variable| is_yes(Some(variable)));
@@ -94,9 +93,10 @@ fn check_data_mount(script: &mut StartScript<'_, '_>) {
     let service = script.service;
     script.check_storage(&[DATA_DIR], &[]);
     let mount = service.mounts.iter().find(|mount| mount.contains(DATA_DIR));
-    let is_directory =
-        |mount: &&Mount| mount.source.as_ref().is_some_and(|path| path.contains('/'));
-    if let Some(mount) = mount.filter(is_directory) {
+    // A source with a slash is a directory on the host, not a named volume.
+    if let Some(mount) = mount
+        && mount.source.as_ref().is_some_and(|source| source.contains('/'))
+    {
         let message =
             "the image runs as user 1001 and exits if the mounted directory is owned by root";
         script.importer.remark(
@@ -114,9 +114,9 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     if !is_new {
         check_plaintext_allowed(script);
     }
-    let directories = ["/bitnami/kafka/config", "/opt/bitnami/kafka/conf"];
-    let file = |directory| format!("{directory}/server.properties");
-    if directories.iter().any(|directory| script.read_mounted_config(&file(directory))) {
+    if script.read_mounted_config("/bitnami/kafka/config/server.properties")
+        || script.read_mounted_config("/opt/bitnami/kafka/conf/server.properties")
+    {
         for variable in &script.service.environment {
             if variable.name.starts_with("KAFKA_") && !variable.name.ends_with("CLUSTER_ID") {
                 script.ignore(variable, "the mounted server.properties is used instead");

@@ -73,10 +73,9 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             message,
         );
     }
-    let logs = service.variable("LOG_DIR");
-    let is_mounted =
-        |logs: &&Variable| service.mounts.iter().any(|mount| mount.target == logs.value);
-    if let Some(logs) = logs.filter(is_mounted) {
+    if let Some(logs) = service.variable("LOG_DIR")
+        && service.mounts.iter().any(|mount| mount.target == logs.value)
+    {
         let message = "LOG_DIR is for log4j and GC logs, not for ZooKeeper's data";
         let help = "mount volumes at /var/lib/zookeeper/data and /var/lib/zookeeper/log";
         script.importer.report(
@@ -166,6 +165,14 @@ fn check_required_variables(script: &mut StartScript<'_, '_>) {
     }
 }
 
+/// Whether `KAFKA_{name}` does not become a broker setting.
+fn is_excluded(name: &str) -> bool {
+    matches!(name, "VERSION" | "ZOOKEEPER_CLIENT_CNXN_SOCKET")
+        || name.starts_with("CUB_")
+        || name.ends_with("_CREDENTIALS")
+        || name.ends_with("_FILENAME")
+}
+
 pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     let service = script.service;
     if service.image.repository == "confluentinc/confluent-local" {
@@ -187,12 +194,6 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
             );
         }
     }
-    let is_excluded = |name: &str| {
-        matches!(name, "VERSION" | "ZOOKEEPER_CLIENT_CNXN_SOCKET")
-            || name.starts_with("CUB_")
-            || name.ends_with("_CREDENTIALS")
-            || name.ends_with("_FILENAME")
-    };
     script.set_prefixed("KAFKA_", is_excluded, variable_to_key);
     let seconds = script.value_or("KAFKA_CUB_ZK_TIMEOUT", "40").parse::<u32>();
     script.zookeeper_wait_ms = seconds.ok().map(|seconds| u64::from(seconds) * 1000);
@@ -211,8 +212,11 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         &*service.image.repository,
         "confluentinc/cp-kafka" | "confluentinc/confluent-local"
     ) {
-        let to_key = |name: &str| format!("confluent.{}", variable_to_key(name));
-        script.set_prefixed("CONFLUENT_", |_| false, to_key);
+        script.set_prefixed(
+            "CONFLUENT_",
+            |_| false,
+            |name| format!("confluent.{}", variable_to_key(name)),
+        );
         if script.version.is_at_least(2, 6) && script.line("confluent.balancer.enable").is_none() {
             script.set_default("confluent.balancer.enable", "true");
         }
@@ -223,17 +227,18 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
 /// Converts `LOG_DIRS` to `log.dirs`, `A__B` to `a_b` and `A___B` to `a-b`.
 pub(super) fn variable_to_key(name: &str) -> String {
     let name = name.to_lowercase().replace("___", "-");
+    // NUL stands for a literal underscore while the single underscores become dots.
     name.replace("__", "\u{0}").replace('_', ".").replace('\u{0}', "_")
 }
 
 /// The listeners with every host replaced by `0.0.0.0`.
 pub(super) fn bind_all_addresses(advertised: &str) -> String {
-    let bound = |endpoint: &str| {
-        let endpoint = endpoint.trim();
-        match (endpoint.split_once("://"), endpoint.rsplit_once(':')) {
+    let mut listeners = Vec::new();
+    for endpoint in advertised.split(',').map(str::trim) {
+        listeners.push(match (endpoint.split_once("://"), endpoint.rsplit_once(':')) {
             (Some((name, _)), Some((_, port))) => format!("{name}://0.0.0.0:{port}"),
             _ => endpoint.to_owned(),
-        }
-    };
-    advertised.split(',').map(bound).collect::<Vec<_>>().join(",")
+        });
+    }
+    listeners.join(",")
 }

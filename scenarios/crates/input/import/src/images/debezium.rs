@@ -77,7 +77,7 @@ fn add_server_list(script: &mut StartScript<'_, '_>, id: &str, count: &str) {
 pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     let is_kraft = script.version.is_at_least(4, 0)
         || (script.version.is_at_least(2, 8) && script.variable("CLUSTER_ID").is_some());
-    let role = is_kraft.then(|| script.value_or("NODE_ROLE", "combined"));
+    let role = if is_kraft { Some(script.value_or("NODE_ROLE", "combined")) } else { None };
     match role.as_deref() {
         None => script.copy_shipped_properties(),
         Some("broker") => script.copy_shipped_kraft_file("broker.properties"),
@@ -109,17 +109,20 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     }
     let others =
         ["ADVERTISED_HOST_NAME", "ADVERTISED_PORT", "HOME", "HOST_NAME", "PORT", "VERSION"];
-    let is_excluded = |name: &str| overwritten.contains(&name) || others.contains(&name);
-    script.set_prefixed("KAFKA_", is_excluded, dotted_key);
+    script.set_prefixed(
+        "KAFKA_",
+        |name| overwritten.contains(&name) || others.contains(&name),
+        dotted_key,
+    );
     let id = script.first_variable(&["NODE_ID", "BROKER_ID"]);
     script.set_from_or(if is_kraft { "node.id" } else { "broker.id" }, id, "1");
     let id = id.map_or("1", |id| &id.value);
     script.set_default("log.dirs", &format!("/kafka/data/{id}"));
     let connect = script.variable("ZOOKEEPER_CONNECT");
     if is_kraft {
-        connect
-            .into_iter()
-            .for_each(|variable| script.ignore(variable, "not used by a KRaft node"));
+        if let Some(connect) = connect {
+            script.ignore(connect, "not used by a KRaft node");
+        }
         if let (Some(role), Some(line)) =
             (script.variable("NODE_ROLE"), script.line("process.roles").cloned())
             && line.origin.location().is_none()
@@ -155,7 +158,7 @@ fn set_listeners(script: &mut StartScript<'_, '_>, role: Option<&str>) {
     let bound = script.first_variable(&["KAFKA_HOST_NAME", "HOST_NAME"]);
     let port = script.first_variable(&["KAFKA_PORT", "PORT"]);
     let host = script.first_variable(&["KAFKA_ADVERTISED_HOST_NAME", "ADVERTISED_HOST_NAME"]);
-    let outer = script.first_variable(&["KAFKA_ADVERTISED_PORT", "ADVERTISED_PORT"]);
+    let advertised_port = script.first_variable(&["KAFKA_ADVERTISED_PORT", "ADVERTISED_PORT"]);
     let bound = bound.map_or(name, |bound| &bound.value);
     if script.line("listeners").is_none() {
         let port = port.map_or("9092", |port| &port.value);
@@ -168,10 +171,10 @@ fn set_listeners(script: &mut StartScript<'_, '_>, role: Option<&str>) {
         script.set_default("listeners", &listeners);
     }
     if script.line("advertised.listeners").is_none() {
-        let port = outer.map_or("9092", |port| &port.value);
+        let port = advertised_port.map_or("9092", |port| &port.value);
         let address = host.map_or(bound, |host| &host.value);
         let advertised = format!("PLAINTEXT://{address}:{port}");
-        match host.or(outer) {
+        match host.or(advertised_port) {
             Some(variable) => script.set_from("advertised.listeners", &advertised, variable),
             None => {
                 script.advertises_container_address = *bound == script.service.name;

@@ -22,8 +22,8 @@ pub(super) fn start(importer: &mut Importer<'_>, service: &Service) -> Container
     run_broker(&mut script, &zookeeper_port, &port);
     let broker = script.into_broker(&["/data"]);
     ContainerServers {
-        zookeeper: (zookeeper_port != "0").then_some(zookeeper),
-        broker: (port != "0").then_some(broker),
+        zookeeper: if zookeeper_port == "0" { None } else { Some(zookeeper) },
+        broker: if port == "0" { None } else { Some(broker) },
     }
 }
 
@@ -65,6 +65,12 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
     }
 }
 
+fn is_for_other_component(variable: &str) -> bool {
+    let prefixes =
+        ["REST_", "CONNECT_", "PORT", "SCHEMA_REGISTRY_", "WEB_", "LENSES_", "ELASTICSEARCH_"];
+    prefixes.iter().any(|prefix| variable.starts_with(prefix))
+}
+
 fn run_broker(script: &mut StartScript<'_, '_>, zookeeper_port: &str, port: &str) {
     script.set_from_table("lensesio/fast-data-dev");
     script.set_default("zookeeper.connect", &format!("localhost:{zookeeper_port}"));
@@ -73,16 +79,12 @@ fn run_broker(script: &mut StartScript<'_, '_>, zookeeper_port: &str, port: &str
         let advertised = format!("PLAINTEXT://{}:{port}", host.value);
         script.set_from("advertised.listeners", &advertised, host);
     }
-    let is_other = |name: &str| {
-        let others = ["REST_", "CONNECT_", "PORT", "SCHEMA_REGISTRY_", "WEB_", "LENSES_"];
-        others.iter().any(|other| name.starts_with(other)) || name.starts_with("ELASTICSEARCH_")
-    };
     for variable in &script.service.environment {
         let name = &variable.name;
-        if is_other(name.strip_prefix("KAFKA_").unwrap_or(name)) {
+        if is_for_other_component(name.strip_prefix("KAFKA_").unwrap_or(name)) {
             script.ignore(variable, "configures a component of the image that is not simulated");
         }
     }
-    script.set_prefixed("KAFKA_", is_other, dotted_key);
+    script.set_prefixed("KAFKA_", is_for_other_component, dotted_key);
     script.report_unused_variables(&[]);
 }

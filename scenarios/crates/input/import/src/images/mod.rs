@@ -19,7 +19,7 @@ use report::inspect::Severity::Error;
 use super::compose::{Mount, Service};
 use super::image::{Server, Vendor, Version};
 use super::imported::{ImportedBroker, ImportedZooKeeper};
-use super::importer::Importer;
+use super::importer::{Importer, UnknownBroker};
 use super::properties;
 use start_script::StartScript;
 
@@ -82,20 +82,26 @@ pub(super) fn start_container(
     }
 }
 
+/// Whether the mounted file is the configuration of a broker or a controller.
+fn is_kafka_config(importer: &Importer<'_>, mount: &Mount) -> bool {
+    let Some(source) = &mount.source else { return false };
+    if !mount.target.ends_with(".properties") {
+        return false;
+    }
+    let Some(text) = importer.read(&importer.resolve_path(source)) else { return false };
+    let entries = properties::parse(&text);
+    let keys: Vec<&str> = entries.iter().map(|entry| entry.key.trim()).collect();
+    let has_broker_key = keys.contains(&"broker.id") || keys.contains(&"log.dirs");
+    keys.contains(&"process.roles") || (keys.contains(&"zookeeper.connect") && has_broker_key)
+}
+
 /// F08: assumes that a container with a mounted Kafka configuration file runs Kafka with that file,
 /// regardless of its image.
 fn start_with_mounted_file(
     importer: &mut Importer<'_>,
     service: &Service,
 ) -> Option<ImportedBroker> {
-    let is_file_of_node = |mount: &&Mount| {
-        let source = mount.source.as_deref().filter(|_| mount.target.ends_with(".properties"));
-        let text = source.and_then(|source| importer.read(&importer.resolve_path(source)));
-        let entries = properties::parse(&text.unwrap_or_default());
-        let has = |keys: &[&str]| entries.iter().any(|entry| keys.contains(&entry.key.trim()));
-        has(&["process.roles"]) || (has(&["zookeeper.connect"]) && has(&["broker.id", "log.dirs"]))
-    };
-    let mount = service.mounts.iter().find(is_file_of_node)?;
+    let mount = service.mounts.iter().find(|mount| is_kafka_config(importer, mount))?;
     if service.other_program.is_some() {
         return None;
     }
@@ -141,8 +147,11 @@ fn report_unknown_broker(importer: &mut Importer<'_>, service: &Service, reason:
             message,
             UNKNOWN_BROKER_HELP,
         );
-        let unknown = || (service.name.clone(), reason.to_owned(), span.clone());
-        importer.unknown_broker.get_or_insert_with(unknown);
+        importer.unknown_broker.get_or_insert_with(|| UnknownBroker {
+            name: service.name.clone(),
+            reason: reason.to_owned(),
+            span: span.clone(),
+        });
     }
 }
 
@@ -217,12 +226,12 @@ fn start_broker(importer: &mut Importer<'_>, service: &Service) -> Result<Import
 /// Whether the service only uses the image's tools, through a mounted script.
 fn runs_unknown_script(service: &Service) -> bool {
     // A connect string alone does not always indicate a broker, because tools need it too.
-    let is_setting = |name: &str| {
+    let has_settings = service.environment.iter().map(|variable| &variable.name).any(|name| {
         ["LISTENERS", "_ID", "HOST_NAME", "_COMMAND"].iter().any(|end| name.ends_with(end))
             || (name.ends_with("_CONNECT") && service.image.vendor != Vendor::Wurstmeister)
-    };
+    });
     service.has_own_scripts()
         && service.ports.is_empty()
         && service.mounts.iter().all(|mount| !mount.target.contains("config"))
-        && service.environment.iter().all(|variable| !is_setting(&variable.name))
+        && !has_settings
 }

@@ -17,9 +17,9 @@ use crate::storage_tool::ClusterIdArgument;
 
 pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     let version = if script.version.is_at_least(3, 5) { "zookeeper:3.5" } else { "zookeeper:3.4" };
-    let [data, logs, config] =
-        [("ZOO_DATA_DIR", "/data"), ("ZOO_DATA_LOG_DIR", "/datalog"), ("ZOO_CONF_DIR", "/conf")]
-            .map(|(name, default)| script.value_or(name, default));
+    let data = script.value_or("ZOO_DATA_DIR", "/data");
+    let logs = script.value_or("ZOO_DATA_LOG_DIR", "/datalog");
+    let config = script.value_or("ZOO_CONF_DIR", "/conf");
     if !script.read_mounted_config(&format!("{config}/zoo.cfg")) {
         script.set_from_table(version);
         script.set_from_table("zookeeper");

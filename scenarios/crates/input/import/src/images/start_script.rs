@@ -9,7 +9,7 @@ use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
 use report::origin::{Location, Origin};
 
-use crate::compose::{Mount, Service, Variable};
+use crate::compose::{Service, Variable};
 use crate::image::{Server, Vendor, Version};
 use crate::imported::{AutoCreateTopic, ImportedBroker, ImportedZooKeeper, Storage};
 use crate::importer::Importer;
@@ -34,6 +34,21 @@ pub(super) struct StartScript<'r, 'a> {
     topics: Vec<AutoCreateTopic>,
     read_variables: SortedSet<&'r str>,
     exit: Option<String>,
+}
+
+/// A file on the host that is mounted into the container.
+struct MountedFile {
+    name: String,
+    /// `None` if the file cannot be read.
+    text: Option<String>,
+    /// The location of the mount.
+    span: Range<usize>,
+}
+
+/// Whether a mount's target is `path`. A relative path is relative to the command's working
+/// directory, so it is matched as a suffix.
+fn is_at(target: &str, path: &str) -> bool {
+    target == path || (!path.starts_with('/') && target.ends_with(&format!("/{path}")))
 }
 
 /// A line of `variables.txt`. See that file for the format.
@@ -62,9 +77,9 @@ fn table(section: &str) -> impl Iterator<Item = TableRow> {
 /// The settings in Kafka's shipped `server.properties` that give the internal topics a replication
 /// factor of 1.
 pub(crate) fn shipped_replication_settings(origin: &Origin) -> Vec<Property> {
-    let is_about_them = |key: &str| key.starts_with("offsets.") || key.starts_with("transaction.");
-    let rows = table("server.properties").filter(|row| is_about_them(row.key));
-    rows.map(|row| Property::new(row.key, &row.default.unwrap_or_default(), origin.clone()))
+    table("server.properties")
+        .filter(|row| row.key.starts_with("offsets.") || row.key.starts_with("transaction."))
+        .map(|row| Property::new(row.key, &row.default.unwrap_or_default(), origin.clone()))
         .collect()
 }
 
@@ -100,7 +115,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
     pub fn variable(&mut self, name: &str) -> Option<&'r Variable> {
         let variable = self.service.environment.iter().find(|variable| variable.name == name)?;
         self.read_variables.insert(&variable.name);
-        Some(variable).filter(|variable| !variable.value.is_empty())
+        if variable.value.is_empty() { None } else { Some(variable) }
     }
 
     /// Returns the first of these variables that is set.
@@ -157,11 +172,10 @@ impl<'r, 'a> StartScript<'r, 'a> {
     /// Writes the lines of a section of `variables.txt`.
     pub fn set_from_table(&mut self, section: &str) {
         for TableRow { key, default, variables } in table(section).filter(|row| row.key != "-") {
-            match (self.first_variable(&variables), default) {
-                (None, None) => {}
-                (variable, default) => {
-                    self.set_from_or(key, variable, &default.unwrap_or_default());
-                }
+            if let Some(variable) = self.first_variable(&variables) {
+                self.set_from(key, &variable.value, variable);
+            } else if let Some(default) = default {
+                self.set_default(key, &default);
             }
         }
     }
@@ -269,7 +283,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
 
     /// Reads `myid` from a mounted file, if there is one.
     pub fn read_mounted_myid(&mut self, path: &str) {
-        if let Some((name, Some(text), _)) = self.mounted_file(path) {
+        if let Some(MountedFile { name, text: Some(text), .. }) = self.mounted_file(path) {
             let value = text.lines().next().unwrap_or_default();
             let origin = Origin::File(Location::line(&name, 1));
             self.myid = Some(Property::new(MYID, value, origin));
@@ -278,44 +292,41 @@ impl<'r, 'a> StartScript<'r, 'a> {
 
     /// Reads the whole configuration from a mounted file. Returns `false` if none is mounted.
     pub fn read_mounted_config(&mut self, path: &str) -> bool {
-        let Some((name, text, span)) = self.mounted_file(path) else { return false };
+        let Some(MountedFile { name, text, span }) = self.mounted_file(path) else { return false };
         let Some(text) = text else {
             let message = format!("cannot read `{name}`, which is mounted at {path}");
             let help = "create the file at the mount's source path";
             self.importer.refuse(FindingCode::UnusableFile, &span, message, "this mount", help);
             return true;
         };
-        let line = |entry: properties::Entry| {
+        self.properties.clear();
+        for entry in properties::parse(&text) {
             let origin = Origin::File(Location::line(&name, entry.line));
-            Property::new(entry.key.trim(), entry.value.trim(), origin)
-        };
-        self.properties = properties::parse(&text).into_iter().map(line).collect();
+            self.properties.push(Property::new(entry.key.trim(), entry.value.trim(), origin));
+        }
         true
     }
 
     /// Finds the file mounted at a container path, either directly or as part of a directory.
-    /// Returns its name, its content and the location of the mount.
-    fn mounted_file(&self, path: &str) -> Option<(String, Option<String>, Range<usize>)> {
+    fn mounted_file(&self, path: &str) -> Option<MountedFile> {
         let (directory, file) = path.rsplit_once('/')?;
-        // A relative path is relative to the command's working directory, so match it as a suffix.
-        let is_at = |target: &str, path: &str| {
-            let is_below = !path.starts_with('/') && target.ends_with(&format!("/{path}"));
-            target == path || is_below
-        };
-        let source = |mount: &Mount| {
-            let source = mount.source.as_deref().filter(|source| source.contains('/'))?;
-            let source = match &*mount.target {
-                target if is_at(target, path) => source.to_owned(),
-                target if is_at(target, directory) => {
-                    format!("{}/{file}", source.trim_end_matches('/'))
-                }
-                _ => return None,
+        for mount in &self.service.mounts {
+            // A source without a slash is taken for a named volume, whose content is unknown.
+            let Some(source) = mount.source.as_deref().filter(|source| source.contains('/')) else {
+                continue;
             };
-            Some((self.importer.resolve_path(&source), mount.span.clone()))
-        };
-        let (name, span) = self.service.mounts.iter().find_map(source)?;
-        let text = self.importer.read(&name);
-        Some((name, text, span))
+            let source = if is_at(&mount.target, path) {
+                source.to_owned()
+            } else if is_at(&mount.target, directory) {
+                format!("{}/{file}", source.trim_end_matches('/'))
+            } else {
+                continue;
+            };
+            let name = self.importer.resolve_path(&source);
+            let text = self.importer.read(&name);
+            return Some(MountedFile { name, text, span: mount.span.clone() });
+        }
+        None
     }
 
     /// Exits the script with code 1 and this message. Later calls have no effect.
@@ -359,16 +370,25 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 );
                 continue;
             };
-            let policy = parts.next().filter(|policy| !policy.is_empty());
-            let policy = policy.map(|policy| ("cleanup.policy".to_owned(), policy.to_owned()));
-            let assignment = SortedMap::new();
-            let config = policy.into_iter().collect();
-            let sizes = SortedMap::new();
-            let topic = Topic { name, partitions, replication_factor, assignment, sizes, config };
-            let span = variable.span.clone();
-            let required_port = port.to_owned();
-            let needs_zookeeper = self.service.image.vendor == Vendor::Wurstmeister;
-            self.topics.push(AutoCreateTopic { topic, span, required_port, needs_zookeeper });
+            let mut config = SortedMap::new();
+            if let Some(policy) = parts.next()
+                && !policy.is_empty()
+            {
+                config.insert("cleanup.policy".to_owned(), policy.to_owned());
+            }
+            self.topics.push(AutoCreateTopic {
+                topic: Topic {
+                    name,
+                    partitions,
+                    replication_factor,
+                    assignment: SortedMap::new(),
+                    sizes: SortedMap::new(),
+                    config,
+                },
+                span: variable.span.clone(),
+                required_port: port.to_owned(),
+                needs_zookeeper: self.service.image.vendor == Vendor::Wurstmeister,
+            });
         }
     }
 
@@ -466,6 +486,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         self.remove_outdated_keys();
         let mut release = self.version.kafka_release();
         if !self.version.is_at_least(2, 8) {
+            // Kafka before 2.8 has no KRaft mode, so the roles have no effect.
             self.remove_keys(&["process.roles"]);
         } else if self.has("process.roles") {
             release = self.version.kraft_release();

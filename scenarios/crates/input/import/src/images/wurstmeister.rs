@@ -53,9 +53,11 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             help,
         );
     }
-    let is_port =
-        |variable: &&Variable| variable.name.ends_with("CLIENT_PORT") && variable.value != "2181";
-    if let Some(port) = service.environment.iter().find(is_port) {
+    let custom_port = service
+        .environment
+        .iter()
+        .find(|variable| variable.name.ends_with("CLIENT_PORT") && variable.value != "2181");
+    if let Some(port) = custom_port {
         let message = format!("`{}` has no effect: the client port stays 2181", port.name);
         script.importer.remark(
             Warning,
@@ -75,10 +77,10 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
 /// standalone server are harmless.
 fn is_for_ensemble(variable: &Variable) -> bool {
     let Variable { name, value, .. } = variable;
-    let is_id = ["ZOO_MY_ID", "ZOOKEEPER_ID", "ZOOKEEPER_SERVER_ID", "SERVER_ID", "MYID"];
+    let id_names = ["ZOO_MY_ID", "ZOOKEEPER_ID", "ZOOKEEPER_SERVER_ID", "SERVER_ID", "MYID"];
     let is_list = (name.starts_with("ZOO") || name.starts_with("ZK_"))
         && (value.contains(":2888") || (name.contains("SERVER_") && !name.ends_with("_ID")));
-    is_list || (is_id.contains(&&**name) && !matches!(&**value, "" | "0" | "1"))
+    is_list || (id_names.contains(&&**name) && !matches!(&**value, "" | "0" | "1"))
 }
 
 pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {

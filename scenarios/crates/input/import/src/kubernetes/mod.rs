@@ -56,6 +56,11 @@ impl Resources {
             .filter(move |resource| resource.get_text("kind") == Some(kind))
     }
 
+    /// The `data` of the ConfigMap with this name.
+    fn config_map(&self, name: &str) -> Option<&YamlNode> {
+        self.of_kind("ConfigMap").find(|map| name_of(map) == name)?.at("data")
+    }
+
     /// Whether all resources are `KafkaTopic`s, in which case other files describe the cluster.
     pub fn are_only_topics(&self) -> bool {
         self.of_kind("KafkaTopic").count() == self.0.len()
@@ -67,7 +72,7 @@ impl Resources {
             let Some(api) = resource.at("apiVersion") else { continue };
             let group = api.text().unwrap_or_default();
             if let Some((_, name)) =
-                OTHER_OPERATORS.iter().find(|operator| group.starts_with(operator.0))
+                OTHER_OPERATORS.iter().find(|(prefix, _)| group.starts_with(prefix))
             {
                 let message = format!("resources for {name} are not supported");
                 importer.refuse(

@@ -46,69 +46,85 @@ pub(super) fn is_zone_label(label: Option<&str>) -> bool {
 }
 
 impl SchedulingRule {
+    fn read(node: &YamlNode, max_skew: Option<u32>) -> Self {
+        Self {
+            is_about_zones: is_zone_label(node.text_at("topologyKey")),
+            max_skew,
+            selector: node.get("labelSelector").filter(|selector| !selector.is_null()).cloned(),
+        }
+    }
+
     fn selects(&self, pods: &PodTemplate) -> bool {
         let Some(selector) = &self.selector else { return false };
-        let has = |key: &str, value: Option<&str>| {
-            let own = pods.labels.get(key);
-            own.zip(value).is_some_and(|(own, value)| own == value || own == ANY_VALUE)
-        };
-        let holds = |expression: &Rc<YamlNode>| {
-            let key = expression.text_at("key").unwrap_or_default();
-            let is_in = expression.items_of("values").iter().any(|value| has(key, value.text()));
-            match expression.text_at("operator") {
-                Some("In") => is_in,
-                Some("NotIn") => !is_in,
-                Some("Exists") => pods.labels.contains_key(key),
-                _ => !pods.labels.contains_key(key),
-            }
-        };
-        selector.entries_of("matchLabels").iter().all(|(key, value)| has(&key.text, value.text()))
-            && selector.items_of("matchExpressions").iter().all(holds)
+        selector
+            .entries_of("matchLabels")
+            .iter()
+            .all(|(key, value)| pods.has_label(&key.text, value))
+            && selector
+                .items_of("matchExpressions")
+                .iter()
+                .all(|expression| pods.matches(expression))
     }
 }
 
 impl PodTemplate {
     /// Reads a template from a pod `spec`, or from a mapping with the same keys.
     pub fn read(importer: &mut Importer<'_>, spec: Option<&YamlNode>) -> Self {
-        let items = |path: &str| spec.map_or(&[][..], |spec| spec.items_at(path));
-        let rule = |node: &YamlNode, max_skew| SchedulingRule {
-            is_about_zones: is_zone_label(node.text_at("topologyKey")),
-            max_skew,
-            selector: node.get("labelSelector").filter(|selector| !selector.is_null()).cloned(),
+        let mut template = Self {
+            labels: SortedMap::new(),
+            allowed_zones: Vec::new(),
+            rules: Vec::new(),
+            stop_grace_period: Duration::from_secs(GRACE_SECONDS),
+            keeps_data: true,
+            disk_size: None,
         };
-        let apart = items(&format!("affinity.podAntiAffinity.{REQUIRED}"));
-        let mut rules: Vec<_> = apart.iter().map(|term| rule(term, None)).collect();
-        for constraint in items("topologySpreadConstraints") {
+        let Some(spec) = spec else { return template };
+        for term in spec.items_at(&format!("affinity.podAntiAffinity.{REQUIRED}")) {
+            template.rules.push(SchedulingRule::read(term, None));
+        }
+        for constraint in spec.items_at("topologySpreadConstraints") {
             if constraint.text_at("whenUnsatisfiable") != Some("ScheduleAnyway") {
                 let max_skew = read_number(importer, constraint, "maxSkew").unwrap_or(1);
-                rules.push(rule(constraint, Some(max_skew)));
+                template.rules.push(SchedulingRule::read(constraint, Some(max_skew)));
             }
         }
-        let mut allowed_zones = Vec::new();
-        for term in items(&format!("affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms")) {
+        for term in spec.items_at(&format!("affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms")) {
             for rule in term.items_of("matchExpressions") {
                 if is_zone_label(rule.text_at("key")) && rule.text_at("operator") == Some("In") {
                     let zones = rule.items_of("values").iter().filter_map(|zone| zone.text());
-                    allowed_zones.extend(zones.map(str::to_owned));
+                    template.allowed_zones.extend(zones.map(str::to_owned));
                 }
             }
         }
-        for (label, zone) in spec.map_or(&[][..], |spec| spec.entries_of("nodeSelector")) {
+        for (label, zone) in spec.entries_of("nodeSelector") {
             if is_zone_label(Some(&label.text)) {
-                allowed_zones = zone.text().map(str::to_owned).into_iter().collect();
+                template.allowed_zones = zone.text().map(str::to_owned).into_iter().collect();
             }
         }
         // Helm charts use an empty string for the default.
-        let grace = spec
-            .filter(|spec| spec.text_at("terminationGracePeriodSeconds") != Some(""))
-            .and_then(|spec| read_number::<u32>(importer, spec, "terminationGracePeriodSeconds"));
-        Self {
-            labels: SortedMap::new(),
-            allowed_zones,
-            rules,
-            stop_grace_period: Duration::from_secs(grace.map_or(GRACE_SECONDS, u64::from)),
-            keeps_data: true,
-            disk_size: None,
+        if spec.text_at("terminationGracePeriodSeconds") != Some("")
+            && let Some(seconds) =
+                read_number::<u32>(importer, spec, "terminationGracePeriodSeconds")
+        {
+            template.stop_grace_period = Duration::from_secs(u64::from(seconds));
+        }
+        template
+    }
+
+    fn has_label(&self, key: &str, value: &YamlNode) -> bool {
+        let Some(value) = value.text() else { return false };
+        self.labels.get(key).is_some_and(|label| label == value || label == ANY_VALUE)
+    }
+
+    /// Whether the labels satisfy an entry of `matchExpressions`.
+    fn matches(&self, expression: &YamlNode) -> bool {
+        let key = expression.text_at("key").unwrap_or_default();
+        let is_in = expression.items_of("values").iter().any(|value| self.has_label(key, value));
+        match expression.text_at("operator") {
+            Some("In") => is_in,
+            Some("NotIn") => !is_in,
+            Some("Exists") => self.labels.contains_key(key),
+            _ => !self.labels.contains_key(key),
         }
     }
 
@@ -133,75 +149,85 @@ impl PodTemplate {
         self.allowed_zones.len() == 1
     }
 
+    fn has_anti_affinity_to(&self, other: &Self) -> bool {
+        self.rules.iter().any(|rule| rule.max_skew.is_none() && rule.selects(other))
+    }
+
     fn never_shares_machine_with(&self, other: &Self) -> bool {
-        let avoids = |pod: &Self, other: &Self| {
-            pod.rules.iter().any(|rule| rule.max_skew.is_none() && rule.selects(other))
-        };
         let are_apart =
             self.is_pinned() && other.is_pinned() && self.allowed_zones != other.allowed_zones;
-        are_apart || avoids(self, other) || avoids(other, self)
+        are_apart || self.has_anti_affinity_to(other) || other.has_anti_affinity_to(self)
     }
 }
 
-/// Selects a class of pods whose zone placement is evaluated together: brokers or voters.
-type IsOfClass = fn(Role) -> bool;
-const CLASSES: [IsOfClass; 2] = [Role::is_broker, |role| role != Role::Broker];
+/// The pods of one template.
+struct PodSet {
+    template: PodTemplate,
+    role: Role,
+    /// Never empty.
+    pods: Vec<DeclaredNode>,
+}
 
 /// Pods with their templates.
 #[derive(Default)]
-pub(super) struct Pods(Vec<(PodTemplate, Vec<DeclaredNode>)>);
+pub(super) struct Pods(Vec<PodSet>);
 
 impl Pods {
     pub fn add(&mut self, template: PodTemplate, pods: Vec<DeclaredNode>) {
-        if !pods.is_empty() {
-            self.0.push((template, pods));
+        if let Some(first) = pods.first() {
+            self.0.push(PodSet { template, role: first.role, pods });
         }
     }
 
     pub fn nodes(&self) -> impl Iterator<Item = &DeclaredNode> {
-        self.0.iter().flat_map(|(_, pods)| pods)
-    }
-
-    fn class(&self, is_of_class: IsOfClass) -> Vec<&(PodTemplate, Vec<DeclaredNode>)> {
-        self.0.iter().filter(|(_, pods)| is_of_class(pods[0].role)).collect()
+        self.0.iter().flat_map(|set| &set.pods)
     }
 
     /// Whether each template has a rule that spreads the pods of all these templates evenly across
     /// zones. A constraint that also selects other pods does not qualify.
     fn are_spread(&self, templates: &[&PodTemplate]) -> bool {
-        let spreads = |rule: &SchedulingRule| {
-            let selected = self.0.iter().filter(|(other, _)| rule.selects(other)).count();
-            rule.is_about_zones
-                && templates.iter().all(|template| rule.selects(template))
-                && rule.max_skew.is_none_or(|skew| skew == 1 && selected == templates.len())
-        };
-        templates.iter().all(|template| template.rules.iter().any(spreads))
+        templates
+            .iter()
+            .all(|template| template.rules.iter().any(|rule| self.spreads(rule, templates)))
     }
 
-    /// Whether the files determine how many pods of a class are in each zone.
-    fn is_placed(&self, is_of_class: IsOfClass, zones: usize) -> bool {
-        let class = self.class(is_of_class);
-        let templates: Vec<&PodTemplate> = class.iter().map(|(template, _)| template).collect();
-        let is_placed_alone = |(template, pods): &&(PodTemplate, Vec<DeclaredNode>)| {
+    fn spreads(&self, rule: &SchedulingRule, templates: &[&PodTemplate]) -> bool {
+        let selected = self.0.iter().filter(|set| rule.selects(&set.template)).count();
+        rule.is_about_zones
+            && templates.iter().all(|template| rule.selects(template))
+            && rule.max_skew.is_none_or(|skew| skew == 1 && selected == templates.len())
+    }
+
+    /// Whether the files determine how many pods of a class (brokers or voters) are in each zone.
+    fn is_placed(&self, is_of_class: fn(Role) -> bool, zones: usize) -> bool {
+        let class: Vec<&PodSet> = self.0.iter().filter(|set| is_of_class(set.role)).collect();
+        let templates: Vec<&PodTemplate> = class.iter().map(|set| &set.template).collect();
+        if self.are_spread(&templates) {
+            return true;
+        }
+        // If a set is spread by itself, its remainder could go to any zone, so it must have none.
+        class.iter().all(|PodSet { template, pods, .. }| {
             template.is_pinned()
                 || (self.are_spread(&[template]) && pods.len().is_multiple_of(zones))
-        };
-        self.are_spread(&templates) || class.iter().all(is_placed_alone)
+        })
     }
 
     /// Whether a pod from this template may share a machine with another pod of its class.
     fn may_share_machine(&self, index: usize) -> bool {
-        let (template, pods) = &self.0[index];
-        let mut others = self.0.iter().enumerate().filter(|(other, (_, theirs))| {
-            (*other != index || pods.len() > 1)
-                && CLASSES.iter().any(|is_of| is_of(pods[0].role) && is_of(theirs[0].role))
-        });
-        others.any(|(_, (other, _))| !template.never_shares_machine_with(other))
+        let set = &self.0[index];
+        self.0.iter().enumerate().any(|(other_index, other)| {
+            let has_other_pod = other_index != index || set.pods.len() > 1;
+            let is_same_class = (set.role.is_broker() && other.role.is_broker())
+                || (set.role.is_voter() && other.role.is_voter());
+            has_other_pod
+                && is_same_class
+                && !set.template.never_shares_machine_with(&other.template)
+        })
     }
 
     /// The zones named in the templates, padded with assumed zones if there are fewer than two.
     fn zones(&self) -> Vec<String> {
-        let named = self.0.iter().flat_map(|(template, _)| template.allowed_zones.clone());
+        let named = self.0.iter().flat_map(|set| set.template.allowed_zones.clone());
         let mut zones: Vec<String> = named.collect::<SortedSet<_>>().into_iter().collect();
         if zones.len() < 2 {
             zones.extend(ASSUMED_ZONES[zones.len()..].iter().map(|zone| (*zone).to_owned()));
@@ -211,14 +237,16 @@ impl Pods {
 
     /// K33: reports voters that no scheduling rule spreads across zones.
     fn check_voters(&self, importer: &mut Importer<'_>, zones: usize) {
-        let [_, is_voter] = CLASSES;
-        let voters: Vec<&DeclaredNode> = self.nodes().filter(|pod| is_voter(pod.role)).collect();
-        if voters.len() < 2 || self.is_placed(is_voter, zones) {
+        let voters: Vec<&DeclaredNode> = self.nodes().filter(|pod| pod.role.is_voter()).collect();
+        if voters.len() < 2 || self.is_placed(Role::is_voter, zones) {
             return;
         }
-        let may_share =
-            |index: usize| is_voter(self.0[index].1[0].role) && self.may_share_machine(index);
-        let place = if (0..self.0.len()).any(may_share) { "a zone or a machine" } else { "a zone" };
+        let may_share_machine = self
+            .0
+            .iter()
+            .enumerate()
+            .any(|(index, set)| set.role.is_voter() && self.may_share_machine(index));
+        let place = if may_share_machine { "a zone or a machine" } else { "a zone" };
         let names = join_names(&voters.iter().map(|pod| &pod.name).collect::<Vec<_>>());
         let message = format!("no scheduling rule separates {names}, so voters may share {place}");
         let help = "add `topologySpreadConstraints` on topology.kubernetes.io/zone, with a \
@@ -243,20 +271,22 @@ impl Pods {
     ) {
         let all_zones = self.zones();
         self.check_voters(importer, all_zones.len());
-        let are_placed = CLASSES.map(|is_of_class| self.is_placed(is_of_class, all_zones.len()));
+        let are_brokers_placed = self.is_placed(Role::is_broker, all_zones.len());
+        let are_voters_placed = self.is_placed(Role::is_voter, all_zones.len());
         // Brokers and dedicated voters are assigned to zones round-robin, independently of each
         // other.
-        let mut turns = [0, 0];
-        for (index, (template, pods)) in self.0.iter().enumerate() {
+        let mut broker_turn = 0;
+        let mut voter_turn = 0;
+        for (index, PodSet { template, role, pods }) in self.0.iter().enumerate() {
+            let first = &pods[0];
             let mut pods = pods.clone();
-            let first = pods[0].clone();
             let allowed = &template.allowed_zones;
             let zones = if allowed.is_empty() { &all_zones } else { allowed };
-            let mut classes = CLASSES.iter().zip(are_placed);
-            let is_placed = template.is_pinned()
-                || classes.all(|(is_of_class, is_placed)| is_placed || !is_of_class(first.role));
-            let is_meant = has_racks || template.rules.iter().any(|rule| rule.is_about_zones);
-            let has_zones = is_placed || (is_meant && first.role.is_broker());
+            let is_in_unplaced_class = (role.is_broker() && !are_brokers_placed)
+                || (role.is_voter() && !are_voters_placed);
+            let is_placed = template.is_pinned() || !is_in_unplaced_class;
+            let intends_zones = has_racks || template.rules.iter().any(|rule| rule.is_about_zones);
+            let has_zones = is_placed || (intends_zones && role.is_broker());
             if has_zones && allowed.is_empty() {
                 let message = format!("the zones are assumed to be {}", join_names(zones));
                 importer.assume(&first.location, message);
@@ -270,10 +300,12 @@ impl Pods {
                 );
             }
             let may_share_machine = self.may_share_machine(index);
-            let turn = &mut turns[usize::from(first.role.is_broker())];
+            let turn = if role.is_broker() { &mut broker_turn } else { &mut voter_turn };
             for pod in &mut pods {
-                pod.zone = has_zones.then(|| zones[*turn % zones.len()].clone());
-                *turn += usize::from(!template.is_pinned());
+                pod.zone = if has_zones { Some(zones[*turn % zones.len()].clone()) } else { None };
+                if !template.is_pinned() {
+                    *turn += 1;
+                }
                 pod.volume = template.disk_size.map(cluster::Volume::dedicated);
                 pod.container = Some(Container {
                     restart_policy: RestartPolicy::Always,

@@ -46,9 +46,10 @@ pub(super) fn import(
     let kafka = choose_cluster(importer, resources, only)?;
     let name = name_of(kafka);
     let location = importer.location(&kafka.at("metadata.name").unwrap_or(kafka).span);
-    let is_migrated =
+    let kraft_state =
         kafka.at("metadata.annotations").and_then(|all| all.get_text("strimzi.io/kraft"));
-    let zookeeper = kafka.at("spec.zookeeper").filter(|_| is_migrated != Some("enabled"));
+    // With KRaft enabled, a leftover `spec.zookeeper` is ignored.
+    let zookeeper = if kraft_state == Some("enabled") { None } else { kafka.at("spec.zookeeper") };
     let version =
         kafka.text_at("spec.kafka.version").and_then(Version::parse).unwrap_or_else(|| {
             let version =
@@ -114,7 +115,9 @@ pub(super) fn import(
     }
     if let Some(rack) = rack {
         let origin = importer.origin(&rack.span);
-        declared.nodes.iter_mut().for_each(|node| node.use_zone_as_rack(&origin));
+        for node in &mut declared.nodes {
+            node.use_zone_as_rack(&origin);
+        }
     }
     let mut cluster = declared.build(importer);
     for topic in resources.of_kind("KafkaTopic").filter(|topic| belongs_to(topic, kafka)) {
@@ -153,10 +156,14 @@ fn cluster_label(resource: &YamlNode) -> Option<&str> {
 /// Whether a resource belongs to this cluster. It is assumed to belong unless its label or
 /// namespace differs. Topics may be in another namespace.
 fn belongs_to(resource: &YamlNode, kafka: &YamlNode) -> bool {
-    let [own, theirs] = [resource, kafka].map(|node| node.text_at("metadata.namespace"));
-    let is_elsewhere = own.zip(theirs).is_some_and(|(own, theirs)| own != theirs);
+    if resource.get_text("kind") == Some("KafkaNodePool")
+        && let Some(pool_namespace) = resource.text_at("metadata.namespace")
+        && let Some(kafka_namespace) = kafka.text_at("metadata.namespace")
+        && pool_namespace != kafka_namespace
+    {
+        return false;
+    }
     cluster_label(resource).is_none_or(|label| label == name_of(kafka))
-        && !(is_elsewhere && resource.get_text("kind") == Some("KafkaNodePool"))
 }
 
 /// Reads a template's `pod` section and adds the labels that the operator sets (`Labels`).
@@ -187,9 +194,14 @@ fn pod_template(
 
 /// Whether Strimzi ignores this key in `spec.kafka.config`.
 pub fn is_reserved_by_strimzi(key: &str, is_kafka_4: bool) -> bool {
-    let matches = |prefixes: &str| prefixes.split(' ').any(|prefix| key.starts_with(prefix));
-    let is_exception = matches(EXCEPTIONS) || (is_kafka_4 && matches(EXCEPTIONS_SINCE_0_48));
-    matches(FORBIDDEN_PREFIXES) && !is_exception
+    let is_exception =
+        has_prefix(key, EXCEPTIONS) || (is_kafka_4 && has_prefix(key, EXCEPTIONS_SINCE_0_48));
+    has_prefix(key, FORBIDDEN_PREFIXES) && !is_exception
+}
+
+/// `prefixes` are separated by spaces.
+fn has_prefix(key: &str, prefixes: &str) -> bool {
+    prefixes.split(' ').any(|prefix| key.starts_with(prefix))
 }
 
 /// The settings shared by brokers and controllers, excluding those that the operator drops.
@@ -198,10 +210,10 @@ fn kafka_settings(
     kafka: &YamlNode,
     version: Version,
 ) -> Vec<Property> {
-    let is_forbidden = |key: &str| is_reserved_by_strimzi(key, version.is_at_least(4, 0));
+    let is_kafka_4 = version.is_at_least(4, 0);
     let config = kafka.at("spec.kafka.config");
     for (key, value) in config.map_or(&[][..], YamlNode::entries) {
-        let reason = if is_forbidden(&key.text) {
+        let reason = if is_reserved_by_strimzi(&key.text, is_kafka_4) {
             "Strimzi does not pass it to Kafka"
         } else if is_generated_key(&key.text) {
             "addresses and security are not simulated"
@@ -211,7 +223,7 @@ fn kafka_settings(
         importer.ignore("", &key.text, value.text().unwrap_or_default(), &key.span, reason);
     }
     let mut settings = read_settings(importer, config);
-    settings.retain(|line| !is_forbidden(&line.key));
+    settings.retain(|line| !is_reserved_by_strimzi(&line.key, is_kafka_4));
     settings
 }
 
@@ -242,6 +254,7 @@ fn add_pool(
     let count = read_count(importer, spec, "replicas").unwrap_or_default();
     let taken: Vec<i32> = pods.nodes().map(|node| node.id).collect();
     let mut ids: Vec<i32> = Vec::new();
+    // Once the wanted ids are used up, pods get the lowest free ids.
     for id in pool.map(wanted_ids).unwrap_or_default().into_iter().chain(0..) {
         if ids.len() == count {
             break;
@@ -251,11 +264,11 @@ fn add_pool(
         }
     }
     let prefix = sanitize_name(&format!("{}-{}", name_of(kafka), pool.map_or("kafka", name_of)));
-    let node = |id| DeclaredNode {
+    let nodes = ids.into_iter().map(|id| DeclaredNode {
         settings: settings.to_vec(),
         ..DeclaredNode::new(format!("{prefix}-{id}"), id, role, &location)
-    };
-    pods.add(template, ids.into_iter().map(node).collect());
+    });
+    pods.add(template, nodes.collect());
 }
 
 /// The pool's current node ids, followed by the ids in `strimzi.io/next-node-ids` (`[3, 10-19]`).
@@ -309,23 +322,27 @@ fn add_zookeepers(importer: &mut Importer<'_>, pods: &mut Pods, kafka: &YamlNode
         }
     }
     let count = read_count(importer, spec, "replicas").unwrap_or_default();
-    let node = |index: i32| {
+    let nodes = (0..).take(count).map(|index| {
         let name = sanitize_name(&format!("{cluster}-zookeeper-{index}"));
         let node = DeclaredNode::new(name, index + 1, Role::ZooKeeper, &location);
         DeclaredNode { settings: settings.clone(), ..node }
-    };
-    pods.add(template, (0..).take(count).map(node).collect());
+    });
+    pods.add(template, nodes.collect());
+}
+
+fn topic_default(cluster: &Cluster, key: &str) -> Option<i16> {
+    cluster.deciding_node(key)?.property(key)?.value.trim().parse().ok()
 }
 
 /// Adds a `KafkaTopic`. Omitted fields use the cluster defaults.
 pub(super) fn add_topic(importer: &mut Importer<'_>, topic: &YamlNode, cluster: &mut Cluster) {
     let name = topic.text_at("spec.topicName").unwrap_or(name_of(topic));
     let mut draft = TopicDraft::new(name, topic.at("metadata.name").unwrap_or(topic).span.clone());
-    let default = |key| cluster.deciding_node(key)?.property(key)?.value.trim().parse::<i16>().ok();
     let partitions = read_number(importer, topic, "spec.partitions");
     let factor = read_number(importer, topic, "spec.replicas");
-    draft.partitions = partitions.or(default("num.partitions").map(i32::from)).or(Some(1));
-    draft.factor = factor.or(default("default.replication.factor")).or(Some(1));
+    draft.partitions =
+        partitions.or(topic_default(cluster, "num.partitions").map(i32::from)).or(Some(1));
+    draft.factor = factor.or(topic_default(cluster, "default.replication.factor")).or(Some(1));
     draft.read_config(importer, topic.at("spec.config"));
     add_topic_draft(importer, draft, cluster);
 }

@@ -13,8 +13,8 @@ use report::origin::Origin;
 use super::pods::{PodTemplate, Pods};
 use super::{Resources, name_of, namespace_of};
 use crate::declared::{
-    DeclaredCluster, DeclaredNode, GENERATED_ID, Role, SNAPSHOT_HELP, is_generated_key, read_count,
-    read_settings,
+    ASSUMED_QUORUM_SIZE, DeclaredCluster, DeclaredNode, GENERATED_ID, Role, SNAPSHOT_HELP,
+    is_generated_key, read_count, read_settings,
 };
 use crate::image::{Image, Server, Vendor, Version};
 use crate::images::{dotted_key, shipped_replication_settings};
@@ -26,7 +26,7 @@ use crate::yaml::YamlNode;
 const UNKNOWN: &str = "$(unknown)";
 
 /// The container of a StatefulSet or Deployment that runs a server.
-struct Workload<'r> {
+struct ServerWorkload<'r> {
     resource: &'r YamlNode,
     /// The pod `spec`.
     spec: &'r YamlNode,
@@ -42,11 +42,13 @@ struct Workload<'r> {
 pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Option<Cluster> {
     let all = resources.of_kind("StatefulSet").chain(resources.of_kind("Deployment"));
     let workloads: Vec<_> =
-        all.filter_map(|resource| Workload::find(resource, resources)).collect();
+        all.filter_map(|resource| ServerWorkload::find(resource, resources)).collect();
     let (servers, brokers): (Vec<_>, Vec<_>) =
         workloads.iter().partition(|workload| workload.image.server == Server::ZooKeeper);
     let Some(first) = brokers.first() else {
-        if let Some(resource) = resources.0.first().filter(|_| importer.errors.is_empty()) {
+        if importer.errors.is_empty()
+            && let Some(resource) = resources.0.first()
+        {
             let message =
                 "no StatefulSet, Deployment or `Kafka` resource in these files runs Kafka";
             importer.refuse(
@@ -64,11 +66,12 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
         workload.add_kafka_pods(importer, &mut pods)?;
     }
     let settings = pods.nodes().next().map(|node| node.settings.clone()).unwrap_or_default();
-    let setting = |key: &str| value_of(&settings, key);
     let has_controllers = pods.nodes().any(|node| node.role.is_controller());
-    let is_kraft = has_controllers || setting("process.roles").is_some();
+    let is_kraft = has_controllers || value_of(&settings, "process.roles").is_some();
     if !is_kraft {
-        servers.iter().for_each(|workload| workload.add_zookeeper_pods(importer, &mut pods));
+        for workload in &servers {
+            workload.add_zookeeper_pods(importer, &mut pods);
+        }
     }
     let location = importer.location(&first.image_span());
     let version = match first.image.kafka_version() {
@@ -81,13 +84,13 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
     declared.platform.kind = PlatformKind::Workloads;
     declared.platform.namespace = namespace_of(importer, first.resource);
     declared.has_dynamic_voters = version.is_at_least(3, 9)
-        && setting("controller.quorum.voters").is_none()
-        && setting("controller.quorum.bootstrap.servers").is_some();
+        && value_of(&settings, "controller.quorum.voters").is_none()
+        && value_of(&settings, "controller.quorum.bootstrap.servers").is_some();
     pods.schedule(importer, &mut declared, false);
     let message = "pod addresses and start scripts are not checked: all pods are assumed to \
          start and to reach each other";
     importer.assume(&location, message);
-    let voters = setting("controller.quorum.voters").filter(|list| !list.contains('$'));
+    let voters = value_of(&settings, "controller.quorum.voters").filter(|list| !list.contains('$'));
     let listed = voters.map(|list| list.split(',').count());
     let controllers = declared.nodes.iter().filter(|node| node.role.is_controller()).count();
     if has_controllers && listed.is_some_and(|listed| listed != controllers) {
@@ -104,9 +107,9 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
         );
     }
     if !declared.has_quorum() {
-        let servers = setting("zookeeper.connect").map(|list| list.split(',').count());
+        let servers = value_of(&settings, "zookeeper.connect").map(|list| list.split(',').count());
         let (role, count, noun) = if is_kraft {
-            (Role::Controller, listed.unwrap_or(3), "the controllers")
+            (Role::Controller, listed.unwrap_or(ASSUMED_QUORUM_SIZE), "the controllers")
         } else {
             (Role::ZooKeeper, servers.unwrap_or(1), "ZooKeeper")
         };
@@ -131,34 +134,30 @@ fn value_of<'p>(settings: &'p [Property], key: &str) -> Option<&'p str> {
     line.map(|line| line.value.trim()).filter(|value| !value.is_empty())
 }
 
-impl<'r> Workload<'r> {
+impl<'r> ServerWorkload<'r> {
     fn find(resource: &'r YamlNode, resources: &'r Resources) -> Option<Self> {
         let spec = resource.at("spec.template.spec")?;
-        let config_map = |name: Option<&str>| {
-            resources.of_kind("ConfigMap").find(|map| Some(name_of(map)) == name)?.at("data")
-        };
         let volumes = spec.items_of("volumes").iter();
-        let files: Vec<_> =
-            volumes.filter_map(|volume| config_map(volume.text_at("configMap.name"))).collect();
+        let files: Vec<_> = volumes
+            .filter_map(|volume| resources.config_map(volume.text_at("configMap.name")?))
+            .collect();
         spec.items_of("containers").iter().find_map(|container| {
             let mut image = Image::parse(container.text_at("image")?);
             let mut words = container.items_of("command").iter().filter_map(|word| word.text());
             if words.any(|word| word.contains("zookeeper-server-start")) {
                 image.server = Server::ZooKeeper;
             }
-            let files = files.clone();
-            let variables = SortedMap::new();
             let mut workload = Self {
                 resource,
                 spec,
                 container,
                 image,
-                files,
-                variables,
+                files: files.clone(),
+                variables: SortedMap::new(),
                 missing_config_maps: Vec::new(),
             };
-            workload.read_variables(&config_map);
-            workload.is_server().then_some(workload)
+            workload.read_variables(resources);
+            if workload.is_server() { Some(workload) } else { None }
         })
     }
 
@@ -166,14 +165,17 @@ impl<'r> Workload<'r> {
         self.container.at("image").unwrap_or(self.container).span.clone()
     }
 
-    fn read_variables(&mut self, config_map: &dyn Fn(Option<&str>) -> Option<&'r YamlNode>) {
+    fn read_variables(&mut self, resources: &Resources) {
         let mut set = |name: &str, value: Option<&str>, span: &Range<usize>| {
             let value = Located { value: value.unwrap_or(UNKNOWN).to_owned(), span: span.clone() };
             self.variables.insert(name.to_owned(), value);
         };
         for source in self.container.items_of("envFrom") {
-            let data = config_map(source.text_at("configMapRef.name"));
-            if let (None, Some(name)) = (data, source.at("configMapRef.name")) {
+            let data =
+                source.text_at("configMapRef.name").and_then(|name| resources.config_map(name));
+            if data.is_none()
+                && let Some(name) = source.at("configMapRef.name")
+            {
                 self.missing_config_maps.push(name);
             }
             let prefix = source.text_at("prefix").unwrap_or_default();
@@ -183,12 +185,11 @@ impl<'r> Workload<'r> {
         }
         for variable in self.container.items_of("env") {
             let Some(name) = variable.text_at("name") else { continue };
-            let in_map = || {
-                let reference = variable.at("valueFrom.configMapKeyRef")?;
-                config_map(reference.text_at("name"))?.get_text(reference.text_at("key")?)
-            };
             let value = match variable.at("valueFrom") {
-                Some(_) => in_map(),
+                Some(source) => source.at("configMapKeyRef").and_then(|reference| {
+                    let data = resources.config_map(reference.text_at("name")?)?;
+                    data.get_text(reference.text_at("key")?)
+                }),
                 None => Some(variable.text_at("value").unwrap_or_default()),
             };
             set(name, value, &variable.span);
@@ -212,14 +213,16 @@ impl<'r> Workload<'r> {
     /// Whether the container runs a server. Kafka images are also used for tools, Kafka Connect and
     /// exporters.
     fn is_server(&self) -> bool {
-        let is_setting = |name: &String| {
-            let key = self.key_of(name).unwrap_or_default();
-            matches!(&*key, "process.roles" | "controller.quorum.voters" | "advertised.listeners")
-                || (self.image.server == Server::Kafka && key == "zookeeper.connect")
-        };
+        let has_server_setting =
+            self.variables.keys().filter_map(|name| self.key_of(name)).any(|key| {
+                matches!(
+                    &*key,
+                    "process.roles" | "controller.quorum.voters" | "advertised.listeners"
+                ) || (self.image.server == Server::Kafka && key == "zookeeper.connect")
+            });
         let has_command = self.container.at("command").is_some();
         self.image.server == Server::ZooKeeper
-            || self.variables.keys().any(is_setting)
+            || has_server_setting
             || (self.image.server == Server::Kafka && (self.file().is_some() || !has_command))
     }
 
@@ -231,7 +234,8 @@ impl<'r> Workload<'r> {
     /// The broker setting that a variable maps to.
     fn key_of(&self, variable: &str) -> Option<String> {
         let name = variable.strip_prefix("KAFKA_CFG_").or(variable.strip_prefix("KAFKA_"));
-        Some(name.map_or(variable.to_owned(), dotted_key)).filter(|key| is_broker_key(key))
+        let key = name.map_or(variable.to_owned(), dotted_key);
+        if is_broker_key(&key) { Some(key) } else { None }
     }
 
     fn settings(&self, importer: &mut Importer<'_>) -> Vec<Property> {
@@ -279,7 +283,8 @@ impl<'r> Workload<'r> {
         let role = match setting("process.roles") {
             Some(roles) => Role::of(roles.split(',')),
             None if setting("zookeeper.connect").is_some() => Some(Role::Broker),
-            None => is_combined_by_default.then_some(Role::Combined),
+            None if is_combined_by_default => Some(Role::Combined),
+            None => None,
         };
         let name = sanitize_name(name_of(self.resource));
         let Some(role) = role else {
@@ -299,13 +304,17 @@ impl<'r> Workload<'r> {
             let kafka_nodes = pods.nodes().map(|node| node.id.saturating_add(1));
             kafka_nodes.max().unwrap_or_default()
         });
-        let generated_id = self.generates_ids(&settings).then_some(GENERATED_ID);
+        let generates_ids = self.generates_ids(&settings);
         let mut nodes = self.nodes(importer, role);
         for (ordinal, node) in (0..).zip(&mut nodes) {
             let voter =
                 voters.iter().find(|voter| voter.host.split('.').next() == Some(&node.name));
             let id = written_id.filter(|id| *id >= 0).or(voter.and_then(|voter| voter.id));
-            node.id = id.or(generated_id).unwrap_or(first_id.saturating_add(ordinal));
+            node.id = match id {
+                Some(id) => id,
+                None if generates_ids => GENERATED_ID,
+                None => first_id.saturating_add(ordinal),
+            };
             node.settings.clone_from(&settings);
         }
         let default_directory = match self.image.vendor {
@@ -325,14 +334,14 @@ impl<'r> Workload<'r> {
 
     /// Whether the brokers are in ZooKeeper mode, and nothing can have assigned their ids.
     fn generates_ids(&self, settings: &[Property]) -> bool {
-        let setting = |key: &str| value_of(settings, key);
+        let id = value_of(settings, "node.id").or(value_of(settings, "broker.id"));
         let may_compute_id = self.image.vendor == Vendor::Unknown
             || ["command", "args"].iter().any(|key| self.container.get(key).is_some())
             || self.spec.get("initContainers").is_some()
             || self.variables.keys().any(|name| name.ends_with("_ID_COMMAND"));
-        setting("process.roles").is_none()
-            && setting("zookeeper.connect").is_some()
-            && setting("node.id").or(setting("broker.id")).is_none_or(|id| id == "-1")
+        value_of(settings, "process.roles").is_none()
+            && value_of(settings, "zookeeper.connect").is_some()
+            && id.is_none_or(|id| id == "-1")
             && !may_compute_id
     }
 
@@ -354,10 +363,9 @@ impl<'r> Workload<'r> {
             let mut variables = self.variables.iter();
             let found = variables
                 .find(|(name, variable)| name.ends_with(suffix) && !variable.value.contains('$'));
-            let origin = |variable: &Located<String>| importer.origin(&variable.span);
-            settings.extend(
-                found.map(|(_, variable)| Property::new(key, &variable.value, origin(variable))),
-            );
+            if let Some((_, variable)) = found {
+                settings.push(Property::new(key, &variable.value, importer.origin(&variable.span)));
+            }
         }
         let before = pods.nodes().filter(|node| node.role == Role::ZooKeeper).count();
         let mut nodes = self.nodes(importer, Role::ZooKeeper);
@@ -377,10 +385,11 @@ impl<'r> Workload<'r> {
             _ => return None,
         };
         // A custom command may write its own configuration.
-        self.container.get("command").is_none().then_some(())?;
-        let own = self.variables.iter().find(|(name, _)| name.as_str() == variable);
-        Some(own.map_or(default, |(_, directory)| &directory.value))
-            .filter(|path| !path.contains('$'))
+        if self.container.get("command").is_some() {
+            return None;
+        }
+        let path = self.variables.get(variable).map_or(default, |directory| &directory.value);
+        if path.contains('$') { None } else { Some(path) }
     }
 
     /// The workload's pods, without ids or settings.
@@ -388,8 +397,9 @@ impl<'r> Workload<'r> {
         let count = read_count(importer, self.resource, "spec.replicas").unwrap_or(1);
         let location = importer.location(&self.image_span());
         let name = sanitize_name(name_of(self.resource));
-        let node = |ordinal| DeclaredNode::new(format!("{name}-{ordinal}"), 0, role, &location);
-        (0..count).map(node).collect()
+        (0..count)
+            .map(|ordinal| DeclaredNode::new(format!("{name}-{ordinal}"), 0, role, &location))
+            .collect()
     }
 
     /// Builds the pod template. If the data directory is unknown, any mounted volume claim is
@@ -402,22 +412,21 @@ impl<'r> Workload<'r> {
             .map(|claim| name_of(claim))
             .collect();
         for volume in self.spec.items_of("volumes") {
-            if ["emptyDir", "configMap", "secret"].iter().all(|kind| volume.get(kind).is_none()) {
-                claims.extend(volume.text_at("name"));
+            if ["emptyDir", "configMap", "secret"].iter().all(|kind| volume.get(kind).is_none())
+                && let Some(name) = volume.text_at("name")
+            {
+                claims.push(name);
             }
         }
-        let has_data = |mount: &YamlNode| {
+        let keeps_data = self.container.items_of("volumeMounts").iter().any(|mount| {
             let path = mount.text_at("mountPath").unwrap_or_default().trim_end_matches('/');
             claims.contains(&mount.text_at("name").unwrap_or_default())
                 && directory.is_none_or(|directory| directory.starts_with(path))
-        };
+        });
         let mut template = PodTemplate::read(importer, Some(self.spec));
         template.add_labels(self.resource.at("spec.template.metadata.labels"));
-        template.keeps_data =
-            self.container.items_of("volumeMounts").iter().any(|mount| has_data(mount));
-        if let ([claim], true) =
-            (self.resource.items_at("spec.volumeClaimTemplates"), template.keeps_data)
-        {
+        template.keeps_data = keeps_data;
+        if keeps_data && let [claim] = self.resource.items_at("spec.volumeClaimTemplates") {
             let size = claim.text_at("spec.resources.requests.storage");
             template.disk_size = size.and_then(cluster::parse_size);
         }

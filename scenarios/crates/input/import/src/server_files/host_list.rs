@@ -3,6 +3,7 @@
 use cluster::{Host, Network};
 
 use crate::importer::sanitize_name;
+use crate::name_resolution::first_label;
 
 /// The list of machines, addressed by index.
 #[derive(Default)]
@@ -27,11 +28,12 @@ impl HostList {
 
     /// The machine with this address. Adds one if there is none.
     pub fn find_or_add(&mut self, address: &str) -> usize {
-        self.find_by_alias(address).unwrap_or_else(|| {
-            let place = self.add(&sanitize_name(first_label(address)));
-            self.add_alias(place, address);
-            place
-        })
+        if let Some(index) = self.find_by_alias(address) {
+            return index;
+        }
+        let index = self.add(&sanitize_name(first_label(address)));
+        self.add_alias(index, address);
+        index
     }
 
     pub fn name(&self, index: usize) -> &str {
@@ -54,14 +56,5 @@ impl HostList {
                 }
             }
         }
-    }
-}
-
-/// Returns `kafka-1` for `kafka-1.example.org`. A numeric address has no labels.
-pub(super) fn first_label(host: &str) -> &str {
-    if host.chars().any(|letter| letter.is_ascii_alphabetic()) {
-        host.split('.').next().unwrap_or_default()
-    } else {
-        host
     }
 }

@@ -13,12 +13,12 @@ use report::finding_code::FindingCode;
 
 use super::assembly::{ImportedNodes, build_cluster};
 use super::assumed_servers::{
-    OtherBrokers, assume_brokers, assume_controllers, assume_ensemble, assume_members,
+    OtherBrokers, ServerPlace, assume_brokers, assume_controllers, assume_ensemble, assume_members,
 };
 use super::importer::{Importer, sanitize_name};
-use super::name_resolution::is_loopback;
+use super::name_resolution::{first_label, is_loopback};
 use super::{Source, brokers, file_error};
-use host_list::{HostList, first_label};
+use host_list::HostList;
 use properties_file::{PropertiesFile, shared_depth};
 use server_properties::ServerProperties;
 use zoo_cfg::ZooCfg;
@@ -60,7 +60,7 @@ pub(super) fn import_server_files(
         } else {
             host.clone()
         };
-        (host, name)
+        ServerPlace { host, name }
     });
     for (index, (file, place)) in brokers.iter().zip(&places).enumerate() {
         let host = hosts.name(*place);
@@ -78,21 +78,24 @@ pub(super) fn import_server_files(
     add_controller_addresses(&mut hosts, &nodes, &places);
     let of_controllers =
         nodes.brokers.iter().zip(&places).filter(|(node, _)| node.broker.is_controller());
-    let known =
+    let controller_hosts =
         HostList { hosts: of_controllers.map(|(_, at)| hosts.hosts[*at].clone()).collect() };
-    let is_elsewhere = |address: &str| known.find_by_alias(address).is_none();
+    let is_elsewhere = |address: &str| controller_hosts.find_by_alias(address).is_none();
     assume_brokers(importer, &mut nodes.brokers, others, &mut |name| {
         let place = hosts.add(name);
-        (hosts.name(place).to_owned(), hosts.name(place).to_owned())
+        ServerPlace::named_after(hosts.name(place))
     });
     assume_controllers(importer, &mut nodes.brokers, &is_elsewhere, &mut |address| {
         let place = hosts.find_or_add(address);
-        (hosts.name(place).to_owned(), hosts.name(place).to_owned())
+        ServerPlace::named_after(hosts.name(place))
     });
     if nodes.lacks_zookeeper() {
         nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
             let place = hosts.find_or_add(address);
-            (hosts.name(place).to_owned(), sanitize_name(first_label(address)))
+            ServerPlace {
+                host: hosts.name(place).to_owned(),
+                name: sanitize_name(first_label(address)),
+            }
         });
     }
     if nodes.lacks_zookeeper() {
@@ -105,6 +108,7 @@ pub(super) fn import_server_files(
         importer.errors.push(Diagnostic { help: Some(help), ..error });
     }
     if hosts.hosts.len() == 1 {
+        // With a single machine, the clients are assumed to run on it too.
         nodes.published_ports = brokers::ports_on_docker_host(&nodes.brokers);
     }
     nodes.hosts = hosts.hosts;
@@ -118,11 +122,15 @@ fn add_controller_addresses(hosts: &mut HostList, nodes: &ImportedNodes, places:
         nodes.brokers.iter().zip(places).filter(|(node, _)| node.broker.is_controller())
     {
         let listed = node.listed_controllers();
-        let servers = || listed.iter().filter(|at| at.id.is_none()).map(|at| at.host);
-        let at = |place| servers().find(|host| hosts.find_by_alias(first_label(host)) == place);
-        let address = node.own_voter_host().or_else(|| at(Some(*place))).or_else(|| at(None));
-        if let Some(address) =
-            address.filter(|host| !is_loopback(host) && hosts.find_by_alias(host).is_none())
+        let servers: Vec<&str> =
+            listed.iter().filter(|entry| entry.id.is_none()).map(|entry| entry.host).collect();
+        let by_name =
+            servers.iter().find(|host| hosts.find_by_alias(first_label(host)) == Some(*place));
+        let unclaimed =
+            servers.iter().find(|host| hosts.find_by_alias(first_label(host)).is_none());
+        if let Some(address) = node.own_voter_host().or(by_name.or(unclaimed).copied())
+            && !is_loopback(address)
+            && hosts.find_by_alias(address).is_none()
         {
             hosts.add_alias(*place, address);
         }
@@ -175,7 +183,7 @@ fn place_zookeepers<'s>(
 fn name_in_connect_strings<'b>(brokers: &'b [ServerProperties<'_>]) -> Option<&'b str> {
     let mut names = brokers.iter().flat_map(|broker| broker.zookeeper_hosts());
     let first = names.next().filter(|name| !is_loopback(name))?;
-    names.all(|name| name == first).then_some(first)
+    if names.all(|name| name == first) { Some(first) } else { None }
 }
 
 /// Assigns each broker to a machine.
@@ -190,7 +198,9 @@ fn place_brokers(
             let names = file.name_candidates(index, files);
             hosts.add(&names[0])
         });
-        file.addresses().iter().for_each(|address| hosts.add_alias(place, address));
+        for address in file.addresses() {
+            hosts.add_alias(place, address);
+        }
         places.push(place);
     }
     places
@@ -205,16 +215,18 @@ fn find_shared_host(
     places: &[usize],
 ) -> Option<usize> {
     let file = &files[places.len()];
-    let placed = || files.iter().zip(places);
-    let is_beside = |other: &PropertiesFile<'_>| other.directory() == file.file.directory();
+    let directory = file.file.directory();
     let neighbours: Vec<usize> = servers
         .iter()
-        .filter(|(config, _)| is_beside(&config.file))
+        .filter(|(config, _)| config.file.directory() == directory)
         .map(|(_, host)| *host)
         .collect();
     // Two brokers that bind the same port must be on different machines.
     let is_free = |place: &usize| {
-        placed().all(|(other, taken)| taken != place || !other.shares_port_with(file))
+        files
+            .iter()
+            .zip(places)
+            .all(|(other, taken)| taken != place || !other.shares_port_with(file))
     };
     let addresses = file.addresses();
     let named = addresses.iter().find_map(|address| hosts.find_by_alias(address)).filter(is_free);
@@ -222,29 +234,39 @@ fn find_shared_host(
         return named;
     }
     if file.uses_local_controllers() {
-        let others = placed().filter(|(other, _)| other.uses_local_controllers());
+        let others = files.iter().zip(places).filter(|(other, _)| other.uses_local_controllers());
         return others.map(|(_, place)| *place).find(is_free);
     }
     if file.uses_local_zookeeper() {
-        let mut others =
-            placed().filter(|(other, _)| other.uses_local_zookeeper() && is_beside(&other.file));
-        return neighbours.first().copied().or_else(|| others.next().map(|(_, place)| *place));
+        if let Some(neighbour) = neighbours.first() {
+            return Some(*neighbour);
+        }
+        let (_, place) = files.iter().zip(places).find(|(other, _)| {
+            other.uses_local_zookeeper() && other.file.directory() == directory
+        })?;
+        return Some(*place);
     }
     // One directory per machine: `broker01/zoo.cfg` and `broker01/server.properties`.
     let [neighbour] = neighbours.as_slice() else { return None };
-    let is_alone = files.iter().filter(|other| is_beside(&other.file)).count() == 1;
+    let is_alone = files.iter().filter(|other| other.file.directory() == directory).count() == 1;
     let name = &file.name_candidates(places.len(), files)[0];
     let is_same = is_alone && addresses.is_empty() && hosts.find_by_alias(name) == Some(*neighbour);
-    is_same.then_some(*neighbour)
+    if is_same { Some(*neighbour) } else { None }
+}
+
+fn is_name_taken(nodes: &ImportedNodes, name: &str) -> bool {
+    nodes.zookeepers.iter().any(|server| server.zookeeper.name == name)
+        || nodes.brokers.iter().any(|node| node.name() == name)
 }
 
 /// The first of these names that is not in use, or else the first one with a number appended.
 fn unused_name(nodes: &ImportedNodes, names: &[String]) -> String {
-    let is_free = |name: &String| {
-        nodes.zookeepers.iter().all(|server| server.zookeeper.name != *name)
-            && nodes.brokers.iter().all(|node| node.name() != name)
-    };
     let first = names.first().map_or("kafka", |name| name);
     let numbered = (2..).map(|number| format!("{first}-{number}"));
-    names.iter().cloned().chain(numbered).find(is_free).expect("the candidates are unbounded")
+    names
+        .iter()
+        .cloned()
+        .chain(numbered)
+        .find(|name| !is_name_taken(nodes, name))
+        .expect("the candidates are unbounded")
 }

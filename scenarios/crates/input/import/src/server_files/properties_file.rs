@@ -8,12 +8,12 @@ use cluster::Property;
 
 use crate::Source;
 use crate::importer::Importer;
-use crate::properties::{self, Entry};
+use crate::properties::{self, PropertiesEntry};
 
 pub(super) struct PropertiesFile<'s> {
     pub source: &'s Source,
     /// Keys and values without surrounding whitespace.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<PropertiesEntry>,
     /// The location of the file as a whole.
     pub start: Range<usize>,
     directory: PathBuf,
@@ -28,7 +28,9 @@ fn directory_of(source: &Source) -> PathBuf {
     let mut directory = PathBuf::new();
     for part in path.parent().into_iter().flat_map(Path::components) {
         match part {
-            Component::ParentDir => drop(directory.pop()),
+            Component::ParentDir => {
+                directory.pop();
+            }
             Component::CurDir => {}
             part => directory.push(part),
         }
@@ -39,19 +41,22 @@ fn directory_of(source: &Source) -> PathBuf {
 /// The number of leading directory components that all files share.
 pub(super) fn shared_depth(sources: &[&Source]) -> usize {
     let directories: Vec<_> = sources.iter().map(|source| directory_of(source)).collect();
-    let shared =
-        |other: &PathBuf| directories[0].iter().zip(other).take_while(|(a, b)| a == b).count();
-    directories.iter().map(shared).min().unwrap_or_default()
+    directories
+        .iter()
+        .map(|other| directories[0].iter().zip(other).take_while(|(a, b)| a == b).count())
+        .min()
+        .unwrap_or_default()
 }
 
 /// Drops the lines of a PEM key that was pasted without `\` continuations. They parse as settings
 /// with no effect, and their names would reveal the secret.
-fn remove_pasted_keys(entries: &mut Vec<Entry>) {
+fn remove_pasted_keys(entries: &mut Vec<PropertiesEntry>) {
     let mut is_in_key = false;
     entries.retain(|entry| {
-        let is_base64 = |letter: char| letter.is_ascii_alphanumeric() || "+/".contains(letter);
+        let is_base64 =
+            entry.key.chars().all(|letter| letter.is_ascii_alphanumeric() || "+/".contains(letter));
         let has_no_value = entry.value.trim_matches('=').is_empty();
-        let is_pasted = is_in_key && has_no_value && entry.key.chars().all(is_base64);
+        let is_pasted = is_in_key && has_no_value && is_base64;
         is_in_key = is_pasted || entry.value.contains("-----BEGIN");
         !is_pasted
     });
@@ -60,19 +65,18 @@ fn remove_pasted_keys(entries: &mut Vec<Entry>) {
 impl<'s> PropertiesFile<'s> {
     pub fn read(importer: &mut Importer<'_>, source: &'s Source, shared_depth: usize) -> Self {
         let base = importer.add_file(&source.name, &source.text);
-        let entry = |entry: Entry| Entry {
-            key: entry.key.trim().to_owned(),
-            value: entry.value.trim().to_owned(),
-            span: entry.span.start + base..entry.span.end + base,
-            ..entry
-        };
-        let mut entries = properties::parse(&source.text).into_iter().map(entry).collect();
+        let mut entries = properties::parse(&source.text);
+        for entry in &mut entries {
+            entry.key = entry.key.trim().to_owned();
+            entry.value = entry.value.trim().to_owned();
+            entry.span = entry.span.start + base..entry.span.end + base;
+        }
         remove_pasted_keys(&mut entries);
         Self { source, entries, start: base..base, directory: directory_of(source), shared_depth }
     }
 
     /// The last line with this key, which overrides earlier ones.
-    pub fn entry(&self, key: &str) -> Option<&Entry> {
+    pub fn entry(&self, key: &str) -> Option<&PropertiesEntry> {
         self.entries.iter().rfind(|entry| entry.key == key)
     }
 
@@ -81,9 +85,10 @@ impl<'s> PropertiesFile<'s> {
     }
 
     pub fn properties(&self, importer: &Importer<'_>) -> Vec<Property> {
-        let property =
-            |entry: &Entry| Property::new(&entry.key, &entry.value, importer.origin(&entry.span));
-        self.entries.iter().map(property).collect()
+        self.entries
+            .iter()
+            .map(|entry| Property::new(&entry.key, &entry.value, importer.origin(&entry.span)))
+            .collect()
     }
 
     pub fn directory(&self) -> &Path {
@@ -102,13 +107,17 @@ impl<'s> PropertiesFile<'s> {
     pub fn directory_name(&self, fallback: &str) -> Option<String> {
         let generic =
             ["conf", "config", "etc", "files", "kafka", "kraft", "properties", "zookeeper"];
-        let own: Vec<_> = self.directory.iter().skip(self.shared_depth).collect();
-        let names = || own.iter().rev().map(|part| part.to_string_lossy());
-        let is_distinctive = |name: &str| {
+        let names: Vec<_> = self
+            .directory
+            .iter()
+            .skip(self.shared_depth)
+            .map(|part| part.to_string_lossy())
+            .collect();
+        let distinctive = names.iter().rfind(|name| {
             !generic.contains(&name.to_lowercase().as_str())
                 && !name.trim_matches(['.', '/']).is_empty()
-        };
-        let distinctive = names().find(|name| is_distinctive(name));
-        distinctive.or_else(|| names().find(|name| name == fallback)).map(|name| name.into_owned())
+        });
+        let name = distinctive.or_else(|| names.iter().find(|name| *name == fallback))?;
+        Some(name.to_string())
     }
 }

@@ -18,9 +18,12 @@ use crate::declared::is_generated_key;
 use crate::image::Version;
 use crate::imported::{ImportedBroker, ListedController};
 use crate::importer::{Importer, join_path, sanitize_name};
-use crate::name_resolution::{is_loopback, is_wildcard};
+use crate::name_resolution::{is_loopback, is_numeric, is_wildcard};
 use crate::storage_tool::{ClusterIdArgument, FormatArguments};
 use crate::{Source, properties};
+
+/// Stands for a port whose reference cannot be resolved.
+const ASSUMED_PORT: &str = "19092";
 
 pub(super) struct ServerProperties<'s> {
     pub file: PropertiesFile<'s>,
@@ -69,7 +72,7 @@ impl<'s> ServerProperties<'s> {
                         None if matches!(&*entry.key, "node.id" | "broker.id") => {
                             some_id.unwrap_or(1).to_string()
                         }
-                        None if before.ends_with(':') => "19092".to_owned(),
+                        None if before.ends_with(':') => ASSUMED_PORT.to_owned(),
                         None => {
                             format!("{}-{id}", sanitize_name(name).replace('_', "-").to_lowercase())
                         }
@@ -84,15 +87,15 @@ impl<'s> ServerProperties<'s> {
 
     /// The host names that the node advertises or binds, excluding loopback and wildcard addresses.
     pub fn addresses(&self) -> Vec<&str> {
-        let values =
-            |keys: [&'static str; 2]| keys.into_iter().filter_map(|key| self.file.get(key));
-        let lists = values(["advertised.listeners", "listeners"]).flat_map(|list| list.split(','));
-        let listed = lists.filter_map(|item| {
+        let lists = [self.file.get("advertised.listeners"), self.file.get("listeners")];
+        let host_names = [self.file.get("advertised.host.name"), self.file.get("host.name")];
+        let listeners = lists.into_iter().flatten().flat_map(|list| list.split(','));
+        let listed = listeners.filter_map(|item| {
             let (_, address) = item.trim().split_once("://")?;
             Some(address.rsplit_once(':').map_or(address, |(host, _)| host))
         });
         let mut found: Vec<&str> = Vec::new();
-        for host in listed.chain(values(["advertised.host.name", "host.name"])) {
+        for host in listed.chain(host_names.into_iter().flatten()) {
             let host = host.trim_matches(['[', ']']);
             if !is_wildcard(host) && !is_loopback(host) && !found.contains(&host) {
                 found.push(host);
@@ -121,8 +124,11 @@ impl<'s> ServerProperties<'s> {
     /// The ports that the node binds.
     fn ports(&self) -> Vec<&str> {
         let list = self.file.get("listeners").unwrap_or_default();
-        let port = |item| -> Option<&str> { Some(str::rsplit_once(item, ':')?.1.trim()) };
-        let ports: Vec<&str> = list.split(',').filter_map(port).collect();
+        let ports: Vec<&str> = list
+            .split(',')
+            .filter_map(|listener| listener.rsplit_once(':'))
+            .map(|(_, port)| port.trim())
+            .collect();
         if ports.is_empty() { vec![self.file.get("port").unwrap_or("9092")] } else { ports }
     }
 
@@ -132,26 +138,25 @@ impl<'s> ServerProperties<'s> {
 
     /// The first label of the first address that is not numeric.
     fn host_label(&self) -> Option<&str> {
-        let is_name = |host: &&str| host.chars().any(|letter| letter.is_ascii_alphabetic());
-        self.addresses().into_iter().find(is_name)?.split('.').next()
+        self.addresses().into_iter().find(|host| !is_numeric(host))?.split('.').next()
     }
 
     /// The first label of the node's host in the list of voters, if no other voter shares it.
     fn voter_label(&self) -> Option<&str> {
         let id = self.file.get("node.id")?.parse().ok();
         let voters = ListedController::all(&|key| self.file.get(key));
-        let own = voters.iter().find(|voter| voter.id.is_some() && voter.id == id)?;
-        let label = own.host.split('.').next()?;
+        let entry = voters.iter().find(|voter| voter.id.is_some() && voter.id == id)?;
+        let label = entry.host.split('.').next()?;
         let sharing = voters.iter().filter(|voter| voter.host.split('.').next() == Some(label));
-        let is_name = label.starts_with(char::is_alphabetic) && !is_loopback(own.host);
-        (is_name && sharing.count() == 1).then_some(label)
+        let is_name = label.starts_with(char::is_alphabetic) && !is_loopback(entry.host);
+        if is_name && sharing.count() == 1 { Some(label) } else { None }
     }
 
     /// Candidate names for the broker, best first: a host name that no other broker uses, its
     /// directory, its file name, its name as a voter, its id. Never empty.
     pub fn name_candidates(&self, index: usize, all: &[ServerProperties<'_>]) -> Vec<String> {
         let label = self.host_label();
-        let is_own = all.iter().filter(|other| other.host_label() == label).count() < 2;
+        let is_unique = all.iter().filter(|other| other.host_label() == label).count() < 2;
         let stem = self.file.stem().to_lowercase();
         let is_distinctive = !matches!(stem.as_str(), "" | "server" | "broker" | "kafka");
         let id = self
@@ -160,9 +165,9 @@ impl<'s> ServerProperties<'s> {
             .or(self.file.get("broker.id"))
             .and_then(|id| id.parse::<u32>().ok());
         let names = [
-            if is_own { label.map(str::to_owned) } else { None },
+            if is_unique { label.map(str::to_owned) } else { None },
             self.file.directory_name("kafka"),
-            is_distinctive.then_some(stem),
+            if is_distinctive { Some(stem) } else { None },
             self.voter_label().map(str::to_owned),
             id.map(|id| match self.file.get("process.roles") {
                 Some("controller") => format!("controller-{id}"),

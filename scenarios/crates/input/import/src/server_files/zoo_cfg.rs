@@ -15,7 +15,7 @@ use super::properties_file::PropertiesFile;
 use crate::imported::{ImportedZooKeeper, Storage};
 use crate::importer::{Importer, join_path, sanitize_name};
 use crate::name_resolution::{is_loopback, is_wildcard};
-use crate::properties::Entry;
+use crate::properties::PropertiesEntry;
 
 pub(super) struct ZooCfg<'s> {
     pub file: PropertiesFile<'s>,
@@ -29,7 +29,7 @@ pub(super) struct ZooCfg<'s> {
 struct ServerLine<'e> {
     id: &'e str,
     host: &'e str,
-    entry: &'e Entry,
+    entry: &'e PropertiesEntry,
 }
 
 fn server_lines<'e>(file: &'e PropertiesFile<'_>) -> impl Iterator<Item = ServerLine<'e>> {
@@ -89,16 +89,19 @@ impl<'s> ZooCfg<'s> {
     /// Chooses a name for the server's machine.
     pub fn host_name(&self, files: usize, index: usize, is_taken: impl Fn(&str) -> bool) -> String {
         let [directory, stem] = path_names(&self.file);
-        let is_host =
-            |name: &&String| server_lines(&self.file).any(|line| is_called(line.host, name));
-        let mut named = [&directory, &stem].into_iter().find(is_host).cloned();
+        let mut named = [&directory, &stem]
+            .into_iter()
+            .find(|name| server_lines(&self.file).any(|line| is_called(line.host, name)))
+            .cloned();
         if named.is_none() && files > 1 {
             named = self.file.directory_name("zookeeper");
         }
         let is_distinctive = !matches!(stem.as_str(), "zoo" | "zookeeper" | "");
-        let name = named.or(is_distinctive.then_some(stem)).map(|name| sanitize_name(&name));
-        let free = name.filter(|name| !name.is_empty() && !is_taken(name));
-        free.unwrap_or_else(|| format!("zookeeper-{}", index + 1))
+        if named.is_none() && is_distinctive {
+            named = Some(stem);
+        }
+        let name = sanitize_name(&named.unwrap_or_default());
+        if name.is_empty() || is_taken(&name) { format!("zookeeper-{}", index + 1) } else { name }
     }
 
     /// The server's name when it shares its machine with other servers.
@@ -115,7 +118,7 @@ impl<'s> ZooCfg<'s> {
     pub fn address(&self) -> Option<&str> {
         let id = self.myid.as_ref()?.value.as_str();
         let host = server_lines(&self.file).find(|line| line.id == id)?.host;
-        Some(host).filter(|host| !is_loopback(host) && !is_wildcard(host))
+        if is_loopback(host) || is_wildcard(host) { None } else { Some(host) }
     }
 
     pub fn import(&self, importer: &mut Importer<'_>, name: &str, host: &str) -> ImportedZooKeeper {
@@ -170,8 +173,9 @@ fn find_myid(importer: &mut Importer<'_>, file: &PropertiesFile<'_>) -> Option<P
         return Some(Property::new(MYID, text.lines().next().unwrap_or_default(), origin));
     }
     let names = path_names(file);
-    let is_own = |line: &ServerLine<'_>| names.iter().any(|name| is_called(line.host, name));
-    if let Some(line) = server_lines(file).find(is_own) {
+    if let Some(line) =
+        server_lines(file).find(|line| names.iter().any(|name| is_called(line.host, name)))
+    {
         return Some(Property::new(MYID, line.id, importer.origin(&line.entry.span)));
     }
     if server_lines(file).count() < 2 {

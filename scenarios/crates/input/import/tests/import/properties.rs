@@ -6,7 +6,7 @@ use insta::assert_snapshot;
 use proptest::prelude::*;
 
 fn read(text: &str) -> String {
-    let line = |entry: &import::properties::Entry| {
+    let line = |entry: &import::properties::PropertiesEntry| {
         let place = &text[entry.span.clone()];
         format!("{}: {:?} = {:?}  from {place:?}", entry.line, entry.key, entry.value)
     };

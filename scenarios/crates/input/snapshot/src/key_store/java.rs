@@ -3,16 +3,16 @@
 use std::fmt::Display;
 
 use p12_keystore::{KeyStoreEntry, Pkcs12ImportPolicy};
-use rustls::pki_types::PrivatePkcs8KeyDer;
+use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 
-use super::{JKS_MAGIC, KeyStore};
+use super::{JKS_MAGIC, KeyStore, StoreKind};
 
-/// Reads a store. `kind` is `keystore` or `truststore`.
+/// Reads a store in either format.
 pub fn read(
     bytes: &[u8],
     password: &str,
     key_password: &str,
-    kind: &str,
+    kind: StoreKind,
 ) -> Result<KeyStore, String> {
     if bytes.starts_with(&JKS_MAGIC) {
         read_jks(bytes, password, key_password, kind)
@@ -25,7 +25,7 @@ fn read_jks(
     bytes: &[u8],
     password: &str,
     key_password: &str,
-    kind: &str,
+    kind: StoreKind,
 ) -> Result<KeyStore, String> {
     let mut jks = jks::KeyStore::new();
     match jks.load(bytes, password.as_bytes()) {
@@ -37,7 +37,7 @@ fn read_jks(
     let mut aliases = jks.aliases();
     aliases.sort();
     for alias in aliases {
-        if kind == "keystore" && jks.is_private_key_entry(&alias) {
+        if kind == StoreKind::Keystore && jks.is_private_key_entry(&alias) {
             let entry = jks.get_private_key_entry(&alias, key_password.as_bytes()).map_err(text)?;
             let certificates = entry
                 .certificate_chain
@@ -49,21 +49,23 @@ fn read_jks(
                 key: Some(PrivatePkcs8KeyDer::from(entry.private_key).into()),
             });
         }
-        let trusted =
-            jks.get_trusted_certificate_entry(&alias).map(|entry| vec![entry.certificate]);
-        let own = trusted.or_else(|_| jks.get_private_key_entry_certificate_chain(&alias));
-        store
-            .certificates
-            .extend(own.into_iter().flatten().map(|certificate| certificate.content.into()));
+        if let Ok(entry) = jks.get_trusted_certificate_entry(&alias) {
+            store.certificates.push(entry.certificate.content.into());
+        } else if let Ok(chain) = jks.get_private_key_entry_certificate_chain(&alias) {
+            for certificate in chain {
+                store.certificates.push(certificate.content.into());
+            }
+        }
     }
     Ok(store)
 }
 
-fn read_pkcs12(bytes: &[u8], password: &str, kind: &str) -> Result<KeyStore, String> {
+fn read_pkcs12(bytes: &[u8], password: &str, kind: StoreKind) -> Result<KeyStore, String> {
     let file = p12_keystore::KeyStore::from_pkcs12(bytes, password, Pkcs12ImportPolicy::Relaxed)
         .map_err(text)?;
-    let der = |certificate: &p12_keystore::Certificate| certificate.as_der().to_vec().into();
-    if let ("keystore", Some((_, chain))) = (kind, file.private_key_chain()) {
+    if kind == StoreKind::Keystore
+        && let Some((_, chain)) = file.private_key_chain()
+    {
         let key = PrivatePkcs8KeyDer::from(chain.key().as_der().to_vec());
         return Ok(KeyStore {
             certificates: chain.certs().iter().map(der).collect(),
@@ -81,6 +83,10 @@ fn read_pkcs12(bytes: &[u8], password: &str, kind: &str) -> Result<KeyStore, Str
         }
     }
     Ok(store)
+}
+
+fn der(certificate: &p12_keystore::Certificate) -> CertificateDer<'static> {
+    certificate.as_der().to_vec().into()
 }
 
 fn text(error: impl Display) -> String {

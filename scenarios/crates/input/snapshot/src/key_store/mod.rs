@@ -15,6 +15,13 @@ const JKS_MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 /// The first byte of a PKCS12 file.
 const DER_SEQUENCE: u8 = 0x30;
 
+/// Whether a store holds our own key, or the certificates that we trust.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StoreKind {
+    Keystore,
+    Truststore,
+}
+
 /// The content of a keystore or truststore.
 #[derive(Default)]
 pub struct KeyStore {
@@ -24,13 +31,20 @@ pub struct KeyStore {
 }
 
 impl KeyStore {
-    /// Reads the store named by `kind`, which is `keystore` or `truststore`. Like Java, this
-    /// detects the format from the content. Returns `None` if no such store is configured.
+    /// Reads a store. Like Java, this detects the format from the content. Returns `None` if no
+    /// such store is configured.
     ///
     /// # Errors
     /// Fails if the store cannot be read or opened.
-    pub fn read(kind: &str, settings: &BTreeMap<String, String>) -> Result<Option<Self>, Error> {
-        let setting = |key: &str| settings.get(&format!("ssl.{kind}.{key}")).map(String::as_str);
+    pub fn read(
+        kind: StoreKind,
+        settings: &BTreeMap<String, String>,
+    ) -> Result<Option<Self>, Error> {
+        let prefix = match kind {
+            StoreKind::Keystore => "keystore",
+            StoreKind::Truststore => "truststore",
+        };
+        let setting = |key: &str| settings.get(&format!("ssl.{prefix}.{key}")).map(String::as_str);
         let inline: String =
             ["certificates", "certificate.chain", "key"].into_iter().filter_map(setting).collect();
         let (name, bytes) = match setting("location") {
@@ -40,7 +54,7 @@ impl KeyStore {
                     .map_err(|error| Error::new(format!("cannot read `{path}`: {error}"), ""))?,
             ),
             None if inline.is_empty() => return Ok(None),
-            None => (kind, with_line_breaks(&inline).into()),
+            None => (prefix, with_line_breaks(&inline).into()),
         };
         let store = if bytes.starts_with(&JKS_MAGIC) || bytes.starts_with(&[DER_SEQUENCE]) {
             #[cfg(not(feature = "java-key-stores"))]
@@ -59,7 +73,7 @@ impl KeyStore {
             Self::of_pem(&bytes)
         };
         let help = format!(
-            "check `ssl.{kind}.password`; an encrypted PEM key must be converted to a PKCS12 file"
+            "check `ssl.{prefix}.password`; an encrypted PEM key must be converted to a PKCS12 file"
         );
         store.map(Some).map_err(|error| Error::new(format!("cannot open `{name}`: {error}"), &help))
     }
@@ -79,9 +93,15 @@ impl KeyStore {
 /// Restores line breaks: a properties value is a single line, but PEM markers must be on their own
 /// lines.
 fn with_line_breaks(pem: &str) -> String {
-    let line = |(index, part): (usize, &str)| match index % 2 {
-        0 => part.split_whitespace().collect::<String>() + "\n",
-        _ => format!("-----{part}-----\n"),
-    };
-    pem.split("-----").enumerate().map(line).collect()
+    let mut lines = String::new();
+    // Base64 data and markers alternate.
+    for (index, part) in pem.split("-----").enumerate() {
+        if index % 2 == 0 {
+            lines.extend(part.split_whitespace());
+        } else {
+            lines.push_str(&format!("-----{part}-----"));
+        }
+        lines.push('\n');
+    }
+    lines
 }
