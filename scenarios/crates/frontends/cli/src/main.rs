@@ -8,6 +8,7 @@ mod ci_reports;
 mod completions;
 mod confirm;
 mod diagnostics;
+mod driver;
 mod engine_args;
 mod explain;
 mod explain_code;

@@ -7,6 +7,7 @@ use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
 
 use crate::ci_reports::CiReportArgs;
+use crate::driver::RunId;
 use crate::engine_args::EngineArgs;
 use crate::library;
 use crate::load::TargetArgs;
@@ -137,8 +138,8 @@ impl RunArgs {
     }
 
     /// Returns the scenario index and the seed for a run number. Runs are numbered from 0.
-    pub fn scenario_and_seed(&self, run: u64) -> (usize, u64) {
+    pub fn run_id(&self, run: u64) -> RunId {
         let each = self.seeds_per_scenario();
-        ((run / each) as usize, self.seeds().start() + run % each)
+        RunId { scenario: (run / each) as usize, seed: self.seeds().start() + run % each }
     }
 }

@@ -8,13 +8,10 @@ mod worker;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::time::Duration;
 
 use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 use logging::{InvalidDirective, Logger};
-use machine::SortedMap;
 use scenario::ScenarioError;
 use scenario::cluster_section::ServerSource;
 
@@ -22,18 +19,16 @@ pub use args::RunArgs;
 pub use reproduce::{rerun_command, shrink_command};
 pub use worker::thread_cpu_micros;
 
+use crate::driver::{self, Driver, DriverEvent, DriverOptions, RunId};
 use crate::load::{LoadedScenario, check_saveable};
 use crate::output::{Kind, Outputs};
-use crate::signals;
 use crate::terminal::{self, Exit};
 use crate::{diagnostics, engine_args};
 use output::RunOutput;
-use worker::{Jobs, RunFiles, SkippedVariant, WorkerEvent};
+use worker::{Jobs, RunFiles, SkippedVariant};
 
-/// The number of finished runs to buffer per worker while an earlier run is still in progress. This
-/// limits memory use.
-const BUFFERED_PER_WORKER: u64 = 8;
-const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
+/// Few results are buffered, because each holds a whole run.
+const BUFFERED_PER_WORKER: usize = 8;
 
 pub fn run(args: &RunArgs) -> Exit {
     let mut args = args.clone();
@@ -180,15 +175,10 @@ enum OutputEnd {
 
 fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
     let args = &jobs.args;
-    let (queue, numbers) = channel();
-    let (sender, events) = channel();
-    worker::start(Arc::clone(jobs), numbers, sender.clone());
-    // Sending fails only while the process is exiting.
-    signals::on_stop_request(move |exit| _ = sender.send(WorkerEvent::Interrupted(exit)));
     let mut output = RunOutput::new(jobs);
-    let (printed, end) = print_runs(jobs, &queue, &events, &mut output);
+    let (printed, end) = print_runs(jobs, &mut output);
     output.clear();
-    let (index, seed) = args.scenario_and_seed(printed);
+    let RunId { scenario: index, seed } = args.run_id(printed);
     match end {
         OutputEnd::Complete => output.finish(),
         OutputEnd::BrokenPipe => Exit::BrokenPipe,
@@ -205,8 +195,7 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
             exit
         }
         OutputEnd::Panicked => {
-            diagnostics::print_message("the simulator panicked; please report this bug", None);
-            output::print_command(&rerun_command(
+            driver::print_panic(&rerun_command(
                 &args.files[index],
                 seed,
                 args.chaos,
@@ -217,40 +206,33 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
     }
 }
 
-/// Queues the runs and prints them in order. Returns how many were printed.
-fn print_runs(
-    jobs: &Jobs,
-    queue: &Sender<u64>,
-    events: &Receiver<WorkerEvent>,
-    output: &mut RunOutput,
-) -> (u64, OutputEnd) {
+/// Executes the runs and prints them. Returns how many were printed.
+fn print_runs(jobs: &Arc<Jobs>, output: &mut RunOutput) -> (u64, OutputEnd) {
     let total = jobs.args.total_runs();
-    let ahead = BUFFERED_PER_WORKER * jobs.worker_count() as u64;
-    let mut waiting = SortedMap::new();
+    let options = DriverOptions {
+        workers: jobs.worker_count(),
+        buffered_per_worker: BUFFERED_PER_WORKER,
+        deadline: None,
+    };
+    let runs = (0..total).map(|number| jobs.args.run_id(number));
+    let worker_jobs = Arc::clone(jobs);
+    let mut driver = Driver::start(options, runs, move |run, preview| {
+        worker::execute(&worker_jobs, run, preview)
+    });
     let mut printed = 0;
-    let mut queued = 0;
     while printed < total {
-        while queued < total.min(printed + ahead) {
-            queue.send(queued).expect("the workers keep the queue open");
-            queued += 1;
-        }
-        match events.recv_timeout(PROGRESS_INTERVAL) {
-            Ok(WorkerEvent::RunFinished(number, run)) => {
-                output.run_finished();
-                waiting.insert(number, run);
+        match driver.next_event().expect("the driver delivers every run unless it has stopped") {
+            DriverEvent::Finished(run) => {
+                let is_open = output.add_run(&run);
+                printed += 1;
+                if !is_open && printed < total {
+                    return (printed, OutputEnd::BrokenPipe);
+                }
             }
-            Ok(WorkerEvent::ResultKnown(text)) => output.print_result(&text),
-            Ok(WorkerEvent::Interrupted(exit)) => return (printed, OutputEnd::Interrupted(exit)),
-            Err(RecvTimeoutError::Timeout) => output.tick(),
-            Err(RecvTimeoutError::Disconnected) => return (printed, OutputEnd::Panicked),
-        }
-        while let Some(run) = waiting.remove(&printed) {
-            let Some(run) = run else { return (printed, OutputEnd::Panicked) };
-            let is_open = output.add_run(&run);
-            printed += 1;
-            if !is_open && printed < total {
-                return (printed, OutputEnd::BrokenPipe);
-            }
+            DriverEvent::Panicked(_) => return (printed, OutputEnd::Panicked),
+            DriverEvent::Interrupted(exit) => return (printed, OutputEnd::Interrupted(exit)),
+            DriverEvent::Preview(text) => output.print_result(&text),
+            DriverEvent::Tick => output.tick(),
         }
     }
     (printed, OutputEnd::Complete)

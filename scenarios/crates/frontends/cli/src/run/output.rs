@@ -17,6 +17,7 @@ use scenario::ScenarioError;
 
 use super::worker::{FinishedRun, Jobs, RunFiles, SkippedVariant};
 use crate::diagnostics;
+use crate::driver;
 use crate::json::{self, ObjectType};
 use crate::progress;
 use crate::terminal::{self, Exit};
@@ -32,7 +33,6 @@ pub struct RunOutput {
     summary: SweepSummary,
     /// With several Kafka versions: each scenario's name and comparison table.
     tables: Vec<(String, VariantTable)>,
-    finished: u64,
     failed: u64,
     is_nondeterministic: bool,
     has_printed_result: bool,
@@ -64,7 +64,6 @@ impl RunOutput {
             scenario_tally: Tally::default(),
             summary: SweepSummary::default(),
             tables: Vec::new(),
-            finished: 0,
             failed: 0,
             is_nondeterministic: false,
             has_printed_result: false,
@@ -75,23 +74,17 @@ impl RunOutput {
 
     /// Updates the progress bar.
     pub fn tick(&self) {
-        let failed = match self.failed {
-            0 => String::new(),
-            failed => format!(", {failed} failed"),
-        };
-        let runs = self.jobs.args.total_runs();
         if self.has_printed_result {
             self.progress.set_message("re-running to find causes and mitigations");
         } else {
-            self.progress.set_message(format!("{} of {runs} runs{failed}", self.finished));
+            let planned = Some(self.jobs.args.total_runs());
+            self.progress.set_message(driver::progress_text(
+                self.summary.runs(),
+                planned,
+                self.failed,
+            ));
         }
         self.progress.set_position(self.jobs.simulated_ms.load(Ordering::Relaxed));
-    }
-
-    /// Counts a finished run. The run is printed only after all earlier runs.
-    pub fn run_finished(&mut self) {
-        self.finished += 1;
-        self.tick();
     }
 
     /// Prints a run and writes its files. Returns `false` if the output is closed.
@@ -260,7 +253,7 @@ impl RunOutput {
                 let seconds = self.progress.elapsed().as_secs_f64();
                 let cpu = self.tally.cpu_seconds();
                 let cost = format!("{seconds:.2} s, {cpu:.2} s of CPU time");
-                terminal::print_to_stderr(&format!("{} runs in {cost}\n", self.finished));
+                terminal::print_to_stderr(&format!("{} runs in {cost}\n", self.summary.runs()));
             }
         }
         for coverage_point in self.tally.unreached_points() {
@@ -294,7 +287,7 @@ fn print_line(run: &Run, line: &str) -> bool {
     is_open
 }
 
-pub fn print_command(command: &str) {
+fn print_command(command: &str) {
     terminal::print_to_stderr(&format!("Replay: {command}\n"));
 }
 

@@ -1,13 +1,9 @@
-//! Worker threads that run scenarios. The number of threads does not affect the result of a run.
+//! Executes one run of `rehearsal run` on a worker thread, and collects what its outputs need.
 
 use std::io::Write;
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, Sender};
-use std::thread;
 
-use explore::{diagnosis, parallel};
+use explore::diagnosis;
 use logging::Logger;
 use machine::Instant;
 use monitoring::Rules;
@@ -20,9 +16,10 @@ use scenario::{plan, record};
 use super::args::RunArgs;
 use super::reproduce;
 use crate::ci_reports::CiReports;
+use crate::driver::RunId;
 use crate::load::LoadedScenario;
 use crate::output::Destination;
-use crate::terminal::{self, Exit};
+use crate::terminal;
 
 /// State shared by all workers.
 pub struct Jobs {
@@ -80,38 +77,11 @@ pub struct FinishedRun {
     pub metrics: Option<String>,
 }
 
-pub enum WorkerEvent {
-    /// The run with this number has finished. The result is `None` if the simulator panicked.
-    RunFinished(u64, Option<Box<FinishedRun>>),
-    /// The first part of the only run's short report is ready, and its diagnosis starts.
-    ResultKnown(String),
-    /// A signal was received, and the command should stop with this exit code.
-    Interrupted(Exit),
-}
-
-/// Starts the workers, which take run numbers from the queue until it is closed. They are never
-/// joined, so Ctrl-C does not wait for runs in progress.
-pub fn start(jobs: Arc<Jobs>, queue: Receiver<u64>, events: Sender<WorkerEvent>) {
-    thread::spawn(move || {
-        parallel::for_each(jobs.worker_count(), queue.into_iter(), |number| {
-            // Sending fails only while the process is exiting.
-            let on_result = |run: &Run| {
-                if jobs.args.prints_short_report() {
-                    let result = text::result(run, &terminal::stdout_style());
-                    let _ = events.send(WorkerEvent::ResultKnown(result));
-                }
-            };
-            let run =
-                catch_unwind(AssertUnwindSafe(|| Box::new(execute(&jobs, number, &on_result))));
-            let _ = events.send(WorkerEvent::RunFinished(number, run.ok()));
-        });
-    });
-}
-
-/// `on_result` receives the run before it is diagnosed, which can take several seconds.
-fn execute(jobs: &Jobs, number: u64, on_result: &dyn Fn(&Run)) -> FinishedRun {
+/// `preview` receives the first part of the short report before the run is diagnosed, which can
+/// take several seconds.
+pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun {
     let args = &jobs.args;
-    let (index, seed) = args.scenario_and_seed(number);
+    let RunId { scenario: index, seed } = id;
     let loaded = &jobs.scenarios[index];
     let is_given = args.seed.range().is_some();
     let seed = if is_given || args.chaos { seed } else { loaded.scenario.seed.unwrap_or(seed) };
@@ -186,7 +156,9 @@ fn execute(jobs: &Jobs, number: u64, on_result: &dyn Fn(&Run)) -> FinishedRun {
     }
     // Re-runs on Apache's code are slow, so they are left to `explain`.
     if loaded.engine.is_model() && args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
-        on_result(&run);
+        if args.prints_short_report() {
+            preview(text::result(&run, &terminal::stdout_style()));
+        }
         let subjects = run.leading_subjects();
         diagnosis::diagnose(&mut run, &subjects, &plan, cluster, &loaded.engine);
     }

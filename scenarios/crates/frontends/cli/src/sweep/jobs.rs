@@ -12,6 +12,7 @@ use runner::RunObserver;
 use scenario::{ScenarioError, plan};
 
 use super::SweepArgs;
+use crate::driver::RunId;
 use crate::load::{LoadedScenario, TargetArgs};
 use crate::run::{rerun_command, shrink_command, thread_cpu_micros};
 use crate::single_run::run_once;
@@ -66,9 +67,9 @@ impl Sweep {
     pub fn jobs_without<'a>(
         &'a self,
         done: &'a BTreeSet<(String, u64)>,
-    ) -> impl Iterator<Item = (usize, u64)> + 'a {
-        self.jobs().filter(|(index, seed)| {
-            done.is_empty() || !done.contains(&(self.scenarios[*index].title(), *seed))
+    ) -> impl Iterator<Item = RunId> + 'a {
+        self.jobs().map(|(scenario, seed)| RunId { scenario, seed }).filter(|run| {
+            done.is_empty() || !done.contains(&(self.scenarios[run.scenario].title(), run.seed))
         })
     }
 

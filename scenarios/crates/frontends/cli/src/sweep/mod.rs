@@ -5,10 +5,11 @@ mod counterexample;
 mod fleet;
 mod jobs;
 mod store;
-mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use clap::{Args, ValueHint};
 use cluster::shell::quote;
@@ -19,13 +20,15 @@ use scenario::expect::COVERAGE_POINTS;
 use scenario::known_issue::KnownIssue;
 
 use crate::ci_reports::{CiReportArgs, CiReports};
-use crate::diagnostics::exit_of;
+use crate::diagnostics::{self, exit_of};
+use crate::driver::{self, Driver, DriverEvent, DriverOptions};
 use crate::engine_args::EngineArgs;
 use crate::json::ObjectType;
 use crate::load::{ImportArgs, LoadedScenario};
 use crate::options::{DenyArgs, JobsArgs, RequestedKafka, SeedArgs, parse_kafka_version};
 use crate::output::{self, Destination, Kind, OutputArgs, Outputs};
 use crate::progress;
+use crate::run::rerun_command;
 use crate::terminal::{self, Exit};
 use counterexample::Counterexample;
 use jobs::Sweep;
@@ -62,6 +65,11 @@ Examples:
 
 The default seeds are 1..1000, or as many as fit into --time-limit. Without
 --seeds, --shard or --database, the first counterexample ends the sweep.";
+
+/// How long results may be buffered in memory before they are stored.
+const COMMIT_INTERVAL: Duration = Duration::from_millis(200);
+/// A sweep's results are small, so the other workers need not wait for one slow run.
+const BUFFERED_PER_WORKER: usize = 256;
 
 /// The options that select or change runs, and therefore have no effect on stored results.
 const RUN_OPTIONS: [&str; 15] = [
@@ -212,22 +220,20 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     let inputs = named.chain(scenarios.flat_map(LoadedScenario::input_files));
     let mut outputs = Outputs::new(args.output, inputs).with_json(args.json);
     let reports = args.reports.open(&mut outputs)?;
-    let sweep = sweep?;
+    let sweep = Arc::new(sweep?);
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
     let save = outputs.optional(args.save.as_deref(), Kind::Scenario)?;
     let mut summary = empty_summary(args, &sweep)?;
     #[cfg(feature = "fleet")]
     if let Some(server) = &args.fleet {
         let progress = progress::start(Some(0), "connecting to the fleet");
-
-        let sweep = std::sync::Arc::new(sweep);
         let results = fleet::run(server, sweep.clone(), &progress)?;
         progress.finish_and_clear();
         let mut end = None;
         for (run, difference) in results {
             summary.add(&run);
             if let Some(text) = difference {
-                crate::diagnostics::print_message(&text, None);
+                diagnostics::print_message(&text, None);
                 summary.set_incomplete("a run was not deterministic".to_owned());
                 end = Some(Exit::NotDeterministic);
             }
@@ -265,22 +271,11 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     }
     let is_finite = args.seed.range().is_some() || args.time_limit.is_none();
     let left = is_finite.then(|| sweep.count_without(&done));
-    let progress = progress::start(left, "starting");
     let planned = left.map(|left| summary.runs().saturating_add(left));
-    let end = workers::run(&sweep, &done, &progress, |runs| {
-        runs.iter().for_each(|run| summary.add(run));
-        progress.inc(runs.len() as u64);
-        let failed_runs = summary.failed_runs();
-        let failures = (failed_runs > 0).then(|| format!(", {failed_runs} failed"));
-        let planned = planned.map(|planned| format!(" of {planned}")).unwrap_or_default();
-        progress.set_message(format!(
-            "{}{planned} runs{}",
-            summary.runs(),
-            failures.unwrap_or_default()
-        ));
-        store.add(runs).map_err(failed)
-    })?;
-    progress.finish_and_clear();
+    let end = run_locally(&sweep, &done, planned, &mut summary, &mut store).map_err(failed)?;
+    if end == Some(Exit::Panicked) {
+        return Ok(Exit::Panicked);
+    }
     let is_interrupted = matches!(end, Some(Exit::Interrupted | Exit::Terminated));
     if is_interrupted {
         summary.set_incomplete("the sweep was interrupted".to_owned());
@@ -309,6 +304,70 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
         terminal::print_to_stderr(&format!("to continue: add --resume --database {name}\n"));
     }
     Ok(end.unwrap_or(exit))
+}
+
+/// Executes the runs that are not in `done`, and adds them to the summary and the database. Returns
+/// an exit code if the sweep was interrupted, or if a run panicked or was not deterministic.
+fn run_locally(
+    sweep: &Arc<Sweep>,
+    done: &BTreeSet<(String, u64)>,
+    planned: Option<u64>,
+    summary: &mut SweepSummary,
+    store: &mut SweepStore,
+) -> rusqlite::Result<Option<Exit>> {
+    let progress = progress::start(planned.map(|planned| planned - summary.runs()), "starting");
+    let options = DriverOptions {
+        workers: sweep.worker_count,
+        buffered_per_worker: BUFFERED_PER_WORKER,
+        deadline: sweep.ends_at,
+    };
+    let worker_sweep = Arc::clone(sweep);
+    let mut driver = Driver::start(options, sweep.jobs_without(done), move |run, _| {
+        worker_sweep.run(run.scenario, run.seed)
+    });
+    let mut end = None;
+    let mut panicked = None;
+    let mut unstored = Vec::new();
+    let mut stored_at = Instant::now();
+    // The loop continues after the driver has stopped, so that the runs in progress are stored.
+    while let Some(event) = driver.next_event() {
+        match event {
+            DriverEvent::Finished((run, difference)) => {
+                if let Some(text) = difference {
+                    progress.suspend(|| diagnostics::print_message(&text, None));
+                    end = Some(Exit::NotDeterministic);
+                }
+                summary.add(&run);
+                unstored.push(run);
+                if sweep.stops_at_counterexample && summary.first_counterexample().is_some() {
+                    driver.stop();
+                }
+            }
+            DriverEvent::Panicked(run) => panicked = panicked.or(Some(run)),
+            DriverEvent::Interrupted(exit) => end = Some(exit),
+            DriverEvent::Preview(_) | DriverEvent::Tick => {}
+        }
+        if stored_at.elapsed() >= COMMIT_INTERVAL {
+            progress.inc(unstored.len() as u64);
+            progress.set_message(driver::progress_text(
+                summary.runs(),
+                planned,
+                summary.failed_runs(),
+            ));
+            store.add(&unstored)?;
+            unstored.clear();
+            stored_at = Instant::now();
+        }
+    }
+    store.add(&unstored)?;
+    progress.finish_and_clear();
+    if let Some(run) = panicked {
+        let loaded = &sweep.scenarios[run.scenario];
+        let target = sweep.target.for_replay(loaded);
+        driver::print_panic(&rerun_command(&loaded.path, run.seed, true, &target));
+        return Ok(Some(Exit::Panicked));
+    }
+    Ok(end)
 }
 
 /// Shrinks, saves and explains the first counterexample, and writes the HTML report. Returns an
