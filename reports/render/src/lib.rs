@@ -1,5 +1,5 @@
 //! Formats a [`report::run::Run`] as terminal text, Markdown, JUnit XML or HTML. [`text`] formats a
-//! single run; [`summary`] and [`sweep`] format many.
+//! single run; [`sweep`] formats many.
 
 pub mod compare;
 pub mod diagnosis_rows;
@@ -14,7 +14,6 @@ pub mod markdown;
 pub mod monitoring;
 pub mod rows;
 pub mod search;
-pub mod summary;
 pub mod sweep;
 pub mod table;
 pub mod text;

@@ -1,7 +1,7 @@
 //! Tests the text and JSON reports of hand-written runs.
 
 use insta::assert_snapshot;
-use render::summary::Tally;
+use render::sweep::SweepSummary;
 use render::text;
 use report::known::ViolationKind;
 use report::run::{
@@ -225,13 +225,13 @@ fn json_has_times_in_seconds() {
 
 #[test]
 fn the_summary_of_many_runs_lists_failures_first() {
-    let mut tally = Tally::default();
+    let mut summary = SweepSummary::default();
     let wanted = ["connection-loss".to_owned(), "session-resumed".to_owned()];
     for run in [passed(), inconclusive(), failed()] {
-        tally.add(&run, &wanted);
+        summary.add_run(&run, &wanted);
     }
-    assert_eq!(tally.verdict(), Verdict::Fail);
-    assert_snapshot!(tally.render(&Style::default()), @r"
+    assert_eq!(summary.verdict(), Verdict::Fail);
+    assert_snapshot!(summary.render_by_scenario(&Style::default()), @r"
     FAIL  3 runs: 1 failed, 1 inconclusive, 1 passed; 1 coverage point never reached
 
     FAIL  lose-the-leader  seed 8
@@ -263,8 +263,8 @@ fn the_summary_of_many_runs_lists_failures_first() {
 }
 
 #[test]
-fn runs_that_violate_the_same_invariants_are_grouped() {
-    let mut tally = Tally::default();
+fn runs_with_the_same_failure_are_grouped() {
+    let mut summary = SweepSummary::default();
     for seed in 1..=30 {
         let mut run = if seed % 2 == 0 { failed() } else { passed() };
         run.seed = seed;
@@ -273,10 +273,10 @@ fn runs_that_violate_the_same_invariants_are_grouped() {
                 .iter_mut()
                 .for_each(|violation| violation.invariant = "committed-write-lost".to_owned());
         }
-        tally.add(&run, &[]);
+        summary.add_run(&run, &[]);
     }
     let style = Style::default();
-    let text = tally.render(&style);
+    let text = summary.render_by_scenario(&style);
     let kinds: Vec<_> = text.lines().filter(|line| line.starts_with("FAIL")).collect();
     assert_snapshot!(kinds.join("\n"), @"
     FAIL  30 runs: 15 failed, 15 passed
@@ -284,35 +284,35 @@ fn runs_that_violate_the_same_invariants_are_grouped() {
     FAIL  lose-the-leader  seed 20
     ");
     assert_snapshot!(
-        tally.lines(&style).join("\n"),
+        summary.scenario_lines(&style).join("\n"),
         @"FAIL  lose-the-leader  seeds 1..30  15 failed, 15 passed  first seed 2: \
              zookeeper-epoch-order"
     );
-    assert_eq!(tally.reproduce_commands(), ["rehearsal run lose-the-leader --seed 8"]);
+    assert_eq!(summary.reproduce_commands(), ["rehearsal run lose-the-leader --seed 8"]);
 }
 
 #[test]
 fn an_unreached_coverage_point_makes_many_runs_inconclusive() {
     let wanted = ["session-resumed".to_owned()];
-    let mut tally = Tally::default();
-    tally.add(&passed(), &wanted);
-    assert_eq!(tally.verdict(), Verdict::Pass, "a single run need not reach the point");
-    tally.add(&passed(), &wanted);
-    assert_eq!(tally.verdict(), Verdict::Inconclusive);
+    let mut summary = SweepSummary::default();
+    summary.add_run(&passed(), &wanted);
+    assert_eq!(summary.verdict(), Verdict::Pass, "a single run need not reach the point");
+    summary.add_run(&passed(), &wanted);
+    assert_eq!(summary.verdict(), Verdict::Inconclusive);
     assert_eq!(
-        tally.unreached_points(),
+        summary.unreached_points(),
         ["lose-the-leader: none of 2 runs reached the coverage point `session-resumed`"]
     );
-    assert_eq!(tally.reproduce_commands(), Vec::<String>::new(), "each run passed on its own");
+    assert_eq!(summary.reproduce_commands(), Vec::<String>::new(), "each run passed on its own");
 }
 
 #[test]
 fn an_interrupted_command_does_not_pass() {
-    let mut tally = Tally::default();
-    tally.add(&passed(), &[]);
-    tally.interrupted(1_000);
-    let text = tally.render(&Style::default());
+    let mut summary = SweepSummary::default();
+    summary.add_run(&passed(), &[]);
+    summary.interrupted(1_000);
+    let text = summary.render_by_scenario(&Style::default());
     assert!(text.starts_with("INTERRUPTED  1 of 1,000 runs: 1 passed\n"), "{text}");
-    tally.add(&failed(), &[]);
-    assert!(tally.render(&Style::default()).starts_with("FAIL  2 of 1,000 runs"));
+    summary.add_run(&failed(), &[]);
+    assert!(summary.render_by_scenario(&Style::default()).starts_with("FAIL  2 of 1,000 runs"));
 }

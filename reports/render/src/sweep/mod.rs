@@ -1,9 +1,11 @@
-//! The result of a sweep with random faults: failures grouped by type rather than by seed, and a
-//! statistical upper bound on the failure rate.
+//! The summary of many runs, for `run` and `sweep`: failures grouped by identity rather than by
+//! seed, and a statistical upper bound on the failure rate.
 
+mod by_scenario;
 mod page;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use report::known::{KnownIssueInfo, UNEXPLAINED, ViolationKind};
 use report::not_simulated::NotSimulated;
@@ -15,6 +17,8 @@ use serde_json::json;
 
 use crate::impact::{ImpactCounts, ImpactDigest, SeedCount};
 use crate::markdown;
+use crate::text::verdict_text;
+use by_scenario::ScenarioRuns;
 
 /// The subset of a run's results that a sweep keeps.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -55,6 +59,9 @@ pub struct SweptFailure {
     pub message: String,
     /// The name of the known issue that caused the violation.
     pub known_issue: Option<String>,
+    /// The time of the violation. The sweep database does not store it.
+    #[serde(skip)]
+    at: Option<Duration>,
 }
 
 /// Whom a failure concerns, from most to least important.
@@ -78,7 +85,7 @@ impl SweptFailure {
         } else {
             FailureClass::Inconclusive
         };
-        Self { class, key, invariant: invariant.to_owned(), message, known_issue: None }
+        Self { class, key, invariant: invariant.to_owned(), message, known_issue: None, at: None }
     }
 
     fn verdict(&self) -> Verdict {
@@ -107,6 +114,7 @@ impl From<&Violation> for SweptFailure {
             invariant: violation.invariant.clone(),
             message: violation.message.clone(),
             known_issue,
+            at: Some(violation.at),
         }
     }
 }
@@ -148,23 +156,18 @@ impl From<&Run> for SweptRun {
     }
 }
 
-/// All runs of a sweep.
+/// All runs of one command. They are counted as they finish, and only examples are kept.
 #[derive(Clone, Debug, Default)]
 pub struct SweepSummary {
-    runs: u64,
+    /// In the order of their first runs.
+    scenarios: Vec<ScenarioRuns>,
     /// What is searched for, by scenario title.
     scopes: Vec<(String, SweepScope)>,
-    /// The seed of each run that did not pass, with its most important failure.
-    failed: Vec<(u64, FailureClass)>,
-    /// The lowest and the highest seed.
-    seed_range: Option<(u64, u64)>,
     failures: BTreeMap<String, (SweptFailure, RunGroup)>,
     /// The keys of the unexplained violations that are accepted, with the runs that had them.
     baseline: BTreeMap<String, SeedCount>,
     /// The seed and scenario of the first run that did not meet an expectation.
     first_counterexample: Option<(u64, String)>,
-    /// The coverage points that each scenario has reached.
-    reached: BTreeMap<String, BTreeSet<String>>,
     /// The coverage points that no run reached.
     unreached: Vec<&'static str>,
     known: KnownGroups,
@@ -172,6 +175,8 @@ pub struct SweepSummary {
     impact: ImpactCounts,
     /// Why some of the requested runs are missing, if any are.
     incomplete: Option<String>,
+    /// The number of planned runs, if the command was interrupted before completing them.
+    planned_runs: Option<u64>,
     /// The number of runs that did not evaluate each invariant.
     not_evaluated: BTreeMap<String, SeedCount>,
     /// The number of runs that evaluated each invariant for only some subjects.
@@ -201,10 +206,10 @@ struct RunGroup {
 
 /// The runs in which each known issue occurred, keyed by issue name.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct KnownGroups(BTreeMap<String, (KnownIssueInfo, RunGroup)>);
+struct KnownGroups(BTreeMap<String, (KnownIssueInfo, RunGroup)>);
 
 impl KnownGroups {
-    pub(crate) fn add(&mut self, run: &SweptRun) {
+    fn add(&mut self, run: &SweptRun) {
         for issue in &run.known {
             let entry = self.0.entry(issue.name.clone());
             entry.or_insert_with(|| (issue.clone(), RunGroup::new(run))).1.add(run);
@@ -230,7 +235,7 @@ impl KnownGroups {
         text
     }
 
-    pub(crate) fn render(&self, style: &Style) -> String {
+    fn render(&self, style: &Style) -> String {
         let mut text = String::new();
         for (issue, group) in self.sorted() {
             let heading = format!("Known issue: {}  {}", issue.name, group.runs_text());
@@ -245,8 +250,15 @@ impl KnownGroups {
 }
 
 impl SweepSummary {
+    /// Like [`Self::add`], and also records outage durations. `sometimes` lists the coverage points
+    /// that at least one run of the scenario must reach.
+    pub fn add_run(&mut self, run: &Run, sometimes: &[String]) {
+        let swept = SweptRun::from(run);
+        self.add(&swept);
+        self.scenario_of(&swept).add_details(run, sometimes);
+    }
+
     pub fn add(&mut self, run: &SweptRun) {
-        self.runs += 1;
         self.simulated_seconds += run.simulated_seconds;
         self.cpu_seconds += run.cpu_seconds;
         for (names, counts) in [
@@ -258,13 +270,10 @@ impl SweepSummary {
         }
         self.known.add(run);
         self.impact.add(run.seed, &run.impact);
-        let (first, last) = self.seed_range.unwrap_or((run.seed, run.seed));
-        self.seed_range = Some((first.min(run.seed), last.max(run.seed)));
-        self.reached.entry(run.scenario.clone()).or_default().extend(run.coverage_points.clone());
         let failures = self.reported_failures(run);
-        match failures.first() {
-            Some(worst) => self.failed.push((run.seed, worst.class)),
-            None => self.passed_with_known += u64::from(!run.known.is_empty()),
+        self.scenario_of(run).add(run, &failures);
+        if failures.is_empty() && !run.known.is_empty() {
+            self.passed_with_known += 1;
         }
         for failure in failures {
             if failure.class == FailureClass::Expectation {
@@ -279,6 +288,15 @@ impl SweepSummary {
                 *shown = failure.clone();
             }
         }
+    }
+
+    fn scenario_of(&mut self, run: &SweptRun) -> &mut ScenarioRuns {
+        let position = self.scenarios.iter().position(|scenario| scenario.name == run.scenario);
+        let index = position.unwrap_or_else(|| {
+            self.scenarios.push(ScenarioRuns::new(run));
+            self.scenarios.len() - 1
+        });
+        &mut self.scenarios[index]
     }
 
     /// The failures that a run is listed under. One failure often causes others, so each class has
@@ -318,16 +336,21 @@ impl SweepSummary {
 
     /// Evaluates `sometimes`, and notes which of `all` coverage points no run has reached.
     pub fn check_coverage(&mut self, all: &[&'static str]) {
-        let mut messages = Vec::new();
+        let mut messages = self.unreached_points();
         for (title, scope) in &self.scopes {
-            let Some(reached) = self.reached.get(title) else { continue };
-            for point in scope.sometimes.iter().filter(|point| !reached.contains(*point)) {
+            let scenario = self.scenarios.iter().find(|scenario| scenario.name == *title);
+            let Some(scenario) = scenario else { continue };
+            for point in scope.sometimes.iter().filter(|point| scenario.runs_reaching(point) == 0) {
                 messages.push(format!("no run of {title} reached `{point}`"));
             }
         }
-        messages.into_iter().for_each(|message| self.add_unreached_point(message));
+        for message in messages {
+            self.add_result_of_all_runs("sometimes", Verdict::Inconclusive, message);
+        }
         self.unreached = all.to_vec();
-        self.unreached.retain(|point| self.reached.values().all(|one| !one.contains(*point)));
+        for scenario in &self.scenarios {
+            self.unreached.retain(|point| scenario.runs_reaching(point) == 0);
+        }
     }
 
     /// The seed and scenario title of the first run that did not meet an expectation.
@@ -352,22 +375,18 @@ impl SweepSummary {
         self.skipped.push((title, reason));
     }
 
-    /// Adds a coverage point that a scenario expects with `sometimes` but that no run reached.
-    pub fn add_unreached_point(&mut self, message: String) {
-        self.add_result_of_all_runs("sometimes", Verdict::Inconclusive, message);
-    }
-
     /// Fails the sweep for each known issue that occurs in more runs than `runs_max` allows.
     /// `runs_max` is called with the issue name and the total number of runs.
     pub fn limit_known_issues(&mut self, runs_max: impl Fn(&str, u64) -> u64) {
         let mut messages = Vec::new();
         for (name, (_, group)) in &self.known.0 {
-            let max = runs_max(name, self.runs);
+            let max = runs_max(name, self.runs());
             if group.runs > max {
                 messages.push(format!(
                     "{name} occurred in {} of {} runs; expected at most {max}. A different bug \
                      may have the same symptom.",
-                    group.runs, self.runs
+                    group.runs,
+                    self.runs()
                 ));
             }
         }
@@ -404,6 +423,12 @@ impl SweepSummary {
         self.incomplete = Some(why);
     }
 
+    /// Records that the command was interrupted before it had completed `planned_runs`.
+    pub fn interrupted(&mut self, planned_runs: u64) {
+        self.planned_runs = Some(planned_runs);
+        self.set_incomplete("the command was interrupted".to_owned());
+    }
+
     /// The simplest run that shows the most frequent failure.
     pub fn simplest_failure(&self) -> Option<&SweptRun> {
         let (_, group) = self.groups().into_iter().find(|(_, group)| group.runs > 0)?;
@@ -411,22 +436,29 @@ impl SweepSummary {
     }
 
     pub fn runs(&self) -> u64 {
-        self.runs
+        self.scenarios.iter().map(ScenarioRuns::runs).sum()
     }
 
+    /// The number of runs with this verdict.
+    pub fn count(&self, verdict: Verdict) -> u64 {
+        self.scenarios.iter().map(|scenario| scenario.count(verdict)).sum()
+    }
+
+    /// The number of runs that did not pass.
     pub fn failed_runs(&self) -> u64 {
-        self.failed.len() as u64
+        self.count(Verdict::Fail) + self.count(Verdict::Inconclusive)
     }
 
-    fn inconclusive_runs(&self) -> u64 {
-        self.failed.iter().filter(|(_, class)| *class == FailureClass::Inconclusive).count() as u64
+    /// The CPU time of all runs.
+    pub fn cpu_seconds(&self) -> f64 {
+        self.cpu_seconds
     }
 
     /// The reason why the sweep cannot pass regardless of its results, if any.
     fn why_incomplete(&self) -> Option<&str> {
         if self.incomplete.is_some() {
             self.incomplete.as_deref()
-        } else if self.runs == 0 {
+        } else if self.runs() == 0 {
             Some("no runs were executed")
         } else if self.scopes.iter().any(|(_, scope)| scope.tests_no_expectation()) {
             Some("no expectation applies to random faults")
@@ -438,7 +470,14 @@ impl SweepSummary {
     /// PASS only if there were runs, none is missing, and all of them passed.
     pub fn verdict(&self) -> Verdict {
         let best = self.why_incomplete().map_or(Verdict::Pass, |_| Verdict::Inconclusive);
-        self.failures.values().map(|(failure, _)| failure.verdict()).fold(best, Verdict::max)
+        self.verdict_so_far().max(best)
+    }
+
+    /// The verdict if no runs were missing.
+    fn verdict_so_far(&self) -> Verdict {
+        let of_failures = self.failures.values().map(|(failure, _)| failure.verdict());
+        let of_scenarios = self.scenarios.iter().map(ScenarioRuns::verdict);
+        of_failures.chain(of_scenarios).fold(Verdict::Pass, Verdict::max)
     }
 
     /// The failure groups, most important and then most frequent first.
@@ -452,9 +491,9 @@ impl SweepSummary {
 
     /// Formats the failure count and, if all runs passed, an upper bound on the failure rate.
     pub fn bound(&self) -> String {
-        let runs = self.runs;
-        let inconclusive = self.inconclusive_runs();
-        let failed = self.failed_runs() - inconclusive;
+        let runs = self.runs();
+        let inconclusive = self.count(Verdict::Inconclusive);
+        let failed = self.count(Verdict::Fail);
         let mut counts =
             format!("{} of {} failed", group_digits(failed), pluralize(runs, "run", "runs"));
         if failed > 0 {
@@ -526,7 +565,7 @@ impl SweepSummary {
     fn coverage_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         let never =
-            self.not_evaluated.values().filter(|count| count.runs == self.runs).count() as u64;
+            self.not_evaluated.values().filter(|count| count.runs == self.runs()).count() as u64;
         if never > 0 {
             let invariants = pluralize(never, "invariant", "invariants");
             lines.push(format!("{invariants} not exercised by any run (listed by `--json`)"));
@@ -550,11 +589,7 @@ impl SweepSummary {
 
     /// Formats the result for a terminal.
     pub fn render(&self, style: &Style) -> String {
-        let verdict = match self.verdict() {
-            Verdict::Pass => style.paint(Paint::Success, "PASS"),
-            Verdict::Inconclusive => style.paint(Paint::Warning, "INCONCLUSIVE"),
-            Verdict::Fail => style.paint(Paint::Failure, "FAIL"),
-        };
+        let verdict = verdict_text(self.verdict(), style);
         let mut text = format!("{verdict}  {}\n", self.bound());
         for (label, row) in self.scope_rows() {
             text += &style.wrap_after(&format!("{label}: "), &escape_control_chars(&row));
@@ -633,7 +668,7 @@ impl SweepSummary {
         };
         json!({
             "verdict": self.verdict(),
-            "runs": self.runs,
+            "runs": self.runs(),
             "incomplete": self.why_incomplete(),
             "scopes": BTreeMap::from_iter(self.scopes.clone()),
             "runs_accepted_by_baseline": self.baseline,
@@ -705,7 +740,7 @@ impl SweepSummary {
     /// Formats a JUnit report with one test case per failure group, one skipped test case per known
     /// issue that failed no run, and one test case for all passing runs.
     pub fn junit(&self) -> String {
-        let passed = self.runs.saturating_sub(self.failed_runs());
+        let passed = self.count(Verdict::Pass);
         let errors = usize::from(self.why_incomplete().is_some());
         let mut accepted = self.known.sorted();
         accepted.retain(|(issue, _)| !self.failures.contains_key(&issue.name));

@@ -54,7 +54,8 @@ impl SweepSummary {
 
     /// Draws the seeds of a group within all seeds of the sweep.
     fn strip(&self, group: &RunGroup) -> String {
-        let (first, last) = self.seed_range.unwrap_or_default();
+        let first = self.scenarios.iter().map(|scenario| scenario.seeds.0).min().unwrap_or(0);
+        let last = self.scenarios.iter().map(|scenario| scenario.seeds.1).max().unwrap_or(0);
         let count = u128::from(last - first) + 1;
         let width = (u128::from(STRIP_WIDTH) / count).max(1);
         let mut positions: Vec<_> = group

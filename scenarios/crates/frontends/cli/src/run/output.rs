@@ -7,8 +7,7 @@ use std::sync::atomic::Ordering;
 use indicatif::ProgressBar;
 use monitoring::FaultCase;
 use render::kafka_variants::VariantTable;
-use render::summary::Tally;
-use render::sweep::{SweepSummary, SweptRun};
+use render::sweep::SweepSummary;
 use render::{html, text};
 use report::run::{Run, Verdict};
 use report::run_data;
@@ -26,14 +25,11 @@ pub struct RunOutput {
     jobs: Arc<Jobs>,
     style: Style,
     /// The totals for all runs.
-    tally: Tally,
-    /// With `--quiet`: the totals for the current scenario, which are not printed yet.
-    scenario_tally: Tally,
-    /// The summary of all runs for the CI reports.
     summary: SweepSummary,
+    /// With `--quiet`: the totals for the current scenario, which are not printed yet.
+    scenario_summary: SweepSummary,
     /// With several Kafka versions: each scenario's name and comparison table.
     tables: Vec<(String, VariantTable)>,
-    failed: u64,
     is_nondeterministic: bool,
     has_printed_result: bool,
     errors: Vec<ScenarioError>,
@@ -60,11 +56,9 @@ impl RunOutput {
         Self {
             jobs: Arc::clone(jobs),
             style,
-            tally: Tally::default(),
-            scenario_tally: Tally::default(),
             summary: SweepSummary::default(),
+            scenario_summary: SweepSummary::default(),
             tables: Vec::new(),
-            failed: 0,
             is_nondeterministic: false,
             has_printed_result: false,
             errors: Vec::new(),
@@ -78,11 +72,8 @@ impl RunOutput {
             self.progress.set_message("re-running to find causes and mitigations");
         } else {
             let planned = Some(self.jobs.args.total_runs());
-            self.progress.set_message(driver::progress_text(
-                self.summary.runs(),
-                planned,
-                self.failed,
-            ));
+            let failed = self.summary.count(Verdict::Fail);
+            self.progress.set_message(driver::progress_text(self.summary.runs(), planned, failed));
         }
         self.progress.set_position(self.jobs.simulated_ms.load(Ordering::Relaxed));
     }
@@ -139,12 +130,10 @@ impl RunOutput {
         if let Some(saved) = saved_fingerprint {
             self.compare_with_saved(run, saved);
         }
-        self.summary.add(&SweptRun::from(run));
+        self.summary.add_run(run, sometimes_points);
         for setting in run.not_simulated.iter().filter(|feature| feature.is_setting()) {
             self.summary.add_not_simulated(setting.clone());
         }
-        self.tally.add(run, sometimes_points);
-        self.failed += u64::from(run.verdict == Verdict::Fail);
         let args = &self.jobs.args;
         if args.compares_variants() {
             if self.tables.last().is_none_or(|(name, _)| *name != run.scenario) {
@@ -161,7 +150,7 @@ impl RunOutput {
         } else if args.quiet && args.seeds_per_scenario() == 1 {
             print_line(run, &text::one_line(run, &self.style))
         } else if args.quiet {
-            self.scenario_tally.add(run, sometimes_points);
+            self.scenario_summary.add_run(run, sometimes_points);
             run.seed != *args.seeds().end() || self.print_scenario()
         } else if args.total_runs() == 1 {
             self.clear();
@@ -202,13 +191,12 @@ impl RunOutput {
     /// Marks the results as incomplete because the command was interrupted.
     pub fn interrupted(&mut self) {
         let total = self.jobs.args.total_runs();
-        self.tally.interrupted(total);
+        self.summary.interrupted(total);
         if self.jobs.args.compares_variants() {
             let verdict = self.style.paint(Paint::Warning, "INTERRUPTED");
             let runs = self.summary.runs();
             terminal::print(&format!("{verdict}  these results cover {runs} of {total} runs\n\n"));
         }
-        self.summary.set_incomplete("the command was interrupted".to_owned());
     }
 
     /// Removes the progress bar.
@@ -239,41 +227,43 @@ impl RunOutput {
                 .iter()
                 .map(|(name, table)| table.render(&format!("{name}  {seeds}"), &self.style));
             terminal::print(&tables.collect::<Vec<_>>().join("\n"));
-            self.tally.reproduce_commands().iter().for_each(|command| print_command(command));
+            self.summary.reproduce_commands().iter().for_each(|command| print_command(command));
         } else if args.json {
-            let unreached = self.tally.unreached_points();
+            let unreached = self.summary.unreached_points();
             unreached.iter().for_each(|coverage_point| {
                 terminal::print_to_stderr(&format!("{coverage_point}\n"))
             });
         } else if args.quiet {
             self.print_scenario();
         } else if args.total_runs() > 1 {
-            terminal::print(&self.tally.render(&self.style));
+            terminal::print(&self.summary.render_by_scenario(&self.style));
             if !self.progress.is_hidden() {
                 let seconds = self.progress.elapsed().as_secs_f64();
-                let cpu = self.tally.cpu_seconds();
+                let cpu = self.summary.cpu_seconds();
                 let cost = format!("{seconds:.2} s, {cpu:.2} s of CPU time");
                 terminal::print_to_stderr(&format!("{} runs in {cost}\n", self.summary.runs()));
             }
         }
-        for coverage_point in self.tally.unreached_points() {
-            self.summary.add_unreached_point(coverage_point);
-        }
+        self.summary.check_coverage(&[]);
         self.errors.extend(self.jobs.files.reports.write(&self.summary).err());
         if !self.errors.is_empty() {
             self.errors.iter().for_each(diagnostics::print_error);
             return Exit::Unusable;
         }
-        if self.is_nondeterministic { Exit::NotDeterministic } else { self.tally.verdict().into() }
+        if self.is_nondeterministic {
+            Exit::NotDeterministic
+        } else {
+            self.summary.verdict().into()
+        }
     }
 
     /// Prints the runs of one scenario as one line, if there are any. Returns `false` if the output
     /// is closed.
     fn print_scenario(&mut self) -> bool {
-        let tally = std::mem::take(&mut self.scenario_tally);
-        let lines = tally.lines(&self.style);
+        let summary = std::mem::take(&mut self.scenario_summary);
+        let lines = summary.scenario_lines(&self.style);
         let is_open = lines.iter().all(|line| terminal::print(&format!("{line}\n")));
-        tally.reproduce_commands().iter().for_each(|command| print_command(command));
+        summary.reproduce_commands().iter().for_each(|command| print_command(command));
         is_open
     }
 }

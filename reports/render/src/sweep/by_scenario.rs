@@ -1,6 +1,6 @@
-//! The summary of many runs: verdicts, grouped failures, outage durations, and the coverage points
-//! that at least one run must reach. Runs are counted as they finish and are not kept. CPU and
-//! memory usage are omitted, so that the summary is deterministic.
+//! The part of a summary that is kept for each scenario, and the layout that shows it: verdicts,
+//! failures, outage durations and coverage points. CPU and memory usage are omitted, so that the
+//! text is deterministic.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,56 +10,44 @@ use report::run::{Run, Verdict};
 use report::style::{Paint, Style, escape_control_chars, format_seconds, pluralize};
 use report::time::Micros;
 
-use crate::impact::ImpactCounts;
-use crate::sweep::KnownGroups;
-use crate::text::{NOT_EXPECTED, first_reason, table, verdict_text};
+use super::{SweepSummary, SweptFailure, SweptRun};
+use crate::text::{NOT_EXPECTED, table, verdict_text};
 
 /// The maximum number of failure groups shown. Further groups are only counted.
 const FAILURES_SHOWN_MAX: usize = 20;
 /// The maximum number of seeds listed for each failure group.
 const SEEDS_SHOWN_MAX: usize = 10;
 
-/// Statistics about runs, by scenario.
 #[derive(Clone, Debug, Default)]
-pub struct Tally {
-    scenarios: Vec<ScenarioTally>,
-    known: KnownGroups,
-    impact: ImpactCounts,
+pub(super) struct ScenarioRuns {
+    pub name: String,
+    /// The lowest and the highest seed.
+    pub seeds: (u64, u64),
+    verdicts: BTreeMap<Verdict, u64>,
+    /// The number of runs that reached each coverage point.
+    reached: BTreeMap<String, u64>,
+    /// The coverage points that at least one run must reach, if there are several runs.
+    sometimes: BTreeSet<String>,
+    /// In the order of their first occurrence.
+    failures: Vec<ScenarioFailure>,
     /// The shrink command for the first run with an unexplained failure.
     report_command: Option<String>,
-    /// The number of planned runs, if the command was interrupted before completing them.
-    planned_runs: Option<u64>,
-}
-
-#[derive(Clone, Debug, Default)]
-struct ScenarioTally {
-    name: String,
-    /// The first and the last seed.
-    seeds: (u64, u64),
-    verdicts: BTreeMap<Verdict, u64>,
-    /// The expected coverage points, each with the number of runs that reached it.
-    coverage_points: BTreeMap<String, u64>,
-    failures: Vec<FailureGroup>,
     /// The names of the known issues that occurred in the scenario's runs.
     known: BTreeSet<String>,
     /// Outage durations, keyed by operation and expectation.
     outages: BTreeMap<(String, Option<String>), OutageLengths>,
     simulated_seconds: f64,
-    cpu_seconds: f64,
 }
 
-/// Runs with the same verdict and the same violated invariants.
+/// The runs of one scenario that are listed under the same [`SweptFailure::key`].
 #[derive(Clone, Debug)]
-struct FailureGroup {
-    verdict: Verdict,
-    invariants: BTreeSet<String>,
-    /// The known issue that caused the main violation.
-    known: Option<String>,
-    /// The seeds of the first runs in the group.
+struct ScenarioFailure {
+    /// The failure as it occurred in `first_run`.
+    failure: SweptFailure,
+    first_run: SweptRun,
+    /// The seeds of the first runs.
     seeds: Vec<u64>,
     runs: u64,
-    first_reason: String,
-    reproduce: String,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -70,38 +58,7 @@ struct OutageLengths {
     is_open_ended: bool,
 }
 
-impl Tally {
-    /// Adds a run. `sometimes` lists the coverage points that at least one run of the scenario must
-    /// reach.
-    pub fn add(&mut self, run: &Run, sometimes: &[String]) {
-        let known = self.scenarios.iter().position(|scenario| scenario.name == run.title());
-        let place = known.unwrap_or_else(|| {
-            let name = run.title();
-            let seeds = (run.seed, run.seed);
-            self.scenarios.push(ScenarioTally { name, seeds, ..ScenarioTally::default() });
-            self.scenarios.len() - 1
-        });
-        self.scenarios[place].add(run, sometimes);
-        self.impact.add(run.seed, &(&run.impact).into());
-        if !run.known_issues().is_empty() {
-            self.known.add(&run.into());
-        }
-        if self.report_command.is_none() {
-            self.report_command = run.report_command().map(str::to_owned);
-        }
-    }
-
-    /// Records that the command was interrupted, so that the completed runs are not reported as a
-    /// pass.
-    pub fn interrupted(&mut self, planned_runs: u64) {
-        self.planned_runs = Some(planned_runs);
-    }
-
-    /// The CPU time of all runs, in seconds.
-    pub fn cpu_seconds(&self) -> f64 {
-        self.scenarios.iter().map(|scenario| scenario.cpu_seconds).sum()
-    }
-
+impl SweepSummary {
     /// Returns a message for each expected coverage point that no run reached. Only scenarios that
     /// ran more than once are included.
     pub fn unreached_points(&self) -> Vec<String> {
@@ -117,30 +74,22 @@ impl Tally {
         sentences.collect()
     }
 
-    /// The worst verdict of all runs. It is inconclusive at best if an expected coverage point was
-    /// never reached.
-    pub fn verdict(&self) -> Verdict {
-        self.scenarios.iter().map(ScenarioTally::verdict).max().unwrap_or(Verdict::Pass)
-    }
-
     /// One line per scenario: verdict, name, seeds and the first failure.
-    pub fn lines(&self, style: &Style) -> Vec<String> {
+    pub fn scenario_lines(&self, style: &Style) -> Vec<String> {
         self.scenarios.iter().map(|scenario| scenario.line(style)).collect()
     }
 
     /// For each scenario that did not pass, the command that reproduces the first run with the
     /// worst verdict.
     pub fn reproduce_commands(&self) -> Vec<String> {
-        let worst = self.scenarios.iter().filter_map(ScenarioTally::worst_failure);
-        worst.map(|failure| failure.reproduce.clone()).collect()
+        let worst = self.scenarios.iter().filter_map(ScenarioRuns::worst_failure);
+        worst.map(|failure| failure.first_run.reproduce.clone()).collect()
     }
 
-    /// The whole summary, with failures first.
-    pub fn render(&self, style: &Style) -> String {
-        let runs = self.scenarios.iter().map(ScenarioTally::runs).sum();
-        let counts = verdict_counts(|verdict| {
-            self.scenarios.iter().map(|scenario| scenario.count(verdict)).sum()
-        });
+    /// Formats the result for a terminal, scenario by scenario and with failures first.
+    pub fn render_by_scenario(&self, style: &Style) -> String {
+        let runs = self.runs();
+        let counts = verdict_counts(|verdict| self.count(verdict));
         let unreached = match self.unreached_points().len() as u64 {
             0 => String::new(),
             count => {
@@ -151,9 +100,10 @@ impl Tally {
             Some(planned) => format!("{runs} of {}", pluralize(planned, "run", "runs")),
             None => pluralize(runs, "run", "runs"),
         };
-        let verdict = match (self.verdict(), self.planned_runs) {
-            (Verdict::Pass, Some(_)) => style.paint(Paint::Warning, "INTERRUPTED"),
-            (verdict, _) => verdict_text(verdict, style),
+        let verdict = if self.planned_runs.is_some() && self.verdict_so_far() == Verdict::Pass {
+            style.paint(Paint::Warning, "INTERRUPTED")
+        } else {
+            verdict_text(self.verdict(), style)
         };
         let mut text = format!("{verdict}  {runs}: {counts}{unreached}\n\n");
         let failures = self
@@ -161,23 +111,25 @@ impl Tally {
             .iter()
             .flat_map(|scenario| scenario.failures.iter().map(move |failure| (scenario, failure)));
         let mut failures: Vec<_> = failures.collect();
-        failures.sort_by_key(|(_, failure)| Reverse(failure.verdict));
+        failures.sort_by_key(|(_, failure)| Reverse(failure.verdict()));
         for (scenario, failure) in failures.iter().take(FAILURES_SHOWN_MAX) {
-            let verdict = verdict_text(failure.verdict, style);
+            let verdict = verdict_text(failure.verdict(), style);
             let name = escape_control_chars(&scenario.name);
             let seeds = failure.seeds_text();
             text.push_str(&format!("{verdict}  {name}  {seeds}\n"));
-            text.push_str(&style.wrap_after("  ", &failure.first_reason));
+            text.push_str(&style.wrap_after("  ", &failure.reason()));
             text.push_str(&format!(
                 "  Replay: {}\n\n",
-                style.paint(Paint::Dim, &failure.reproduce)
+                style.paint(Paint::Dim, &failure.first_run.reproduce)
             ));
         }
         if failures.len() > FAILURES_SHOWN_MAX {
             let more = failures.len() - FAILURES_SHOWN_MAX;
             text.push_str(&format!("and {more} more distinct failures\n\n"));
         }
-        if let Some(command) = &self.report_command {
+        if let Some(command) =
+            self.scenarios.iter().find_map(|scenario| scenario.report_command.as_ref())
+        {
             text.push_str(&format!("{}  {command}\n\n", style.wrap_after("", UNEXPLAINED)));
         }
         text + &self.table(style)
@@ -191,7 +143,7 @@ impl Tally {
         let all_passed = self.scenarios.iter().all(|scenario| scenario.failures.is_empty());
         let mut columns = vec!["scenario", "runs", "pass", "fail", "inconclusive"];
         columns.extend(if all_passed { &["simulated"][..] } else { &["first seed", "failures"] });
-        let row = |scenario: &&ScenarioTally| {
+        let row = |scenario: &&ScenarioRuns| {
             let mut row = vec![escape_control_chars(&scenario.name), scenario.runs().to_string()];
             let verdicts = [Verdict::Pass, Verdict::Fail, Verdict::Inconclusive];
             row.extend(verdicts.map(|verdict| scenario.count(verdict).to_string()));
@@ -231,10 +183,14 @@ impl Tally {
         for scenario in self
             .scenarios
             .iter()
-            .filter(|scenario| scenario.runs() > 1 && !scenario.coverage_points.is_empty())
+            .filter(|scenario| scenario.runs() > 1 && !scenario.sometimes.is_empty())
         {
-            let mut coverage_points: Vec<_> = scenario.coverage_points.iter().collect();
-            coverage_points.sort_by_key(|(_, count)| **count > 0);
+            let mut coverage_points: Vec<_> = scenario
+                .sometimes
+                .iter()
+                .map(|point| (point, scenario.runs_reaching(point)))
+                .collect();
+            coverage_points.sort_by_key(|(_, count)| *count > 0);
             let coverage_points =
                 coverage_points.iter().map(|(coverage_point, count)| match count {
                     0 => format!("`{coverage_point}` NEVER"),
@@ -254,12 +210,58 @@ impl Tally {
     }
 }
 
-impl ScenarioTally {
-    fn add(&mut self, run: &Run, sometimes: &[String]) {
+impl ScenarioRuns {
+    /// Empty totals for the scenario of `run`.
+    pub fn new(run: &SweptRun) -> Self {
+        Self { name: run.scenario.clone(), seeds: (run.seed, run.seed), ..Self::default() }
+    }
+
+    /// Counts a run. `reported` are the failures that it is listed under, most important first.
+    pub fn add(&mut self, run: &SweptRun, reported: &[&SweptFailure]) {
         self.seeds = (self.seeds.0.min(run.seed), self.seeds.1.max(run.seed));
-        *self.verdicts.entry(run.verdict).or_default() += 1;
-        self.simulated_seconds += run.statistics.simulated_seconds;
-        self.cpu_seconds += run.statistics.cpu_seconds;
+        // This differs from the run's own verdict if the baseline accepts its violations.
+        let verdict = reported.first().map_or(Verdict::Pass, |failure| failure.verdict());
+        *self.verdicts.entry(verdict).or_default() += 1;
+        self.simulated_seconds += run.simulated_seconds;
+        for point in BTreeSet::from_iter(&run.coverage_points) {
+            *self.reached.entry(point.clone()).or_default() += 1;
+        }
+        self.known.extend(run.known.iter().map(|issue| issue.name.clone()));
+        if self.report_command.is_none() {
+            self.report_command.clone_from(&run.report_command);
+        }
+
+        let mut reported = reported.to_vec();
+        // One known issue can cause failures of two classes, which then have the same key.
+        let mut keys = BTreeSet::new();
+        reported.sort_by_key(|failure| failure.at);
+        for failure in reported {
+            if keys.insert(&failure.key) {
+                self.add_failure(run, failure);
+            }
+        }
+    }
+
+    fn add_failure(&mut self, run: &SweptRun, failure: &SweptFailure) {
+        match self.failures.iter_mut().find(|group| group.failure.key == failure.key) {
+            Some(group) => {
+                group.runs += 1;
+                if group.seeds.len() < SEEDS_SHOWN_MAX {
+                    group.seeds.push(run.seed);
+                }
+            }
+            None => self.failures.push(ScenarioFailure {
+                failure: failure.clone(),
+                first_run: run.clone(),
+                seeds: vec![run.seed],
+                runs: 1,
+            }),
+        }
+    }
+
+    /// Adds what a [`SweptRun`] does not keep.
+    pub fn add_details(&mut self, run: &Run, sometimes: &[String]) {
+        self.sometimes.extend(sometimes.iter().cloned());
         for outage in &run.impact.outages {
             let kind = (outage.operation.clone(), outage.expected.clone());
             let lengths = self.outages.entry(kind).or_default();
@@ -267,60 +269,34 @@ impl ScenarioTally {
             lengths.micros.push(run.length_of(outage).micros());
             lengths.is_open_ended |= outage.to.is_none();
         }
-        for coverage_point in sometimes {
-            *self.coverage_points.entry(coverage_point.clone()).or_default() +=
-                u64::from(run.coverage_points.contains(coverage_point));
-        }
-        self.known.extend(run.known_issues().iter().map(|known| known.name.clone()));
-        if run.verdict == Verdict::Pass {
-            return;
-        }
-        let invariants: BTreeSet<_> =
-            run.violations.iter().map(|violation| violation.invariant.clone()).collect();
-        let known = run.main_violation().and_then(|violation| violation.kind.known());
-        let known = known.map(|issue| issue.name.clone());
-        let is_same_failure = |group: &&mut FailureGroup| {
-            group.verdict == run.verdict && group.invariants == invariants && group.known == known
-        };
-        if let Some(known) = self.failures.iter_mut().find(is_same_failure) {
-            known.runs += 1;
-            known.seeds.extend((known.seeds.len() < SEEDS_SHOWN_MAX).then_some(run.seed));
-            return;
-        }
-        self.failures.push(FailureGroup {
-            verdict: run.verdict,
-            invariants,
-            known,
-            seeds: vec![run.seed],
-            runs: 1,
-            first_reason: first_reason(run).unwrap_or_default(),
-            reproduce: run.reproduce.clone(),
-        });
     }
 
-    fn runs(&self) -> u64 {
+    pub fn runs(&self) -> u64 {
         self.verdicts.values().sum()
     }
 
-    fn count(&self, verdict: Verdict) -> u64 {
+    pub fn count(&self, verdict: Verdict) -> u64 {
         self.verdicts.get(&verdict).copied().unwrap_or(0)
     }
 
-    fn unreached_points(&self) -> impl Iterator<Item = &str> {
-        let coverage_points =
-            self.coverage_points.iter().filter(|(_, count)| self.runs() > 1 && **count == 0);
-        coverage_points.map(|(coverage_point, _)| coverage_point.as_str())
+    pub fn runs_reaching(&self, coverage_point: &str) -> u64 {
+        self.reached.get(coverage_point).copied().unwrap_or(0)
     }
 
-    fn verdict(&self) -> Verdict {
+    fn unreached_points(&self) -> impl Iterator<Item = &str> {
+        let points = self.sometimes.iter().map(String::as_str);
+        points.filter(|point| self.runs() > 1 && self.runs_reaching(point) == 0)
+    }
+
+    pub fn verdict(&self) -> Verdict {
         let worst = self.verdicts.keys().max().copied().unwrap_or(Verdict::Pass);
         let has_unreached_point = self.unreached_points().next().is_some();
         if has_unreached_point { worst.max(Verdict::Inconclusive) } else { worst }
     }
 
-    fn worst_failure(&self) -> Option<&FailureGroup> {
+    fn worst_failure(&self) -> Option<&ScenarioFailure> {
         // If several groups share the worst verdict, use the first.
-        self.failures.iter().rev().max_by_key(|failure| failure.verdict)
+        self.failures.iter().rev().max_by_key(|failure| failure.verdict())
     }
 
     fn outage_rows(&self) -> Vec<Vec<String>> {
@@ -347,8 +323,8 @@ impl ScenarioTally {
         let counts = verdict_counts(|verdict| self.count(verdict));
         let mut line = format!("{verdict}  {name}  seeds {first}..{last}  {counts}");
         if let Some(worst) = self.worst_failure() {
-            let reason = if worst.invariants.is_empty() {
-                escape_control_chars(&worst.first_reason)
+            let reason = if worst.verdict() == Verdict::Inconclusive {
+                escape_control_chars(&worst.reason())
             } else {
                 worst.invariants_text()
             };
@@ -367,11 +343,28 @@ impl ScenarioTally {
     }
 }
 
-impl FailureGroup {
+impl ScenarioFailure {
+    fn verdict(&self) -> Verdict {
+        self.failure.verdict()
+    }
+
+    fn reason(&self) -> String {
+        let SweptFailure { invariant, message, at, .. } = &self.failure;
+        match at {
+            Some(at) => format!("{invariant} at {}: {message}", format_seconds(*at)),
+            None => message.clone(),
+        }
+    }
+
+    /// All invariants that the first run violated.
     fn invariants_text(&self) -> String {
-        let invariants: Vec<_> =
-            self.invariants.iter().map(|invariant| escape_control_chars(invariant)).collect();
-        invariants.join(", ")
+        let mut invariants = BTreeSet::new();
+        for failure in &self.first_run.failures {
+            if failure.verdict() == Verdict::Fail {
+                invariants.insert(escape_control_chars(&failure.invariant));
+            }
+        }
+        Vec::from_iter(invariants).join(", ")
     }
 
     /// Formats `seed 7`, or `seed 7 and 3 more: 9, 12, …`.
