@@ -9,6 +9,10 @@ use report::time::Micros;
 
 use crate::text::{first_reason, table, verdict_text};
 
+/// The terminal columns that are reserved for the names of the rows.
+const LABEL_WIDTH: usize = 40;
+const COLUMN_GAP: usize = 3;
+
 #[derive(Debug, Default)]
 pub struct VariantTable {
     columns: Vec<VariantColumn>,
@@ -54,9 +58,11 @@ impl VariantTable {
 
     /// Adds a run to the column for its Kafka variant.
     pub fn add(&mut self, run: &Run) {
-        let is_same_variant =
-            |column: &VariantColumn| run.kafka_variant.as_ref() == Some(&column.kafka_variant);
-        let Some(place) = self.columns.iter().position(is_same_variant) else { return };
+        let place = self
+            .columns
+            .iter()
+            .position(|column| run.kafka_variant.as_ref() == Some(&column.kafka_variant));
+        let Some(place) = place else { return };
         let column = &mut self.columns[place];
         if let Some(reason) = first_reason(run)
             && !column.verdicts.contains(&run.verdict)
@@ -70,14 +76,16 @@ impl VariantTable {
             .filter(|expected| expected.status == ExpectationStatus::Violated);
         column.violated.extend(violated.map(|expected| expected.condition.clone()));
         let mut seen: Vec<usize> = Vec::new();
-        for (name, kind, value) in measure(run) {
+        for VariantMeasurement { name, kind, value } in measure(run) {
             // A scenario may expect the same condition in several windows.
             let mut free = (0..self.rows.len()).filter(|row| !seen.contains(row));
             let row = free.find(|row| self.rows[*row].name == name).unwrap_or(self.rows.len());
             if row == self.rows.len() {
                 self.rows.push(MeasuredRow { name, kind, values: Vec::new() });
             }
-            self.rows[row].values.extend(value.map(|value| (place, value)));
+            if let Some(value) = value {
+                self.rows[row].values.push((place, value));
+            }
             seen.push(row);
         }
     }
@@ -92,9 +100,7 @@ impl VariantTable {
         let shown = self.rows.iter().filter(|row| {
             row.kind != RowKind::Count || row.values.iter().any(|(_, count)| *count > 0)
         });
-        let cells =
-            |row: &MeasuredRow| self.row(&row.label(), &|place, column| row.cell(place, column));
-        shown.map(cells).collect()
+        shown.map(|row| self.row(&row.label(), &|place, column| row.cell(place, column))).collect()
     }
 
     fn row(&self, name: &str, cell: &dyn Fn(usize, &VariantColumn) -> String) -> Vec<String> {
@@ -112,14 +118,18 @@ impl VariantTable {
         })];
         rows.extend(self.rows());
         // In a narrow terminal, four variant names only fit if each is split over two lines.
-        let needed: usize = self.columns.iter().map(|column| column.kafka_variant.len() + 3).sum();
-        let heading = |column: &VariantColumn| match column.kafka_variant.rsplit_once('-') {
-            Some((version, mode)) if needed + 40 > style.columns() => format!("{version}\n{mode}"),
-            _ => column.kafka_variant.clone(),
-        };
-        let headings = [String::new()].into_iter().chain(self.columns.iter().map(heading));
+        let needed: usize =
+            self.columns.iter().map(|column| column.kafka_variant.len() + COLUMN_GAP).sum();
+        let is_narrow = needed + LABEL_WIDTH > style.columns();
+        let mut headings = vec![String::new()];
+        for column in &self.columns {
+            headings.push(match column.kafka_variant.rsplit_once('-') {
+                Some((version, mode)) if is_narrow => format!("{version}\n{mode}"),
+                _ => column.kafka_variant.clone(),
+            });
+        }
         let title = style.paint(Paint::Bold, &escape_control_chars(title));
-        let mut text = format!("{title}\n{}\n", table(headings.collect::<Vec<_>>(), rows, style));
+        let mut text = format!("{title}\n{}\n", table(headings, rows, style));
         for VariantColumn { kafka_variant, notes, .. } in &self.columns {
             text.extend(
                 notes.iter().map(|note| style.wrap_after(&format!("{kafka_variant}: "), note)),
@@ -159,33 +169,42 @@ impl MeasuredRow {
             }
             .to_owned();
         };
-        let range = |format: fn(u64) -> String| match (format(min), format(max)) {
-            (min, max) if min == max => min,
-            (min, max) => format!("{min}–{max}"),
-        };
-        let seconds = range(|micros| format!("{:.1}", micros as f64 / 1e6));
+        let seconds = range_text(min, max, |micros| format!("{:.1}", micros as f64 / 1e6));
         let text = match self.kind {
             RowKind::Time => format!("{seconds} s"),
             RowKind::Delay => format!("after {seconds} s"),
-            RowKind::Count => range(group_digits),
+            RowKind::Count => range_text(min, max, group_digits),
             RowKind::Met => "held".to_owned(),
         };
         in_runs(&text, values.count(), runs)
     }
 }
 
+/// Formats `min–max`, or one value if both look the same.
+fn range_text(min: u64, max: u64, format: fn(u64) -> String) -> String {
+    let (min, max) = (format(min), format(max));
+    if min == max { min } else { format!("{min}–{max}") }
+}
+
 fn in_runs(text: &str, count: usize, runs: usize) -> String {
     if count == runs { text.to_owned() } else { format!("{text} in {count} of {runs}") }
 }
 
-fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
+/// What one run contributes to a row.
+struct VariantMeasurement {
+    name: String,
+    kind: RowKind,
+    value: Option<u64>,
+}
+
+fn measure(run: &Run) -> Vec<VariantMeasurement> {
     let mut rows = Vec::new();
     if let Some(recording) = run_data::recording(run) {
-        rows.push((
-            "no active controller".to_owned(),
-            RowKind::Time,
-            without_controller(recording),
-        ));
+        rows.push(VariantMeasurement {
+            name: "no active controller".to_owned(),
+            kind: RowKind::Time,
+            value: without_controller(recording),
+        });
     }
     for client in &run.clients {
         let outages =
@@ -197,7 +216,8 @@ fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
             ("lost", RowKind::Count, client.lost),
             ("duplicated", RowKind::Count, client.duplicated),
         ] {
-            rows.push((format!("{} {what}", client.operation), kind, Some(value)));
+            let name = format!("{} {what}", client.operation);
+            rows.push(VariantMeasurement { name, kind, value: Some(value) });
         }
     }
     for expected in &run.expectations {
@@ -207,8 +227,9 @@ fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
             ExpectationKind::Outage => continue,
             _ => RowKind::Met,
         };
-        let value = expected.has_held().then_some(expected.after.map_or(0, Micros::micros));
-        rows.push((expected.condition.clone(), kind, value));
+        let value =
+            if expected.has_held() { Some(expected.after.map_or(0, Micros::micros)) } else { None };
+        rows.push(VariantMeasurement { name: expected.condition.clone(), kind, value });
     }
     rows
 }
@@ -228,11 +249,12 @@ fn without_controller(recording: &Recording) -> Option<u64> {
     let is_active = |at: u64| {
         let Some(Some(id)) = recording.controller.at(at) else { return false };
         let mut brokers = recording.brokers.iter().filter(|broker| broker.id == *id).peekable();
-        let runs = brokers.peek().is_none()
+        // A dedicated controller is not among the brokers, so only the quorum decides.
+        let is_running = brokers.peek().is_none()
             || brokers.any(|broker| {
                 !matches!(broker.state.at(at), Some(BrokerState::Down | BrokerState::Paused))
             });
-        runs && quorum.at(at).is_some_and(|state| state.leader.is_some())
+        is_running && quorum.at(at).is_some_and(|state| state.leader.is_some())
     };
     let first = moments.iter().position(|at| is_active(*at))?;
     let gaps = moments[first..].windows(2).filter(|times| !is_active(times[0]));

@@ -143,20 +143,22 @@ impl SweepSummary {
         let all_passed = self.scenarios.iter().all(|scenario| scenario.failures.is_empty());
         let mut columns = vec!["scenario", "runs", "pass", "fail", "inconclusive"];
         columns.extend(if all_passed { &["simulated"][..] } else { &["first seed", "failures"] });
-        let row = |scenario: &&ScenarioRuns| {
+        let mut scenarios: Vec<_> = self.scenarios.iter().collect();
+        scenarios.sort_by_key(|scenario| Reverse(scenario.verdict()));
+        let mut rows = Vec::new();
+        for scenario in scenarios {
             let mut row = vec![escape_control_chars(&scenario.name), scenario.runs().to_string()];
-            let verdicts = [Verdict::Pass, Verdict::Fail, Verdict::Inconclusive];
-            row.extend(verdicts.map(|verdict| scenario.count(verdict).to_string()));
+            for verdict in [Verdict::Pass, Verdict::Fail, Verdict::Inconclusive] {
+                row.push(scenario.count(verdict).to_string());
+            }
             match scenario.worst_failure() {
                 Some(worst) => row.extend([worst.seeds[0].to_string(), worst.invariants_text()]),
                 None if all_passed => row.push(format!("{:.0} s", scenario.simulated_seconds)),
                 None => {}
             }
-            row
-        };
-        let mut scenarios: Vec<_> = self.scenarios.iter().collect();
-        scenarios.sort_by_key(|scenario| Reverse(scenario.verdict()));
-        table(columns, scenarios.iter().map(row).collect(), style)
+            rows.push(row);
+        }
+        table(columns, rows, style)
     }
 
     /// A table of outage durations for each scenario that ran more than once.
@@ -232,9 +234,9 @@ impl ScenarioRuns {
         }
 
         let mut reported = reported.to_vec();
+        reported.sort_by_key(|failure| failure.at);
         // One known issue can cause failures of two classes, which then have the same key.
         let mut keys = BTreeSet::new();
-        reported.sort_by_key(|failure| failure.at);
         for failure in reported {
             if keys.insert(&failure.key) {
                 self.add_failure(run, failure);
@@ -300,20 +302,24 @@ impl ScenarioRuns {
     }
 
     fn outage_rows(&self) -> Vec<Vec<String>> {
-        let row = |((operation, expected), lengths): (&(String, _), &OutageLengths)| {
+        let mut rows = Vec::new();
+        for ((operation, expected), lengths) in &self.outages {
             let mut sorted = lengths.micros.clone();
             sorted.sort_unstable();
             let last = sorted.len() - 1;
-            let [shortest, median, longest] =
-                [0, last / 2, last].map(|place| format_seconds(sorted[place]));
-            let longest = if lengths.is_open_ended { "until end".to_owned() } else { longest };
+            let shortest = format_seconds(sorted[0]);
+            let median = format_seconds(sorted[last / 2]);
+            let longest = if lengths.is_open_ended {
+                "until end".to_owned()
+            } else {
+                format_seconds(sorted[last])
+            };
             let runs = format!("{} of {}", lengths.seeds.len(), self.runs());
-            let expected: &Option<String> = expected;
-            let expected = expected.as_deref().unwrap_or(NOT_EXPECTED);
-            let [operation, expected] = [operation, expected].map(escape_control_chars);
-            vec![operation, runs, shortest, median, longest, expected]
-        };
-        self.outages.iter().map(row).collect()
+            let operation = escape_control_chars(operation);
+            let expected = escape_control_chars(expected.as_deref().unwrap_or(NOT_EXPECTED));
+            rows.push(vec![operation, runs, shortest, median, longest, expected]);
+        }
+        rows
     }
 
     fn line(&self, style: &Style) -> String {
@@ -380,8 +386,12 @@ impl ScenarioFailure {
 
 /// Formats `3 failed, 1 inconclusive, 46 passed`.
 fn verdict_counts(count: impl Fn(Verdict) -> u64) -> String {
-    let failed = [(Verdict::Fail, "failed"), (Verdict::Inconclusive, "inconclusive")];
-    let failed = failed.into_iter().map(|(verdict, words)| (count(verdict), words));
-    let counts = failed.filter(|(count, _)| *count > 0).chain([(count(Verdict::Pass), "passed")]);
-    counts.map(|(count, words)| format!("{count} {words}")).collect::<Vec<_>>().join(", ")
+    let mut text = String::new();
+    for (verdict, word) in [(Verdict::Fail, "failed"), (Verdict::Inconclusive, "inconclusive")] {
+        let runs = count(verdict);
+        if runs > 0 {
+            text += &format!("{runs} {word}, ");
+        }
+    }
+    format!("{text}{} passed", count(Verdict::Pass))
 }

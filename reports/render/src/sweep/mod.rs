@@ -132,7 +132,6 @@ impl From<&Run> for SweptRun {
             ));
         }
         failures.sort_by_key(|failure| failure.class);
-        let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
         let exemptions: BTreeSet<_> =
             run.exemptions.iter().map(|period| period.exemption).collect();
         Self {
@@ -154,6 +153,10 @@ impl From<&Run> for SweptRun {
             reproduce: run.reproduce.clone(),
         }
     }
+}
+
+fn owned(names: &[&str]) -> Vec<String> {
+    names.iter().map(|name| (*name).to_owned()).collect()
 }
 
 /// All runs of one command. They are counted as they finish, and only examples are kept.
@@ -212,7 +215,8 @@ impl KnownGroups {
     fn add(&mut self, run: &SweptRun) {
         for issue in &run.known {
             let entry = self.0.entry(issue.name.clone());
-            entry.or_insert_with(|| (issue.clone(), RunGroup::new(run))).1.add(run);
+            let (_, group) = entry.or_insert_with(|| (issue.clone(), RunGroup::new(run)));
+            group.add(run);
         }
     }
 
@@ -266,7 +270,9 @@ impl SweepSummary {
             (&run.partly_evaluated, &mut self.partly_evaluated),
             (&run.exemptions, &mut self.exemptions),
         ] {
-            names.iter().for_each(|name| counts.entry(name.clone()).or_default().add(run.seed));
+            for name in names {
+                counts.entry(name.clone()).or_default().add(run.seed);
+            }
         }
         self.known.add(run);
         self.impact.add(run.seed, &run.impact);
@@ -277,13 +283,16 @@ impl SweepSummary {
         }
         for failure in failures {
             if failure.class == FailureClass::Expectation {
-                let own = (run.seed, run.scenario.clone());
-                self.first_counterexample =
-                    self.first_counterexample.take().into_iter().chain([own]).min();
+                // Results from a fleet or from several shards are not ordered by seed.
+                let candidate = (run.seed, run.scenario.clone());
+                if self.first_counterexample.as_ref().is_none_or(|first| candidate < *first) {
+                    self.first_counterexample = Some(candidate);
+                }
             }
             let entry = self.failures.entry(failure.key.clone());
             let (shown, group) = entry.or_insert_with(|| (failure.clone(), RunGroup::new(run)));
             group.add(run);
+            // The message must describe the run that the replay command reproduces.
             if group.simplest == *run {
                 *shown = failure.clone();
             }
@@ -515,16 +524,6 @@ impl SweepSummary {
         format!("{counts} (failure rate below {} at 95 % confidence)", percent(rate))
     }
 
-    /// Reports how many runs passed despite a known issue, if any did.
-    fn accepted_text(&self) -> Option<String> {
-        let runs = pluralize(self.passed_with_known, "run", "runs");
-        (self.passed_with_known > 0).then(|| {
-            format!(
-                "{runs} passed despite a known issue. Use `--deny known-issues` to fail such runs."
-            )
-        })
-    }
-
     /// What was searched for, as pairs of a label and a text.
     fn scope_rows(&self) -> Vec<(&'static str, String)> {
         let are_equal = self.scopes.windows(2).all(|pair| pair[0].1 == pair[1].1);
@@ -540,25 +539,34 @@ impl SweepSummary {
     }
 
     /// The caveats that follow the verdict.
-    fn remarks(&self) -> impl Iterator<Item = String> {
-        let is_pass = self.verdict() == Verdict::Pass;
-        let data_loss = self.impact.data_loss_text().filter(|_| is_pass);
-        let not_simulated =
-            self.not_simulated.iter().map(|setting| format!("Not simulated: {setting}."));
-        let skipped =
-            self.skipped.iter().map(|(title, reason)| format!("Not run: {title} ({reason})."));
-        let accepted = self.baseline.iter().filter(|(_, count)| count.runs > 0);
-        let accepted =
-            accepted.map(|(key, count)| format!("Accepted by the baseline: {key}, in {count}."));
-        let only_invariants = (self.worst_class() == Some(FailureClass::Unexplained))
-            .then(|| "No expectation was violated, but an invariant was.".to_owned());
-        only_invariants
-            .into_iter()
-            .chain(data_loss)
-            .chain(accepted)
-            .chain(self.accepted_text())
-            .chain(not_simulated)
-            .chain(skipped)
+    fn remarks(&self) -> Vec<String> {
+        let mut remarks = Vec::new();
+        if self.worst_class() == Some(FailureClass::Unexplained) {
+            remarks.push("No expectation was violated, but an invariant was.".to_owned());
+        }
+        if self.verdict() == Verdict::Pass
+            && let Some(data_loss) = self.impact.data_loss_text()
+        {
+            remarks.push(data_loss);
+        }
+        for (key, count) in &self.baseline {
+            if count.runs > 0 {
+                remarks.push(format!("Accepted by the baseline: {key}, in {count}."));
+            }
+        }
+        if self.passed_with_known > 0 {
+            let runs = pluralize(self.passed_with_known, "run", "runs");
+            remarks.push(format!(
+                "{runs} passed despite a known issue. Use `--deny known-issues` to fail such runs."
+            ));
+        }
+        for setting in &self.not_simulated {
+            remarks.push(format!("Not simulated: {setting}."));
+        }
+        for (title, reason) in &self.skipped {
+            remarks.push(format!("Not run: {title} ({reason})."));
+        }
+        remarks
     }
 
     /// The invariants that were not fully evaluated, and the exemptions that were used.
@@ -594,13 +602,16 @@ impl SweepSummary {
         for (label, row) in self.scope_rows() {
             text += &style.wrap_after(&format!("{label}: "), &escape_control_chars(&row));
         }
-        text.extend(self.remarks().map(|remark| style.wrap_after("", &remark)));
+        for remark in self.remarks() {
+            text += &style.wrap_after("", &remark);
+        }
         for (failure, group) in self.groups() {
             let run = &group.simplest;
             let (invariant, message) = (failure.title(), &failure.message);
             let heading = format!("{invariant}  {}", group.runs_text());
             text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, &heading)));
             text.push_str(&style.wrap_after("  ", &escape_control_chars(message)));
+            // A result of all runs together has no seed to replay.
             if group.runs == 0 {
                 continue;
             }
@@ -643,10 +654,11 @@ impl SweepSummary {
 
     /// Formats the result as one line of JSON.
     pub fn to_json(&self) -> serde_json::Value {
-        let failure = |(failure, group): &&(SweptFailure, RunGroup)| {
+        let mut failures = Vec::new();
+        for (failure, group) in self.groups() {
             let run = &group.simplest;
             let SweptFailure { invariant, message, .. } = failure;
-            json!({
+            failures.push(json!({
                 "invariant": invariant,
                 "message": message,
                 "class": failure.class,
@@ -656,16 +668,17 @@ impl SweepSummary {
                 "seeds": group.seeds,
                 "reproduce": run.reproduce,
                 "shrink": run.report_command,
-            })
-        };
-        let known = |(issue, group): &&(KnownIssueInfo, RunGroup)| {
-            json!({
+            }));
+        }
+        let mut known_issues = Vec::new();
+        for (issue, group) in self.known.sorted() {
+            known_issues.push(json!({
                 "issue": issue,
                 "runs": group.runs,
                 "seeds": group.seeds,
                 "reproduce": group.simplest.reproduce,
-            })
-        };
+            }));
+        }
         json!({
             "verdict": self.verdict(),
             "runs": self.runs(),
@@ -679,8 +692,8 @@ impl SweepSummary {
             "runs_not_evaluating_invariant": self.not_evaluated,
             "runs_partly_evaluating_invariant": self.partly_evaluated,
             "runs_using_exemption": self.exemptions,
-            "failures": self.groups().iter().map(failure).collect::<Vec<_>>(),
-            "known_issues": self.known.sorted().iter().map(known).collect::<Vec<_>>(),
+            "failures": failures,
+            "known_issues": known_issues,
             "simulated_seconds": self.simulated_seconds,
             "cpu_seconds": self.cpu_seconds,
         })
@@ -712,7 +725,9 @@ impl SweepSummary {
                 text.push_str(&format!("**{invariant}**: {UNEXPLAINED} {command}\n\n"));
             }
         }
-        text.extend(self.remarks().map(|remark| markdown::text(&remark) + "\n\n"));
+        for remark in self.remarks() {
+            text += &format!("{}\n\n", markdown::text(&remark));
+        }
         text.extend(self.impact.lines().iter().map(|line| format!("- {}\n", markdown::text(line))));
         for (issue, group) in self.known.sorted() {
             let name = &issue.name;
@@ -728,13 +743,14 @@ impl SweepSummary {
 
     /// Formats one GitHub Actions error annotation per failure group.
     pub fn github_annotations(&self) -> String {
-        let annotation = |(failure, group): &&(SweptFailure, RunGroup)| {
+        let mut annotations = String::new();
+        for (failure, group) in self.groups() {
             let (invariant, message) = (failure.title(), &failure.message);
             let text = format!("{message}\n{}", group.simplest.reproduce);
             let text = text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
-            format!("::error title=rehearsal {invariant}::{text}\n")
-        };
-        self.groups().iter().map(annotation).collect()
+            annotations += &format!("::error title=rehearsal {invariant}::{text}\n");
+        }
+        annotations
     }
 
     /// Formats a JUnit report with one test case per failure group, one skipped test case per known
@@ -765,10 +781,12 @@ impl SweepSummary {
             let message = escape_xml(message);
             let mut details = vec![format!("seeds {}", group.seeds_text())];
             details.push(group.simplest.reproduce.clone());
-            let known = self.known.0.get(&failure.key);
-            details.extend(known.map(|(issue, _)| issue.paragraph()));
-            let report = group.report_command(failure);
-            details.extend(report.map(|command| format!("{UNEXPLAINED} {command}")));
+            if let Some((issue, _)) = self.known.0.get(&failure.key) {
+                details.push(issue.paragraph());
+            }
+            if let Some(command) = group.report_command(failure) {
+                details.push(format!("{UNEXPLAINED} {command}"));
+            }
             let details: Vec<_> = details.iter().map(|line| escape_xml(line)).collect();
             let details = details.join("\n");
             text.push_str(&format!(
@@ -788,7 +806,8 @@ impl SweepSummary {
             ));
         }
         for (title, reason) in &not_run {
-            let [title, reason] = [title, reason].map(|text| escape_xml(text));
+            let title = escape_xml(title);
+            let reason = escape_xml(reason);
             text.push_str(&format!(
                 "    <testcase classname=\"not run\" name=\"{title}\">\n      <skipped \
                  message=\"{reason}\"/>\n    </testcase>\n"
@@ -818,14 +837,17 @@ pub fn junit_of_analysis(name: &str, verdict: Verdict, details: &str) -> String 
     };
     let failures = u8::from(verdict != Verdict::Pass);
     let lines: Vec<_> = details.lines().map(escape_xml).collect();
-    let message = lines.first().filter(|_| failures > 0).map(|line| format!(" message=\"{line}\""));
+    let message = match lines.first() {
+        Some(line) if verdict != Verdict::Pass => format!(" message=\"{line}\""),
+        _ => String::new(),
+    };
     format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite \
          name=\"rehearsal\" tests=\"1\" failures=\"{failures}\" errors=\"0\">\n    <testcase \
          classname=\"rehearsal\" name=\"{}\">\n      <{element}{}>{}</{element}>\n    \
          </testcase>\n  </testsuite>\n</testsuites>\n",
         escape_xml(name),
-        message.unwrap_or_default(),
+        message,
         lines.join("\n")
     )
 }
@@ -844,7 +866,8 @@ impl RunGroup {
     fn add(&mut self, run: &SweptRun) {
         self.runs += 1;
         self.seeds.insert(run.seed);
-        let unexplained = run.failures.iter().filter(|one| one.class == FailureClass::Unexplained);
+        let unexplained =
+            run.failures.iter().filter(|failure| failure.class == FailureClass::Unexplained);
         self.unexplained_keys.extend(unexplained.map(|failure| failure.key.clone()));
         if (run.events, run.seed) < (self.simplest.events, self.simplest.seed) {
             self.simplest = run.clone();
@@ -853,7 +876,10 @@ impl RunGroup {
 
     /// The command that shrinks the simplest run, if this failure should be reported to us.
     fn report_command(&self, failure: &SweptFailure) -> Option<&String> {
-        self.simplest.report_command.as_ref().filter(|_| failure.class == FailureClass::Unexplained)
+        if failure.class != FailureClass::Unexplained {
+            return None;
+        }
+        self.simplest.report_command.as_ref()
     }
 
     fn runs_text(&self) -> String {
@@ -881,12 +907,9 @@ fn percent(rate: f64) -> String {
 }
 
 fn escape_xml(text: &str) -> String {
-    let escape = |letter: char| match letter {
-        '&' => "&amp;".to_owned(),
-        '<' => "&lt;".to_owned(),
-        '>' => "&gt;".to_owned(),
-        '"' => "&quot;".to_owned(),
-        letter => letter.to_string(),
-    };
-    escape_control_chars(text).chars().map(escape).collect()
+    escape_control_chars(text)
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
 }

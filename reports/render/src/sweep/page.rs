@@ -17,7 +17,9 @@ impl SweepSummary {
             body += &format!("<dt>{label}</dt><dd>{}</dd>", with_code(&text));
         }
         body += "</dl>\n";
-        body.extend(self.remarks().map(|remark| format!("<p>{}</p>\n", with_code(&remark))));
+        for remark in self.remarks() {
+            body += &format!("<p>{}</p>\n", with_code(&remark));
+        }
 
         let mut failures = String::new();
         for (failure, group) in self.groups() {
@@ -45,7 +47,9 @@ impl SweepSummary {
     fn row(&self, title: &str, text: &str, group: &RunGroup) -> String {
         let (title, text) = (escape(title), with_code(text));
         let command = escape(&group.simplest.reproduce);
-        let (runs, seeds, strip) = (group.runs_text(), group.seeds_text(), self.strip(group));
+        let runs = group.runs_text();
+        let seeds = group.seeds_text();
+        let strip = self.strip(group);
         format!(
             "<tr><th scope=\"row\">{title}</th><td>{text}<br><code>{command}</code></td>\
              <td>{strip}<br>{runs}: {seeds}</td></tr>\n"
@@ -56,6 +60,7 @@ impl SweepSummary {
     fn strip(&self, group: &RunGroup) -> String {
         let first = self.scenarios.iter().map(|scenario| scenario.seeds.0).min().unwrap_or(0);
         let last = self.scenarios.iter().map(|scenario| scenario.seeds.1).max().unwrap_or(0);
+        // Seeds can span all of `u64`, so the count and the products need more bits.
         let count = u128::from(last - first) + 1;
         let width = (u128::from(STRIP_WIDTH) / count).max(1);
         let mut positions: Vec<_> = group

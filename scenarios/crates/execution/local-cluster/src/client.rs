@@ -19,6 +19,7 @@ use zookeeper::wire::client::{self as zk, ConnectRequest, ConnectResponse, Reply
 pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum size of a response.
 const RESPONSE_BYTES_MAX: u32 = 100 << 20;
+const SESSION_TIMEOUT_MS: i32 = 4000;
 
 fn connect_and_send(to: SocketAddr, bytes: &[u8]) -> io::Result<(TcpStream, InternalOrigin)> {
     let (mut stream, origin) = live::connect_internally(to, RESPONSE_TIMEOUT)?;
@@ -47,8 +48,8 @@ pub fn send_request(
     let request = request.into();
     let (mut stream, _origin) =
         connect_and_send(broker, &encode_request(&request, version, 1, "rehearsal"))?;
-    let invalid = |_| ErrorKind::InvalidData.into();
-    decode_response(read_frame(&mut stream)?, request.api(), version).map_err(invalid)
+    decode_response(read_frame(&mut stream)?, request.api(), version)
+        .map_err(|_| ErrorKind::InvalidData.into())
 }
 
 /// Fetches a broker's metadata for all brokers and topics.
@@ -70,10 +71,12 @@ pub fn caught_up_voters(controller: SocketAddr) -> Option<Vec<i32>> {
         return None;
     };
     let quorum = response.topics.first()?.partitions.first()?;
+    if quorum.error_code != error::NONE || quorum.high_watermark < 0 {
+        return None;
+    }
     let voters = quorum.current_voters.iter();
     let voters = voters.filter(|voter| voter.log_end_offset >= quorum.high_watermark);
-    let leads = quorum.error_code == error::NONE && quorum.high_watermark >= 0;
-    leads.then(|| voters.map(|voter| voter.replica_id.0).collect())
+    Some(voters.map(|voter| voter.replica_id.0).collect())
 }
 
 /// Fences a broker by sending the active controller a `WantFence` heartbeat on its behalf. The
@@ -109,7 +112,7 @@ pub fn use_and_close_session(
     let connect = ConnectRequest {
         protocol_version: 0,
         last_zxid_seen: Zxid::ZERO,
-        timeout_ms: 4000,
+        timeout_ms: SESSION_TIMEOUT_MS,
         session,
         password: generate_password(session).to_vec().into(),
         read_only: None,
@@ -120,11 +123,15 @@ pub fn use_and_close_session(
     let (mut stream, _origin) =
         connect_and_send(server, &[&connect.frame()[..], &frames.concat()].concat())?;
     let response = ConnectResponse::decode(read_frame(&mut stream)?).map_err(io::Error::other)?;
+    // ZooKeeper reports an expired session with a timeout of 0.
     if response.timeout_ms <= 0 {
         return Ok(None);
     }
-    let reply = |_| ReplyHeader::split(read_frame(&mut stream)?).map_err(io::Error::other);
-    frames.iter().map(reply).collect::<io::Result<_>>().map(Some)
+    let mut replies = Vec::new();
+    for _ in &frames {
+        replies.push(ReplyHeader::split(read_frame(&mut stream)?).map_err(io::Error::other)?);
+    }
+    Ok(Some(replies))
 }
 
 /// Returns a znode's JSON data and stat, or `None` if it cannot be read. The read is never stale,

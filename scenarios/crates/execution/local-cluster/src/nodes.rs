@@ -50,6 +50,8 @@ impl AddressArgs {
 const PEER_PORTS: [u16; 2] = [2888, 3888];
 /// The `node.id` of controller-1, unless a controller id would then collide with a broker id.
 const FIRST_CONTROLLER_ID: i32 = 101;
+/// After a collision, the controller ids start this much higher.
+const CONTROLLER_ID_STEP: i32 = 100;
 /// The cluster id is fixed, so that a restarted cluster accepts its existing data directory.
 const CLUSTER_ID: &str = "cmVoZWFyc2FsLWtyYWZ0IQ";
 
@@ -211,27 +213,28 @@ impl NodeBuilder<'_> {
     fn controllers(&mut self) -> Result<Vec<Node>, String> {
         let count = self.settings.servers;
         let addresses = self.next_addresses(Ipv4Addr::LOCALHOST, count.into())?;
-        let is_free = |first: &i32| {
-            (*first..first + i32::from(count)).all(|id| !self.settings.brokers.contains_key(&id))
-        };
-        let first_id =
-            (FIRST_CONTROLLER_ID..).step_by(100).find(is_free).expect("some id range is unused");
-        let voters = || (first_id..).zip(&addresses);
-        let list: Vec<_> = voters().map(|(id, address)| format!("{id}@{address}")).collect();
+        let mut first_id = FIRST_CONTROLLER_ID;
+        while (first_id..first_id + i32::from(count))
+            .any(|id| self.settings.brokers.contains_key(&id))
+        {
+            first_id += CONTROLLER_ID_STEP;
+        }
+        let voters = (first_id..).zip(&addresses);
+        let list: Vec<_> = voters.clone().map(|(id, address)| format!("{id}@{address}")).collect();
         self.quorum = properties(&[
             ("process.roles", "broker"),
             ("controller.quorum.voters", &list.join(",")),
             ("controller.listener.names", "CONTROLLER"),
         ]);
         let mut nodes = Vec::new();
-        for (number, (id, address)) in (1..).zip(voters()) {
-            let own = properties(&[
+        for (number, (id, address)) in (1..).zip(voters) {
+            let assigned = properties(&[
                 ("process.roles", "controller"),
                 ("node.id", &id.to_string()),
                 ("listeners", &format!("CONTROLLER://{address}")),
             ]);
             let config =
-                NodeConfig::Kafka(self.kafka_config(&self.settings.controller, own)?.into());
+                NodeConfig::Kafka(self.kafka_config(&self.settings.controller, assigned)?.into());
             nodes.push(Node { name: format!("controller-{number}"), address: *address, config });
         }
         Ok(nodes)
@@ -254,6 +257,7 @@ impl NodeBuilder<'_> {
         listeners: &[Listener],
         security: &Security,
     ) -> Result<Vec<Node>, String> {
+        assert!(!listeners.is_empty(), "there is a default advertised host");
         let protocol = security.protocol();
         let sasl = security.sasl_provider(self.settings.kafka_variant.version);
         let mut names = vec![protocol.to_owned()];
@@ -268,14 +272,14 @@ impl NodeBuilder<'_> {
                 bound.push(format!("{name}://{}", addresses[index]));
                 advertised.push(format!("{name}://{host}:{}", addresses[index].port()));
             }
-            let own = properties(&[
+            let assigned = properties(&[
                 ("broker.id", &id.to_string()),
                 ("listeners", &bound.join(",")),
                 ("advertised.listeners", &advertised.join(",")),
                 ("listener.security.protocol.map", &protocols.join(",")),
                 ("inter.broker.listener.name", protocol),
             ]);
-            let config = KafkaConfig { sasl: sasl.clone(), ..self.kafka_config(given, own)? };
+            let config = KafkaConfig { sasl: sasl.clone(), ..self.kafka_config(given, assigned)? };
             let config = NodeConfig::Kafka(config.into());
             let address = listeners[0].addresses[index];
             nodes.push(Node { name: format!("kafka-{id}"), address, config });
@@ -283,11 +287,15 @@ impl NodeBuilder<'_> {
         Ok(nodes)
     }
 
-    fn kafka_config(&mut self, given: &Properties, own: Properties) -> Result<KafkaConfig, String> {
+    fn kafka_config(
+        &mut self,
+        given: &Properties,
+        assigned: Properties,
+    ) -> Result<KafkaConfig, String> {
         let release = self.settings.kafka_variant.version;
         let mut all = given.clone();
         all.extend(self.quorum.clone());
-        all.extend(own);
+        all.extend(assigned);
         all.insert("log.dirs".to_owned(), "/kafka".to_owned());
         let all: Vec<_> = all.into_iter().collect();
         let mechanisms = broker::mechanism::Mechanisms::of(release);
@@ -330,15 +338,16 @@ fn zookeeper_config(
         ("4lw.commands.whitelist", "*"),
         ("extendedTypesEnabled", "true"),
     ]);
-    let is_ensemble = names.len() > 1;
-    let [quorum, election] = PEER_PORTS;
-    if is_ensemble {
+    let mut myid = None;
+    // A single server runs standalone.
+    if names.len() > 1 {
+        myid = Some((index + 1).to_string());
+        let [quorum, election] = PEER_PORTS;
         for (number, name) in (1..).zip(names) {
             settings.insert(format!("server.{number}"), format!("{name}:{quorum}:{election}"));
         }
     }
     let settings: Vec<_> = settings.into_iter().collect();
-    let myid = is_ensemble.then(|| (index + 1).to_string());
     let release = zookeeper::release::ZooKeeperRelease::DEFAULT;
     QuorumPeerConfig::from_properties(&settings, myid.as_deref(), release, release.mechanisms())
         .map(|(config, _)| QuorumPeerConfig {

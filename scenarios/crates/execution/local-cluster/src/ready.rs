@@ -23,6 +23,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(25);
 const REPORT_DELAY: Duration = Duration::from_secs(30);
 
 const CREATE_TOPICS_VERSION: i16 = 2;
+const TOPIC_NAME_LENGTH_MAX: usize = 249;
 
 /// `--topic NAME[:PARTITIONS[:REPLICAS]]`
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,34 +48,33 @@ impl NewTopic {
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut parts = text.split(':');
         let name = parts.next().unwrap_or_default().to_owned();
-        let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
-        if name.is_empty() || name.len() > 249 || !name.chars().all(is_allowed) {
+        let has_legal_characters =
+            name.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter));
+        if name.is_empty() || name.len() > TOPIC_NAME_LENGTH_MAX || !has_legal_characters {
             return Err(
                 "a topic name must consist of 1 to 249 letters, digits, `.`, `_` or `-`".to_owned()
             );
         }
-        let mut number = |what: &str| match parts.next().map(str::parse::<u16>) {
-            None => Ok(None),
-            Some(Ok(number @ 1..)) => Ok(Some(number)),
-            Some(_) => Err(format!("the number of {what} must be at least 1")),
-        };
-        let partitions = number("partitions")?;
-        let replicas = number("replicas")?;
-        match parts.next() {
-            None => Ok(Self {
-                name,
-                partitions: partitions.map(i32::from),
-                replicas,
-                config: SortedMap::new(),
-            }),
-            Some(_) => Err("expected NAME:PARTITIONS:REPLICAS".to_owned()),
+        let partitions = parse_count(parts.next(), "partitions")?.map(i32::from);
+        let replicas = parse_count(parts.next(), "replicas")?;
+        if parts.next().is_some() {
+            return Err("expected NAME:PARTITIONS:REPLICAS".to_owned());
         }
+        Ok(Self { name, partitions, replicas, config: SortedMap::new() })
+    }
+}
+
+fn parse_count(text: Option<&str>, what: &str) -> Result<Option<u16>, String> {
+    match text.map(str::parse::<u16>) {
+        None => Ok(None),
+        Some(Ok(number @ 1..)) => Ok(Some(number)),
+        Some(_) => Err(format!("the number of {what} must be at least 1")),
     }
 }
 
 /// The nodes and topics that must be available before the cluster is ready.
 #[derive(Clone)]
-pub struct Expected {
+pub struct ExpectedCluster {
     pub is_kraft: bool,
     /// ZooKeeper servers or KRaft controllers.
     pub servers: Vec<SocketAddr>,
@@ -86,7 +86,7 @@ pub struct Expected {
     pub replicas: i16,
 }
 
-impl Expected {
+impl ExpectedCluster {
     /// Blocks until the metadata quorum is available, all brokers know each other and have producer
     /// ids, and all partitions have leaders. Calls `report` if this takes too long or a topic
     /// cannot be created. Returns `false` if the cluster stops first, which is signalled by
@@ -125,8 +125,7 @@ impl Expected {
             if voters.ok_or("there is no active controller")?.len() < self.servers.len() {
                 return Err("a controller has not caught up".to_owned());
             }
-        }
-        if !self.is_kraft {
+        } else {
             for server in &self.servers {
                 use_and_close_session(*server, SessionId::NONE, &[])
                     .map_err(|_| format!("{server} is not accepting sessions"))?;
@@ -138,14 +137,13 @@ impl Expected {
             let metadata =
                 metadata(*broker).ok_or_else(|| format!("{broker} is not responding"))?;
             // Stale registrations from a previous process may have different ports.
-            let is_known = |address: &&SocketAddr| {
-                metadata.brokers.iter().any(|known| known.port == i32::from(address.port()))
-            };
-            let known = self.brokers.values().filter(is_known).count();
-            if known != self.brokers.len() || known != metadata.brokers.len() {
+            let listed_ports: Vec<_> = metadata.brokers.iter().map(|listed| listed.port).collect();
+            let ports = self.brokers.values().map(|address| i32::from(address.port()));
+            let matching = ports.filter(|port| listed_ports.contains(port)).count();
+            if matching != self.brokers.len() || matching != listed_ports.len() {
                 return Err(format!(
                     "the metadata on {broker} does not list exactly the expected brokers \
-                     (matching: {known})"
+                     (matching: {matching})"
                 ));
             }
             for topic in &metadata.topics {
@@ -177,9 +175,9 @@ impl Expected {
 
     /// Runs one readiness check and creates any missing topics. Returns the first unmet condition.
     fn check(&mut self, report: &impl Fn(&str)) -> Result<(), String> {
-        let known = self.brokers.values().next().and_then(|broker| metadata(*broker));
-        let known = known.unwrap_or_default();
-        for name in known.topics.iter().filter_map(|topic| topic.name.as_ref()) {
+        let existing = self.brokers.values().next().and_then(|broker| metadata(*broker));
+        let existing = existing.unwrap_or_default();
+        for name in existing.topics.iter().filter_map(|topic| topic.name.as_ref()) {
             self.topics.retain(|topic| topic.name != name.as_str());
         }
         // Query all brokers up front, so that they fetch producer ids while the topics are created.
@@ -216,6 +214,7 @@ impl Expected {
                 .with_num_partitions(topic.partitions.unwrap_or(self.partitions))
                 .with_replication_factor(replicas.unwrap_or(self.replicas))
         });
+        // The controller must respond before the socket's read times out.
         let timeout_ms = RESPONSE_TIMEOUT.as_millis() as i32 / 2;
         let request = m::CreateTopicsRequest::default()
             .with_topics(topics.collect())
@@ -253,7 +252,7 @@ fn has_producer_ids(broker: SocketAddr) -> bool {
 fn serves_its_partitions(id: i32, broker: SocketAddr, metadata: &m::MetadataResponse) -> bool {
     const EARLIEST: i64 = -2;
     let topics = metadata.topics.iter().map(|topic| {
-        let own = topic.partitions.iter().filter(|partition| partition.leader_id.0 == id).map(
+        let led = topic.partitions.iter().filter(|partition| partition.leader_id.0 == id).map(
             |partition| {
                 ListOffsetsPartition::default()
                     .with_partition_index(partition.partition_index)
@@ -262,7 +261,7 @@ fn serves_its_partitions(id: i32, broker: SocketAddr, metadata: &m::MetadataResp
         );
         ListOffsetsTopic::default()
             .with_name(topic.name.clone().unwrap_or_default())
-            .with_partitions(own.collect())
+            .with_partitions(led.collect())
     });
     let request = m::ListOffsetsRequest::default()
         .with_replica_id(m::BrokerId(-1))

@@ -39,14 +39,17 @@ pub fn running_clusters() -> Vec<String> {
     let entries =
         directory().and_then(|directory| fs::read_dir(directory).ok()).into_iter().flatten();
     let paths = entries.flatten().map(|entry| entry.path());
-    let url = |path: PathBuf| {
-        let file = File::open(&path).ok()?;
-        match file.try_lock() {
-            Err(TryLockError::WouldBlock) => io::read_to_string(file).ok(),
-            _ => fs::remove_file(path).ok().and(None),
+    let mut urls = Vec::new();
+    for path in paths.filter(|path| path.extension() == Some("url".as_ref())) {
+        let Ok(file) = File::open(&path) else { continue };
+        if !matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
+            // No process holds the lock, so the file is stale.
+            let _ = fs::remove_file(path);
+        } else if let Ok(url) = io::read_to_string(file) {
+            urls.push(url);
         }
-    };
-    paths.filter(|path| path.extension() == Some("url".as_ref())).filter_map(url).collect()
+    }
+    urls
 }
 
 /// Atomically writes a file that only its owner can read, and returns it with a shared lock held.

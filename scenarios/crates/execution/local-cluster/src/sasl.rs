@@ -43,12 +43,13 @@ impl Users {
         mechanisms: &[&'static str],
         release: &KafkaRelease,
     ) -> Self {
-        let user = |(name, password): &(String, String)| {
+        let mut by_name = BTreeMap::new();
+        for (name, password) in users {
             let user = User { password: password.clone(), scram_credentials: Default::default() };
-            (name.clone(), user)
-        };
+            by_name.insert(name.clone(), user);
+        }
         Self {
-            by_name: Arc::new(users.iter().map(user).collect()),
+            by_name: Arc::new(by_name),
             mechanisms: mechanisms.to_vec(),
             requires_exact_nonce: release.broker.requires_exact_scram_nonce,
         }
@@ -107,7 +108,7 @@ impl SaslServer for PlainServer {
             let message = "Authentication failed: Invalid username or password";
             return Err(SaslError::Public(message.to_owned()));
         }
-        if !["", name].contains(&authorization_id) {
+        if !authorization_id.is_empty() && authorization_id != name {
             return Err(SaslError::Public(OTHER_AUTHORIZATION_ID.to_owned()));
         }
         self.is_complete = true;
@@ -195,11 +196,11 @@ impl ScramServer {
         let escaped_name = attribute(bare, "n=")?;
         let name = escaped_name.replace("=2C", ",").replace("=3D", "=");
         let user = self.users.by_name.get(&name).ok_or(SaslError::Private("an unknown user"))?;
-        if !["", &format!("a={escaped_name}")].contains(&authorization_id) {
+        if !authorization_id.is_empty() && authorization_id != format!("a={escaped_name}") {
             return Err(SaslError::Public(OTHER_AUTHORIZATION_ID.to_owned()));
         }
-        let derive = || self.mechanism.credential(&user.password, &random_bytes());
-        let credential = user.scram_credentials[self.mechanism as usize].get_or_init(derive);
+        let credential = user.scram_credentials[self.mechanism as usize]
+            .get_or_init(|| self.mechanism.credential(&user.password, &random_bytes()));
         let nonce = attribute(bare, "r=")?.to_owned() + &BASE64_STANDARD.encode(random_bytes());
         let salt = BASE64_STANDARD.encode(&credential.salt);
         let reply = format!("r={nonce},s={salt},i={ITERATIONS}");
@@ -227,6 +228,7 @@ impl ScramServer {
         let signed = format!("{},{without_proof}", challenge.messages);
         let proof = BASE64_STANDARD.decode(proof).map_err(|_| INVALID_MESSAGE)?;
         let signature = self.mechanism.hmac(stored_key, &signed);
+        // RFC 5802: ClientProof = ClientKey XOR ClientSignature, and StoredKey = H(ClientKey).
         let client_key: Vec<_> = proof.iter().zip(signature).map(|(a, b)| a ^ b).collect();
         if !is_same_secret(&self.mechanism.hash(&client_key), stored_key) {
             return Err(SaslError::Private("a wrong password"));

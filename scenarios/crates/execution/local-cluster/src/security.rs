@@ -73,7 +73,8 @@ impl SecurityArgs {
                 let config = config.map_err(|error| format!("cannot use the keystore: {error}"))?;
                 Some(Tls::FromKeyStore(Arc::new(config)))
             }
-            None => self.tls.then_some(Tls::Generated(builder)),
+            None if self.tls => Some(Tls::Generated(builder)),
+            None => None,
         };
         Ok(Security {
             tls,
@@ -201,21 +202,17 @@ pub fn security_for_application(
     release: &KafkaRelease,
     directory: &Path,
 ) -> Result<application::security::Security, String> {
-    let pairs = |entries: &[String], separator| {
-        let split = |entry: &String| {
-            let entry = expand_variables(entry).map_err(|name| format!("{name} is not set"))?;
-            let (name, value) = entry.split_once(separator).unwrap_or_default();
-            Ok((name.to_owned(), value.to_owned()))
-        };
-        entries.iter().map(split).collect::<Result<Vec<_>, String>>()
-    };
-    let args = SecurityArgs { tls: application.has_tls, users: pairs(&application.users, ':')? };
-    let security = args.resolve(&pairs(&application.security, '=')?).map_err(|error| {
-        error.help.iter().fold(error.message, |message, help| format!("{message}; {help}"))
+    let users = expand_pairs(&application.users, ':')?;
+    let configs = expand_pairs(&application.security, '=')?;
+    let args = SecurityArgs { tls: application.has_tls, users };
+    let security = args.resolve(&configs).map_err(|UpError { message, help }| match help {
+        Some(help) => format!("{message}; {help}"),
+        None => message,
     })?;
     let sasl = security.sasl_provider(release);
     let directory = directory.to_owned();
     let tls = security.tls_config(Vec::new(), &directory)?.map(|config| -> TlsAcceptor {
+        // The application may connect under any host name, so certificates are generated on demand.
         let by_host = RefCell::new(BTreeMap::from([("localhost".to_owned(), Some(config))]));
         Box::new(move |host| {
             let generate = || security.tls_config(vec![host.to_owned()], &directory).ok()?;
@@ -227,23 +224,40 @@ pub fn security_for_application(
     Ok(application::security::Security { tls, sasl })
 }
 
+/// Expands the environment variables in each entry, and splits it into a name and a value.
+fn expand_pairs(entries: &[String], separator: char) -> Result<Vec<(String, String)>, String> {
+    let mut pairs = Vec::new();
+    for entry in entries {
+        let entry = expand_variables(entry).map_err(|name| format!("{name} is not set"))?;
+        let (name, value) = entry.split_once(separator).unwrap_or_default();
+        pairs.push((name.to_owned(), value.to_owned()));
+    }
+    Ok(pairs)
+}
+
 fn jaas_value(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', r"\\").replace('"', r#"\""#))
 }
 
 /// Escapes a value for a `java.util.Properties` file, which is read as Latin-1.
 fn java_property(text: &str) -> String {
-    let escape = |unit: u16| match u8::try_from(unit) {
-        Ok(b'\\') => r"\\".to_owned(),
-        Ok(ascii @ ..0x80) => char::from(ascii).to_string(),
-        _ => format!(r"\u{unit:04x}"),
-    };
-    text.encode_utf16().map(escape).collect()
+    let mut escaped = String::new();
+    for unit in text.encode_utf16() {
+        match u8::try_from(unit) {
+            Ok(b'\\') => escaped.push_str(r"\\"),
+            Ok(byte) if byte.is_ascii() => escaped.push(char::from(byte)),
+            _ => escaped.push_str(&format!(r"\u{unit:04x}")),
+        }
+    }
+    escaped
 }
 
 /// Encodes DER data as PEM (RFC 7468).
 fn pem(label: &str, der: &[u8]) -> String {
-    let lines: String = der.chunks(48).map(|line| BASE64_STANDARD.encode(line) + "\n").collect();
+    // A line has 64 characters of base64.
+    const BYTES_PER_LINE: usize = 48;
+    let lines: String =
+        der.chunks(BYTES_PER_LINE).map(|line| BASE64_STANDARD.encode(line) + "\n").collect();
     format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
 }
 
@@ -286,7 +300,7 @@ fn server_config(
 fn read_store(kind: StoreKind, settings: &SecuritySettings) -> Result<Option<KeyStore>, UpError> {
     KeyStore::read(kind, &settings.ssl).map_err(|snapshot::Error { message, help }| UpError {
         message,
-        help: (!help.is_empty()).then_some(help),
+        help: if help.is_empty() { None } else { Some(help) },
     })
 }
 

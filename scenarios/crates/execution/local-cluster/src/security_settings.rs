@@ -53,7 +53,7 @@ fn security_key(key: &str) -> Option<&str> {
     if key.ends_with(JAAS_CONFIG) {
         return Some(JAAS_CONFIG);
     }
-    (key.starts_with("ssl.") || key.starts_with("sasl.")).then_some(key)
+    if key.starts_with("ssl.") || key.starts_with("sasl.") { Some(key) } else { None }
 }
 
 pub fn is_security_key(key: &str) -> bool {
@@ -81,17 +81,18 @@ impl SecuritySettings {
             }
         }
         let has_users = has_users || !settings.users.is_empty();
-        let is_sasl = |key: &str| security_key(key).is_some_and(|key| key.starts_with("sasl."));
-        if !has_users && lines.iter().any(|(key, _)| is_sasl(key)) {
+        let has_sasl = lines
+            .iter()
+            .filter_map(|(key, _)| security_key(key))
+            .any(|key| key.starts_with("sasl."));
+        if has_sasl && !has_users {
             let help = format!("pass --user, or add `user_NAME=\"PASSWORD\"` to `{JAAS_CONFIG}`");
             return Err(UpError::new("SASL is configured without users", help));
         }
         // SASL listeners honour `ssl.client.auth` only with a listener prefix (KIP-684).
-        let is_per_listener = |key: &str| key != CLIENT_AUTH && key.ends_with(CLIENT_AUTH);
-        if has_users
-            && settings.client_auth != SslClientAuth::None
-            && !lines.iter().any(|(key, _)| is_per_listener(key))
-        {
+        let is_per_listener =
+            lines.iter().any(|(key, _)| key != CLIENT_AUTH && key.ends_with(CLIENT_AUTH));
+        if has_users && settings.client_auth != SslClientAuth::None && !is_per_listener {
             let help = format!("use `listener.name.sasl_ssl.{CLIENT_AUTH}`");
             return Err(UpError::new(format!("with SASL, Kafka ignores `{CLIENT_AUTH}`"), help));
         }
@@ -132,11 +133,14 @@ impl SecuritySettings {
 }
 
 fn parse_mechanisms(list: &str) -> Result<Vec<&'static str>, UpError> {
-    let parse = |name: &str| {
-        MECHANISMS.into_iter().find(|known| *known == name).ok_or_else(|| {
+    let mut mechanisms = Vec::new();
+    for name in list.split(',').map(str::trim) {
+        let Some(mechanism) = MECHANISMS.into_iter().find(|supported| *supported == name) else {
+            let message = format!("`up` does not support the SASL mechanism `{name}`");
             let help = format!("supported mechanisms: {}", MECHANISMS.join(", "));
-            UpError::new(format!("`up` does not support the SASL mechanism `{name}`"), help)
-        })
-    };
-    list.split(',').map(str::trim).map(parse).collect()
+            return Err(UpError::new(message, help));
+        };
+        mechanisms.push(mechanism);
+    }
+    Ok(mechanisms)
 }

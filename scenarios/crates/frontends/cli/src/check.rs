@@ -124,6 +124,15 @@ fn add_placeholder_command(application: &mut Application) {
     }
 }
 
+/// Formats `no errors`, `1 error` or `2 errors`.
+fn count(number: usize, noun: &str) -> String {
+    match number {
+        0 => format!("no {noun}s"),
+        1 => format!("1 {noun}"),
+        _ => format!("{number} {noun}s"),
+    }
+}
+
 /// Prints the diagnostics to stdout and their counts to stderr.
 fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
     let imported = match target.import_cluster() {
@@ -155,11 +164,6 @@ fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
     });
     let errors = found.iter().filter(|diagnostic| diagnostic.is_error()).count();
     if !is_json {
-        let count = |count: usize, what: &str| match count {
-            0 => format!("no {what}s"),
-            1 => format!("1 {what}"),
-            many => format!("{many} {what}s"),
-        };
         let scenarios = count(scenarios.len(), "scenario");
         let warnings = found.len() - errors;
         let errors = count(errors, "error");

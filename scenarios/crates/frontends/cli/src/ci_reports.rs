@@ -19,7 +19,9 @@ impl JUnitArgs {
     /// Validates the output path and truncates any previous report; see [`CiReportArgs::open`].
     pub fn open(&self, outputs: &mut Outputs) -> Result<Option<Destination>, ScenarioError> {
         let junit = outputs.optional(self.junit.as_deref(), Kind::JUnit)?;
-        junit.iter().try_for_each(Destination::clear)?;
+        if let Some(junit) = &junit {
+            junit.clear()?;
+        }
         Ok(junit)
     }
 }
@@ -39,7 +41,9 @@ impl CiReportArgs {
     pub fn open(&self, outputs: &mut Outputs) -> Result<CiReports, ScenarioError> {
         let junit = self.junit.open(outputs)?;
         let markdown = outputs.optional(self.markdown.as_deref(), Kind::Markdown)?;
-        markdown.iter().try_for_each(Destination::clear)?;
+        if let Some(markdown) = &markdown {
+            markdown.clear()?;
+        }
         Ok(CiReports { junit, markdown })
     }
 }

@@ -41,9 +41,14 @@ pub fn print(args: &CompletionsArgs) -> Exit {
     let completer =
         shells.completer(&shell).expect("clap_complete has a completer for every shell");
     let called = std::env::args_os().next().unwrap_or_default();
-    let path = Some(Path::new(&called)).filter(|called| called.components().count() > 1);
-    let path = path.and_then(|path| path.canonicalize().ok());
-    let command = path.map_or_else(|| "rehearsal".to_owned(), |path| path.display().to_string());
+    let called = Path::new(&called);
+    let command = if called.components().count() > 1
+        && let Ok(path) = called.canonicalize()
+    {
+        path.display().to_string()
+    } else {
+        "rehearsal".to_owned()
+    };
     let mut script = Vec::new();
     completer
         .write_registration("COMPLETE", "rehearsal", "rehearsal", &command, &mut script)

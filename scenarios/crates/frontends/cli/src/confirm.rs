@@ -110,7 +110,8 @@ pub fn confirm(args: &ConfirmArgs) -> Exit {
 }
 
 fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
-    let (mut loaded, seed, version) = load(args)?;
+    let (mut loaded, seed) = args.run.load(args.file.as_deref())?;
+    let version = real_release(args, &loaded);
     let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
     if let Some(directory) = &args.keep {
         outputs.directory(directory)?;
@@ -187,11 +188,11 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
     Ok(exit)
 }
 
-/// Returns the scenario, its seed, and the real Kafka release to run it on.
-fn load(args: &ConfirmArgs) -> Result<(LoadedScenario, u64, ExactVersion), ScenarioError> {
-    let (loaded, seed) = args.run.load(args.file.as_deref())?;
-    let own = KafkaVariant::of(&loaded.cluster).map(|own| ExactVersion(own.version.real_version));
-    Ok((loaded, seed, args.exact_release().or(own).unwrap_or(ExactVersion::OLDEST)))
+/// The real Kafka release to run the scenario on.
+fn real_release(args: &ConfirmArgs, loaded: &LoadedScenario) -> ExactVersion {
+    let modelled =
+        KafkaVariant::of(&loaded.cluster).map(|variant| ExactVersion(variant.version.real_version));
+    args.exact_release().or(modelled).unwrap_or(ExactVersion::OLDEST)
 }
 
 fn reject_unsupported(parts: &[Unreproducible], help: &str) -> Result<(), ScenarioError> {
@@ -303,8 +304,12 @@ fn command_line(
     version: ExactVersion,
 ) -> String {
     let mut words = vec!["rehearsal confirm".to_owned()];
-    words.extend(args.file.as_deref().map(quote));
-    words.extend(args.run.chaos.then(|| "--chaos".to_owned()));
+    if let Some(file) = &args.file {
+        words.push(quote(file));
+    }
+    if args.run.chaos {
+        words.push("--chaos".to_owned());
+    }
     words.push(format!("--seed {seed}"));
     words.extend(args.run.deny.words());
     let mut target = args.run.target.for_replay(loaded);
@@ -316,7 +321,9 @@ fn command_line(
         ));
         target = target.on(None);
     }
-    words.extend(args.skip_unsupported.then(|| "--skip-unsupported".to_owned()));
+    if args.skip_unsupported {
+        words.push("--skip-unsupported".to_owned());
+    }
     words.extend(target.words());
     words.join(" ")
 }

@@ -8,8 +8,10 @@ use crate::terminal::{self, Exit};
 
 /// Formats diagnostics as `--json` output lines.
 pub fn to_json_lines(diagnostics: &[Diagnostic]) -> String {
-    let line = |diagnostic: &Diagnostic| json::line(ObjectType::Diagnostic, &diagnostic.to_json());
-    diagnostics.iter().map(line).collect()
+    diagnostics
+        .iter()
+        .map(|diagnostic| json::line(ObjectType::Diagnostic, &diagnostic.to_json()))
+        .collect()
 }
 
 /// Prints diagnostics as text to stderr, whether or not `--json` was given.

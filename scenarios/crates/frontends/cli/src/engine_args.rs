@@ -64,12 +64,16 @@ impl EngineArgs {
 
     /// Formats these options as shell arguments.
     pub fn words(&self) -> Vec<String> {
-        let name = self.engine.and_then(|engine| engine.to_possible_value());
-        let mut words = Vec::from_iter(name.map(|name| format!("--engine {}", name.get_name())));
-        words.extend(
-            self.jars.iter().map(|jars| format!("--jars {}", quote(&jars.to_string_lossy()))),
-        );
-        words.extend(self.cold_start.then(|| "--cold-start".to_owned()));
+        let mut words = Vec::new();
+        if let Some(name) = self.engine.and_then(|engine| engine.to_possible_value()) {
+            words.push(format!("--engine {}", name.get_name()));
+        }
+        if let Some(jars) = &self.jars {
+            words.push(format!("--jars {}", quote(&jars.to_string_lossy())));
+        }
+        if self.cold_start {
+            words.push("--cold-start".to_owned());
+        }
         words
     }
 }

@@ -14,15 +14,19 @@ use crate::json::{self, ObjectType};
 use crate::library;
 use crate::terminal::{self, Exit};
 
+/// The width of the first column in the list of all codes and names.
+const CODE_WIDTH: usize = 7;
+const NAME_WIDTH: usize = 34;
+
 /// An item that `explain` can look up by name.
 #[derive(Clone, Copy)]
-enum Entry {
+enum Explainable {
     Code(Rule),
     Invariant(&'static InvariantDescription),
     Known(KnownIssue),
 }
 
-impl Entry {
+impl Explainable {
     fn all() -> impl Iterator<Item = Self> {
         let known = KnownIssue::ALL.iter().copied().map(Self::Known);
         codes::all_rules()
@@ -75,7 +79,11 @@ impl Entry {
                     invariant.exemptions.iter().map(|exemption| exemption.name()).collect();
                 let causes: Vec<_> =
                     invariant.exempt_during.iter().map(|cause| cause.name()).collect();
-                let details = json!({ "explanation": explanation, "exemptions": exemptions, "exempt_during": causes });
+                let details = json!({
+                    "explanation": explanation,
+                    "exemptions": exemptions,
+                    "exempt_during": causes,
+                });
                 ("invariant", details)
             }
             Self::Known(issue) => ("known-issue", json!(invariant_list::describe_known(issue))),
@@ -86,16 +94,18 @@ impl Entry {
 
 pub fn complete(start: &OsStr) -> impl Iterator<Item = CompletionCandidate> {
     let start = start.to_string_lossy();
-    let entries = Entry::all().filter(move |entry| entry.name().starts_with(start.as_ref()));
+    let entries = Explainable::all().filter(move |entry| entry.name().starts_with(start.as_ref()));
     entries.map(|entry| CompletionCandidate::new(entry.name()).help(Some(entry.summary().into())))
 }
 
 /// Explains each name, or lists all entries if `names` is empty.
 pub fn explain(names: &[String], is_json: bool) -> Exit {
     let mut exit = Exit::Pass;
-    let mut entries = if names.is_empty() { Entry::all().collect() } else { Vec::new() };
+    let mut entries = if names.is_empty() { Explainable::all().collect() } else { Vec::new() };
     for name in names {
-        if let Some(entry) = Entry::all().find(|entry| entry.name().eq_ignore_ascii_case(name)) {
+        if let Some(entry) =
+            Explainable::all().find(|entry| entry.name().eq_ignore_ascii_case(name))
+        {
             entries.push(entry);
         } else {
             let message =
@@ -110,7 +120,7 @@ pub fn explain(names: &[String], is_json: bool) -> Exit {
         texts.push(if is_json {
             json::line(ObjectType::Definition, &entry.to_json())
         } else if names.is_empty() {
-            let width = if matches!(entry, Entry::Code(_)) { 7 } else { 34 };
+            let width = if matches!(entry, Explainable::Code(_)) { CODE_WIDTH } else { NAME_WIDTH };
             style.wrap_after(&format!("{:width$}", entry.name()), &entry.summary())
         } else {
             entry.render(&style)
@@ -122,7 +132,9 @@ pub fn explain(names: &[String], is_json: bool) -> Exit {
 
 fn suggestion(name: &str) -> String {
     let mut similar = codes::similar_codes(name);
-    similar.extend(Entry::all().map(Entry::name).filter(|other| other.contains(name)).take(3));
+    similar.extend(
+        Explainable::all().map(Explainable::name).filter(|other| other.contains(name)).take(3),
+    );
     similar.extend(library::similar_names(name));
     terminal::did_you_mean(&similar).unwrap_or_else(|| {
         "run `rehearsal explain` to list all codes, invariants and known issues, or `rehearsal \
@@ -150,7 +162,9 @@ fn render_invariant(invariant: &InvariantDescription, style: &Style) -> String {
             causes,
         ),
     ] {
-        text.extend(reasons.first().map(|_| format!("\n{heading}\n")));
+        if !reasons.is_empty() {
+            text += &format!("\n{heading}\n");
+        }
         text.extend(reasons.iter().map(|reason| style.wrap_after("  - ", reason)));
     }
     text
@@ -185,7 +199,7 @@ mod tests {
     #[test]
     fn names_are_unique_across_entries_and_scenarios() {
         let mut names = machine::SortedSet::new();
-        for name in Entry::all().map(Entry::name) {
+        for name in Explainable::all().map(Explainable::name) {
             assert!(names.insert(name), "{name}");
             assert!(library::find_scenario(name).is_none(), "{name} is also a scenario");
         }

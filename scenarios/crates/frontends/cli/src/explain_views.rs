@@ -1,12 +1,14 @@
 //! The views of `rehearsal explain --show`: logs, requests, metrics and the cluster's state.
 
+use std::ops::RangeInclusive;
+
 use clap::{Args, ValueEnum};
 use cluster::Cluster;
 use logging::{Level, Record};
 use machine::{Duration, Instant, Metric};
 use render::monitoring::{describe_exchange, describe_series};
 use render::table::table;
-use report::metrics::Series;
+use report::metrics::{Metrics, Series};
 use report::requests::Exchange;
 use report::run::{Run, Table};
 use report::run_data;
@@ -63,7 +65,7 @@ pub struct ViewArgs {
 }
 
 /// A line of the log, or a request.
-enum Item {
+enum LogItem {
     Log(LogLine),
     Request(Exchange),
 }
@@ -177,16 +179,17 @@ impl<'a> Viewer<'a> {
         for wanted in &self.args.partition {
             let mut names = partitions.iter().map(|partition| &partition.name);
             if !names.any(|name| *name.topic == **wanted || name.to_string() == *wanted) {
-                let mut topics = Vec::from_iter(partitions.iter().map(|known| &*known.name.topic));
+                let mut topics =
+                    Vec::from_iter(partitions.iter().map(|partition| &*partition.name.topic));
                 topics.sort_unstable();
                 topics.dedup();
                 return Err(unknown("--partition", wanted, &topics));
             }
         }
         let requests = run_data::requests_mut(&mut run).take().map(|log| log.exchanges);
-        let requests = requests.into_iter().flatten().map(Item::Request);
+        let requests = requests.into_iter().flatten().map(LogItem::Request);
         if self.shows(View::Logs) || self.shows(View::Requests) {
-            self.print_items(lines.into_iter().map(Item::Log).chain(requests).collect());
+            self.print_items(lines.into_iter().map(LogItem::Log).chain(requests).collect());
         }
         self.print_metrics(&run);
         if self.shows(View::State) {
@@ -213,7 +216,10 @@ impl<'a> Viewer<'a> {
                 self.args.partition.is_empty() || record.component == machine::Component::Simulator
             }
         };
-        is_selected.then(|| LogLine {
+        if !is_selected {
+            return None;
+        }
+        Some(LogLine {
             at,
             level: record.level,
             node: record.node.to_owned(),
@@ -223,25 +229,25 @@ impl<'a> Viewer<'a> {
         })
     }
 
-    fn print_items(&self, mut items: Vec<Item>) {
+    fn print_items(&self, mut items: Vec<LogItem>) {
         items.sort_by_key(|item| match item {
-            Item::Log(line) => line.at.as_micros(),
-            Item::Request(exchange) => exchange.sent,
+            LogItem::Log(line) => line.at.as_micros(),
+            LogItem::Request(exchange) => exchange.sent,
         });
         if items.is_empty() {
             terminal::print_to_stderr("No log lines or requests match.\n");
         }
         for item in items {
             let text = match item {
-                Item::Log(line) => self.format_log_line(line),
-                Item::Request(exchange) if self.is_json => {
+                LogItem::Log(line) => self.format_log_line(line),
+                LogItem::Request(exchange) if self.is_json => {
                     let mut object = json!(exchange);
                     object["sent"] = json!(seconds(exchange.sent));
                     object["ended"] = json!(exchange.ended.map(seconds));
                     object["last_sent"] = json!(seconds(exchange.last_sent));
                     json::line(ObjectType::Request, &object)
                 }
-                Item::Request(exchange) => describe_exchange(&exchange, &self.style),
+                LogItem::Request(exchange) => describe_exchange(&exchange, &self.style),
             };
             if !terminal::print(&text) {
                 return;
@@ -272,58 +278,55 @@ impl<'a> Viewer<'a> {
 
     fn print_metrics(&self, run: &Run) {
         let Some(metrics) = run_data::metrics(run) else { return };
-        // Every metric changes while the cluster starts, which would hide the later changes.
-        let start = metrics.ready_at.filter(|_| self.args.from.is_none() && self.at.is_none());
-        let from =
-            start.map_or(self.filter.period.start().as_micros(), |at| at + AROUND.as_micros());
-        let period = match self.at.filter(|_| self.args.from.or(self.args.to).is_none()) {
-            Some(at) => metrics.scrape_at(at.as_micros())..=metrics.scrape_at(at.as_micros()),
-            None => {
-                metrics.scrape_at(from)..=metrics.scrape_at(self.filter.period.end().as_micros())
-            }
-        };
-        let is_selected = |series: &&Series| {
-            // `up` already shows when the series of a node are absent.
-            let first = series.value_at(*period.start()).unwrap_or(0);
-            let mut changes = series.changes.iter().filter(|(at, _)| period.contains(at));
-            let is_steady = changes.all(|(_, value)| value.is_none_or(|value| value == first));
-            let is_routine = series.label("error") == Some("NONE")
-                || period.start() != period.end() && is_steady;
-            let is_in_scope = match series.partition() {
-                Some(_) if self.args.partition.is_empty() => {
-                    self.args.verbose || series.metric == Metric::GroupLag.name()
-                }
-                Some(name) => self.has_partition(&name),
-                None => self.args.partition.is_empty(),
-            };
-            is_in_scope && self.has_node(&series.node) && (self.args.verbose || !is_routine)
-        };
-        let selected = Vec::from_iter(metrics.series.iter().filter(is_selected));
+        let period = self.shown_scrapes(metrics);
+        let selected: Vec<_> =
+            metrics.series.iter().filter(|series| self.shows_series(series, &period)).collect();
         if self.is_json {
             for series in selected {
-                let later = series
-                    .changes
-                    .iter()
-                    .filter(|(at, _)| at > period.start() && period.contains(at));
-                let values = [(*period.start(), series.value_at(*period.start()))]
-                    .into_iter()
-                    .chain(later.copied());
-                let values = values.map(
-                    |(at, value)| json!({ "at": seconds(metrics.time_of(at)), "value": value }),
-                );
-                let labels =
-                    series.labels.iter().map(|(name, value)| ((*name).to_owned(), json!(value)));
-                let object = json!({
-                    "metric": series.metric,
-                    "node": series.node,
-                    "labels": Value::Object(labels.collect()),
-                    "values": Vec::from_iter(values),
-                });
-                terminal::print_json(ObjectType::Metric, &object);
+                terminal::print_json(ObjectType::Metric, &series_json(metrics, series, &period));
             }
         } else {
             terminal::print(&describe_series(metrics, &selected, period, &self.style));
         }
+    }
+
+    fn shown_scrapes(&self, metrics: &Metrics) -> RangeInclusive<u32> {
+        if let Some(at) = self.at
+            && self.args.from.is_none()
+            && self.args.to.is_none()
+        {
+            let scrape = metrics.scrape_at(at.as_micros());
+            return scrape..=scrape;
+        }
+        let from = match metrics.ready_at {
+            // Every metric changes while the cluster starts, which would hide the later changes.
+            Some(ready_at) if self.args.from.is_none() && self.at.is_none() => {
+                ready_at + AROUND.as_micros()
+            }
+            _ => self.filter.period.start().as_micros(),
+        };
+        metrics.scrape_at(from)..=metrics.scrape_at(self.filter.period.end().as_micros())
+    }
+
+    fn shows_series(&self, series: &Series, period: &RangeInclusive<u32>) -> bool {
+        // `up` already shows when the series of a node are absent.
+        let first = series.value_at(*period.start()).unwrap_or(0);
+        let mut changes = series.changes.iter().filter(|(at, _)| period.contains(at));
+        let is_steady = changes.all(|(_, value)| value.is_none_or(|value| value == first));
+        let is_routine =
+            series.label("error") == Some("NONE") || period.start() != period.end() && is_steady;
+        let is_in_scope = match series.partition() {
+            Some(_) if self.args.partition.is_empty() => {
+                self.args.verbose || series.metric == Metric::GroupLag.name()
+            }
+            Some(name) => self.has_partition(&name),
+            None => self.args.partition.is_empty(),
+        };
+        is_in_scope && self.has_node(&series.node) && (self.args.verbose || !is_routine)
+    }
+
+    fn heading(&self, title: &str) -> String {
+        format!("\n{}\n", self.style.paint(Paint::Bold, title))
     }
 
     /// Prints the state at a time, or at the end of the run if that is earlier.
@@ -357,17 +360,15 @@ impl<'a> Viewer<'a> {
             terminal::print_json(ObjectType::ClusterState, &object);
             return;
         }
-        let heading = |title: &str| format!("\n{}\n", self.style.paint(Paint::Bold, title));
-        let mut text = heading(&format!("State at {now}"));
-        text.extend(
-            state
-                .nodes
-                .into_iter()
-                .map(|nodes| table(nodes.columns, nodes.rows, &self.style) + "\n"),
-        );
+        let mut text = self.heading(&format!("State at {now}"));
+        for nodes in state.nodes {
+            text += &table(nodes.columns, nodes.rows, &self.style);
+            text.push('\n');
+        }
+        // Each heading brings its own blank line.
         text.pop();
         if !state.topics.is_empty() {
-            text += &(heading("kafka-topics --describe") + &state.topics);
+            text += &(self.heading("kafka-topics --describe") + &state.topics);
             if !self.args.verbose && self.args.partition.is_empty() {
                 text += "Internal topics are omitted; --verbose shows them.\n";
             }
@@ -378,21 +379,44 @@ impl<'a> Viewer<'a> {
             ("Replicas, as their own brokers see them", state.replicas),
         ] {
             if !rows.rows.is_empty() {
-                text += &(heading(title) + &aligned(&rows));
+                text += &(self.heading(title) + &aligned(&rows));
             }
         }
         terminal::print(&text);
     }
 }
 
+/// The value of a series at the start of the period, and its changes within the period.
+fn series_json(metrics: &Metrics, series: &Series, period: &RangeInclusive<u32>) -> Value {
+    let start = *period.start();
+    let mut samples = vec![(start, series.value_at(start))];
+    samples.extend(series.changes.iter().filter(|(at, _)| *at > start && period.contains(at)));
+    let values: Vec<_> = samples
+        .into_iter()
+        .map(|(at, value)| json!({ "at": seconds(metrics.time_of(at)), "value": value }))
+        .collect();
+    let labels = series.labels.iter().map(|(name, value)| ((*name).to_owned(), json!(value)));
+    json!({
+        "metric": series.metric,
+        "node": series.node,
+        "labels": Value::Object(labels.collect()),
+        "values": values,
+    })
+}
+
 /// Aligns a table with spaces only, as Kafka's tools do.
 fn aligned(table: &Table) -> String {
-    let lines = || [&table.columns].into_iter().chain(&table.rows);
-    let width = |column: usize| lines().map(|cells| cells[column].len()).max().unwrap_or(0);
-    let widths = Vec::from_iter((0..table.columns.len()).map(width));
-    let line = |cells: &Vec<String>| {
+    let mut widths: Vec<_> = table.columns.iter().map(String::len).collect();
+    for row in &table.rows {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = cell.len().max(*width);
+        }
+    }
+    let mut text = String::new();
+    for cells in [&table.columns].into_iter().chain(&table.rows) {
         let padded = cells.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
-        Vec::from_iter(padded).join("  ").trim_end().to_owned() + "\n"
-    };
-    lines().map(line).collect()
+        text += Vec::from_iter(padded).join("  ").trim_end();
+        text.push('\n');
+    }
+    text
 }

@@ -171,7 +171,7 @@ fn path_after<'p>(token: &str, path: &'p str) -> Option<&'p str> {
     let path = path.strip_prefix('/')?;
     let (given, rest) = path.split_once('/').unwrap_or((path, ""));
     let difference = given.bytes().zip(token.bytes()).fold(0, |all, (a, b)| all | (a ^ b));
-    (given.len() == token.len() && difference == 0).then_some(rest)
+    if given.len() == token.len() && difference == 0 { Some(rest) } else { None }
 }
 
 fn encode(response: Response) -> hyper::http::Result<hyper::Response<Full<Bytes>>> {

@@ -74,8 +74,8 @@ fn load(paths: &[PathBuf]) -> Result<Vec<LessonSource>, ScenarioError> {
             let help = "a lesson is a NAME.lesson.toml file next to its scenario NAME.toml";
             return Err(ScenarioError::new(&file, message, help));
         };
-        let read = |name: &String| read_text(name).map(|text| Source { name: name.clone(), text });
-        let source = LessonSource { lesson: read(&file)?, scenario: read(&scenario_file)? };
+        let source =
+            LessonSource { lesson: read_source(&file)?, scenario: read_source(&scenario_file)? };
         let name = Lesson::parse(&source)?.name;
         if names.contains(&name) {
             let message = format!("two lessons use a scenario named `{name}`");
@@ -91,6 +91,10 @@ fn load(paths: &[PathBuf]) -> Result<Vec<LessonSource>, ScenarioError> {
     Ok(lessons)
 }
 
+fn read_source(name: &str) -> Result<Source, ScenarioError> {
+    Ok(Source { name: name.to_owned(), text: read_text(name)? })
+}
+
 /// Returns the sorted lesson files in a directory, or `path` itself if there are none.
 fn lesson_files(path: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
@@ -98,6 +102,12 @@ fn lesson_files(path: &Path) -> Vec<String> {
     let mut files: Vec<_> = files.filter(|file| file.ends_with(LESSON_SUFFIX)).collect();
     files.sort();
     if files.is_empty() { vec![path.display().to_string()] } else { files }
+}
+
+fn scene_json(scene: &Scene) -> serde_json::Value {
+    let from_seconds = scene.from as f64 / 1e6;
+    let to_seconds = scene.to as f64 / 1e6;
+    json!({ "step": scene.step, "from": from_seconds, "to": to_seconds, "answer": scene.answer })
 }
 
 fn check(lessons: &[LessonSource], seed: u64, is_json: bool) -> Result<Exit, ScenarioError> {
@@ -110,11 +120,7 @@ fn check(lessons: &[LessonSource], seed: u64, is_json: bool) -> Result<Exit, Sce
         }
         if is_json {
             let name = &lesson.name;
-            let in_seconds = |scene: &Scene| {
-                let [from, to] = [scene.from, scene.to].map(|micros| micros as f64 / 1e6);
-                json!({ "step": scene.step, "from": from, "to": to, "answer": scene.answer })
-            };
-            let scenes: Vec<_> = scenes.iter().map(in_seconds).collect();
+            let scenes: Vec<_> = scenes.iter().map(scene_json).collect();
             terminal::print_json(
                 ObjectType::Lesson,
                 &json!({ "lesson": name, "scenes": scenes, "surprises": mismatches }),

@@ -83,6 +83,15 @@ impl LibraryScenario {
         description.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
+    /// Whether the name or the description contains a lowercase word.
+    fn mentions(&self, word: &str) -> bool {
+        self.name.contains(word) || self.description().to_lowercase().contains(word)
+    }
+
+    fn to_source(self) -> Source {
+        Source { name: format!("{}.toml", self.name), text: self.source.to_owned() }
+    }
+
     fn to_json(self) -> String {
         let content = serde_json::json!({
             "name": self.name,
@@ -108,15 +117,12 @@ pub fn sources() -> Vec<String> {
 
 /// The built-in lessons.
 pub fn lessons() -> Vec<LessonSource> {
-    let source = |file: &LibraryScenario| Source {
-        name: format!("{}.toml", file.name),
-        text: file.source.to_owned(),
-    };
-    let pairs = LESSONS.as_chunks().0.iter();
+    let (pairs, _) = LESSONS.as_chunks();
     pairs
+        .iter()
         .map(|[scenario, lesson]| LessonSource {
-            lesson: source(lesson),
-            scenario: source(scenario),
+            lesson: lesson.to_source(),
+            scenario: scenario.to_source(),
         })
         .collect()
 }
@@ -136,11 +142,11 @@ pub fn suggestion(name: &str) -> String {
 /// Returns up to three scenario names that are similar to `name` or contain all its words.
 pub fn similar_names(name: &str) -> Vec<&'static str> {
     let name = name.strip_suffix(".toml").unwrap_or(name).to_lowercase();
-    let names = || LIBRARY.iter().map(|scenario| scenario.name);
-    let mut similar = nearest_names(&name, names());
+    let names = LIBRARY.iter().map(|scenario| scenario.name);
+    let mut similar = nearest_names(&name, names.clone());
     if similar.is_empty() {
         let words: Vec<_> = name.split(['-', '_', ' ']).collect();
-        similar = names().filter(|name| words.iter().all(|word| name.contains(word))).collect();
+        similar = names.filter(|name| words.iter().all(|word| name.contains(word))).collect();
     }
     similar.truncate(3);
     similar
@@ -150,17 +156,21 @@ pub fn similar_names(name: &str) -> Vec<&'static str> {
 fn complete_name(start: &OsStr) -> Vec<CompletionCandidate> {
     let start = start.to_string_lossy();
     let scenarios = LIBRARY.iter().filter(|scenario| scenario.name.starts_with(start.as_ref()));
-    let candidate = |scenario: &LibraryScenario| {
-        CompletionCandidate::new(scenario.name).help(Some(scenario.summary().into()))
-    };
-    scenarios.map(candidate).collect()
+    scenarios
+        .map(|scenario| {
+            CompletionCandidate::new(scenario.name).help(Some(scenario.summary().into()))
+        })
+        .collect()
+}
+
+pub fn is_toml(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "toml")
 }
 
 /// Completes the names of library scenarios, and scenario files.
 pub fn complete_scenario(start: &OsStr) -> Vec<CompletionCandidate> {
-    let is_scenario = |path: &Path| path.extension().is_some_and(|extension| extension == "toml");
     let mut candidates = complete_name(start);
-    candidates.extend(PathCompleter::file().filter(is_scenario).complete(start));
+    candidates.extend(PathCompleter::file().filter(is_toml).complete(start));
     candidates
 }
 
@@ -172,16 +182,15 @@ pub fn library(args: &LibraryArgs) -> Exit {
         return Exit::Pass;
     }
     let words: Vec<_> = args.words.iter().map(|word| word.to_lowercase()).collect();
-    let matches = |scenario: &&LibraryScenario| {
-        words.iter().all(|word| {
-            scenario.name.contains(word) || scenario.description().to_lowercase().contains(word)
-        })
-    };
     let lists_starters = words.is_empty() && !args.all && !args.json;
     let found: Vec<_> = if lists_starters {
         STARTERS.into_iter().filter_map(find_scenario).collect()
     } else {
-        LIBRARY.iter().filter(matches).copied().collect()
+        LIBRARY
+            .iter()
+            .filter(|scenario| words.iter().all(|word| scenario.mentions(word)))
+            .copied()
+            .collect()
     };
     if found.is_empty() {
         let message = format!("no built-in scenario matches `{}`", args.words.join(" "));
@@ -190,15 +199,17 @@ pub fn library(args: &LibraryArgs) -> Exit {
     }
     let style = terminal::stdout_style();
     let width = found.iter().map(|scenario| scenario.name.len()).max().unwrap_or(0);
-    let line = |scenario: &LibraryScenario| {
+    let mut text = String::new();
+    for scenario in &found {
         if args.json {
-            return scenario.to_json();
+            text += &scenario.to_json();
+            continue;
         }
         let name = scenario.name;
         let line = style.wrap_after(&format!("{name:width$}  "), &scenario.summary());
-        line.replacen(name, &style.paint(Paint::Bold, name), 1)
-    };
-    terminal::print(&found.iter().map(line).collect::<String>());
+        text += &line.replacen(name, &style.paint(Paint::Bold, name), 1);
+    }
+    terminal::print(&text);
     if lists_starters {
         let others = LIBRARY.len() - found.len();
         let hint = format!(

@@ -54,10 +54,9 @@ impl LoadedScenario {
 
     /// The settings in the input files that are not simulated in any run of this scenario.
     pub fn settings_not_simulated(&self) -> impl Iterator<Item = NotSimulated> {
-        let applies = |limit: &NotSimulated| {
+        self.scenario.not_simulated(&self.cluster).into_iter().filter(|limit| {
             limit.is_setting() && !self.apache.as_ref().is_some_and(|build| build.simulates(limit))
-        };
-        self.scenario.not_simulated(&self.cluster).into_iter().filter(applies)
+        })
     }
 
     /// Warns about [`Self::settings_not_simulated`], for output that does not include a per-run
@@ -131,8 +130,10 @@ impl LoadedScenario {
 fn check_version_is_kept(loaded: &LoadedScenario, imported: &Cluster) -> Result<(), ScenarioError> {
     let stated = imported.brokers.first().and_then(|broker| broker.stated_version);
     let simulated = KafkaVariant::of(&loaded.cluster);
-    let changed = stated.zip(simulated).filter(|_| simulated != KafkaVariant::of(imported));
-    let Some((stated, variant)) = changed else { return Ok(()) };
+    let (Some(stated), Some(variant)) = (stated, simulated) else { return Ok(()) };
+    if simulated == KafkaVariant::of(imported) {
+        return Ok(());
+    }
     let stated = stated.without_patch();
     let message =
         format!("the scenario sets Kafka {variant}, but the cluster files specify {stated}");
@@ -209,13 +210,16 @@ impl TargetArgs {
 
     /// Returns a copy for a single Kafka version. `None` keeps the cluster's own version.
     pub fn on(&self, kafka_variant: Option<KafkaVariant>) -> Self {
-        let requested = |variant: KafkaVariant| {
-            let given = self.kafka_versions.iter().find(|given| given.variant == variant);
-            given
-                .cloned()
-                .unwrap_or(RequestedKafka { variant, number: variant.version.to_string() })
-        };
-        Self { kafka_versions: Vec::from_iter(kafka_variant.map(requested)), ..self.clone() }
+        let mut kafka_versions = Vec::new();
+        if let Some(variant) = kafka_variant {
+            kafka_versions.push(
+                match self.kafka_versions.iter().find(|given| given.variant == variant) {
+                    Some(given) => given.clone(),
+                    None => RequestedKafka { variant, number: variant.version.to_string() },
+                },
+            );
+        }
+        Self { kafka_versions, ..self.clone() }
     }
 
     /// The requested Kafka versions without duplicates, or a single `None` if none was requested.
@@ -233,10 +237,10 @@ impl TargetArgs {
     /// run only once.
     pub fn check_distinct_versions(&self) -> Result<(), ScenarioError> {
         for (index, later) in self.kafka_versions.iter().enumerate() {
-            let is_alias = |other: &&RequestedKafka| {
-                other.variant == later.variant && other.number != later.number
-            };
-            if let Some(earlier) = self.kafka_versions[..index].iter().find(is_alias) {
+            let alias = self.kafka_versions[..index]
+                .iter()
+                .find(|earlier| earlier.variant == later.variant && earlier.number != later.number);
+            if let Some(earlier) = alias {
                 let message = format!("{earlier} and {later} both run as {}", later.variant);
                 return Err(ScenarioError::new("", message, "remove one of them"));
             }
@@ -284,17 +288,20 @@ impl TargetArgs {
         imported: Option<&Cluster>,
     ) -> Result<LoadedScenario, ScenarioError> {
         let options = self.import.options();
-        let own = load_scenario(name, imported, &options)?;
-        let own = LoadedScenario { deny: self.deny.clone(), ..own };
+        let mut as_written = load_scenario(name, imported, &options)?;
+        as_written.deny = self.deny.clone();
         let Some(kafka_variant) = self.kafka_variant()? else {
-            imported.map_or(Ok(()), |imported| check_version_is_kept(&own, imported))?;
-            return Ok(own);
+            if let Some(imported) = imported {
+                check_version_is_kept(&as_written, imported)?;
+            }
+            return Ok(as_written);
         };
-        let mut scenario = move_to_variant(&own.scenario, &own.cluster, kafka_variant)?;
+        let mut scenario =
+            move_to_variant(&as_written.scenario, &as_written.cluster, kafka_variant)?;
         scenario.source.request_kafka(&self.kafka_versions[0].number, kafka_variant.version);
         let target = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
         let cluster = target.resolve_with(&scenario, &options)?;
-        Ok(LoadedScenario { scenario, cluster, kafka_variant: Some(kafka_variant), ..own })
+        Ok(LoadedScenario { scenario, cluster, kafka_variant: Some(kafka_variant), ..as_written })
     }
 
     /// Loads a scenario with random faults. Without `name`, the clients are generated too, and run
@@ -323,6 +330,7 @@ impl TargetArgs {
                 ChaosSource::Portfolio(*kafka_variant.get_or_insert(KafkaVariant::KRAFT))
             }
         };
+        // Generating one seed validates the source. Each run gets its scenario from `at_seed`.
         let (scenario, cluster) = source.generate(1)?;
         let path = name.unwrap_or_default().to_owned();
         let chaos = Some(source);
@@ -389,7 +397,10 @@ impl TargetArgs {
         words.extend(
             self.kafka_versions.iter().map(|requested| format!("--kafka-version {requested}")),
         );
-        words.extend((!self.cluster.is_empty()).then(|| "--cluster".to_owned()));
+        // `--cluster` comes last, because it consumes all file arguments that follow it.
+        if !self.cluster.is_empty() {
+            words.push("--cluster".to_owned());
+        }
         words.extend(self.cluster.iter().map(|file| quote(&file.to_string_lossy())));
         words
     }
@@ -405,7 +416,9 @@ impl TargetArgs {
         let mut words = self.import.without_secrets(cluster).words();
         let style = terminal::stderr_style();
         words.extend(self.cluster.iter().map(|file| quote(&file.to_string_lossy())));
-        words.extend(self.cluster.is_empty().then(|| format!("{} --settings", quote(scenario))));
+        if self.cluster.is_empty() {
+            words.push(format!("{} --settings", quote(scenario)));
+        }
         let rules = rules.into_iter().collect::<Vec<_>>().join(", ");
         let words = words.join(" ");
         let text = format!("the cluster files have errors ({rules}), so every run will fail\n");
@@ -493,18 +506,24 @@ impl ImportArgs {
 
     /// Masks the values of the variables that do not affect the simulation of `cluster`.
     pub fn without_secrets(&self, cluster: &Cluster) -> Self {
-        let variable = |(name, _): &(String, String)| (name.clone(), shown_value(name, cluster));
-        Self { env: self.env.iter().map(variable).collect(), is_masked: true, ..self.clone() }
+        let env = self.env.iter().map(|(name, _)| (name.clone(), shown_value(name, cluster)));
+        Self { env: env.collect(), is_masked: true, ..self.clone() }
     }
 
     pub fn words(&self) -> Vec<String> {
-        let variable = |(name, value): &(String, String)| {
+        let mut words = Vec::new();
+        for (name, value) in &self.env {
             let value = if self.is_masked { value.clone() } else { mask_value(name, value) };
-            format!("--env {name}={}", quote(&value))
-        };
-        let only = self.only.iter().map(|node| format!("--only {}", quote(node)));
-        let brokers = self.brokers.map(|count| format!("--brokers {count}"));
-        self.env.iter().map(variable).chain(only).chain(brokers).chain(self.read.words()).collect()
+            words.push(format!("--env {name}={}", quote(&value)));
+        }
+        if let Some(node) = &self.only {
+            words.push(format!("--only {}", quote(node)));
+        }
+        if let Some(count) = self.brokers {
+            words.push(format!("--brokers {count}"));
+        }
+        words.extend(self.read.words());
+        words
     }
 }
 
@@ -518,11 +537,11 @@ pub fn arguments_for_reports(cluster: &Cluster) -> Vec<String> {
     for word in std::env::args() {
         let option = if word.starts_with("--env=") { "--env=" } else { "" };
         let is_variable = !option.is_empty() || words.last().is_some_and(|last| last == "--env");
-        let variable = word[option.len()..].split_once('=').filter(|_| is_variable);
-        words.push(match variable {
-            Some((name, _)) => format!("{option}{name}={}", shown_value(name, cluster)),
-            None => word,
-        });
+        if is_variable && let Some((name, _)) = word[option.len()..].split_once('=') {
+            words.push(format!("{option}{name}={}", shown_value(name, cluster)));
+        } else {
+            words.push(word);
+        }
     }
     words
 }
@@ -537,9 +556,7 @@ pub fn load_cluster(
     files: &[PathBuf],
     options: &ImportOptions,
 ) -> Result<Option<Cluster>, ScenarioError> {
-    let is_scenario =
-        |file: &&PathBuf| file.extension().is_some_and(|extension| extension == "toml");
-    if let Some(file) = files.iter().find(is_scenario) {
+    if let Some(file) = files.iter().find(|file| library::is_toml(file)) {
         let name = file.display().to_string();
         let message = format!("`{name}` is a scenario, not a cluster file");
         return Err(ScenarioError::new(&name, message, ARGUMENT_ORDER));
@@ -572,8 +589,8 @@ pub fn load_scenario(
 
 /// Fails if a cluster file is a pipe, because a saved scenario could not read it again.
 pub fn check_saveable(files: &[PathBuf]) -> Result<(), ScenarioError> {
-    let is_pipe = |file: &&PathBuf| file.as_os_str() == "-" || file.starts_with("/dev");
-    let Some(file) = files.iter().find(is_pipe) else { return Ok(()) };
+    let pipe = files.iter().find(|file| file.as_os_str() == "-" || file.starts_with("/dev"));
+    let Some(file) = pipe else { return Ok(()) };
     let name = file.display().to_string();
     let message = format!("`{name}` cannot be read again when the saved scenario is replayed");
     Err(ScenarioError::new(
@@ -594,17 +611,21 @@ fn read_start(path: &Path) -> std::io::Result<String> {
     Ok(text)
 }
 
+pub fn has_cluster_extension(path: &Path) -> bool {
+    let extension = path.extension().and_then(|extension| extension.to_str());
+    matches!(extension, Some("yml" | "yaml" | "cfg" | "properties"))
+}
+
 /// Reads a scenario file or a built-in scenario.
 pub fn read_text(name: &str) -> Result<String, ScenarioError> {
     let path = Path::new(name);
     let is_bare = !name.contains(['/', '\\']);
-    let extension = path.extension().and_then(|extension| extension.to_str());
     let (message, help) = match read_start(path) {
         Ok(text) if text.len() > SCENARIO_BYTES_MAX => {
             let message = format!("`{name}` is larger than {} KiB", SCENARIO_BYTES_MAX >> 10);
             (message, "split it into several scenarios".to_owned())
         }
-        Ok(_) if matches!(extension, Some("yml" | "yaml" | "cfg" | "properties")) => {
+        Ok(_) if has_cluster_extension(path) => {
             let help = format!(
                 "inspect it with `rehearsal check {name}`, or run a scenario on it with \
                  `rehearsal run lose-the-leader --cluster {name}`"

@@ -33,7 +33,8 @@ pub fn write(args: &ManArgs, command: Command) -> Exit {
     let mut command = command.disable_help_subcommand(true);
     command.build();
     let Some(directory) = &args.directory else {
-        terminal::print(&page(command).1);
+        let (_, text) = page(command);
+        terminal::print(&text);
         return Exit::Pass;
     };
     let commands = command.get_subcommands().chain([&command]);
@@ -47,6 +48,7 @@ fn write_pages(
     mut outputs: Outputs,
 ) -> Result<Exit, ScenarioError> {
     outputs.directory(directory)?;
+    // Validate all destinations before writing any of them.
     let mut files = Vec::new();
     for (name, page) in pages {
         files.push((outputs.file_in(directory, name, Kind::ManualPage)?, page));

@@ -67,17 +67,19 @@ impl MonitoringArgs {
             let message = "alerts need a scrape interval of at least 1s";
             return Err(ScenarioError::new("", message, "use the interval of your Prometheus"));
         }
-        let read = |path: &PathBuf| {
+        let mut sources = Vec::new();
+        for path in &self.alerts {
             let name = path.display().to_string();
             match std::fs::read_to_string(path) {
-                Ok(text) => Ok(Source { name, text }),
+                Ok(text) => sources.push(Source { name, text }),
                 Err(error) => {
                     let help = "--alerts takes a Prometheus rule file or a PrometheusRule";
-                    Err(ScenarioError::new(&name, format!("cannot read `{name}`: {error}"), help))
+                    let message = format!("cannot read `{name}`: {error}");
+                    return Err(ScenarioError::new(&name, message, help));
                 }
             }
-        };
-        let rules = Rules::parse(&self.alerts.iter().map(read).collect::<Result<Vec<_>, _>>()?)?;
+        }
+        let rules = Rules::parse(&sources)?;
         rules.check()?;
         Ok(Some(rules))
     }

@@ -99,7 +99,9 @@ impl JobsArgs {
 
     /// Applies the option to the analyses, which take their thread count from [`parallel::cores`].
     pub fn apply(self) {
-        self.requested().into_iter().for_each(parallel::set_cores);
+        if let Some(jobs) = self.requested() {
+            parallel::set_cores(jobs);
+        }
     }
 }
 
@@ -136,10 +138,14 @@ impl DenyArgs {
 
     /// Formats these options as shell arguments.
     pub fn words(&self) -> Vec<String> {
-        let all =
-            [(Denied::KnownIssues, "--deny known-issues"), (Denied::DataLoss, "--deny data-loss")];
-        let given = all.into_iter().filter(|(denied, _)| self.deny.contains(denied));
-        given.map(|(_, words)| words.to_owned()).collect()
+        let mut words = Vec::new();
+        if self.has_known_issues() {
+            words.push("--deny known-issues".to_owned());
+        }
+        if self.deny.contains(&Denied::DataLoss) {
+            words.push("--deny data-loss".to_owned());
+        }
+        words
     }
 }
 

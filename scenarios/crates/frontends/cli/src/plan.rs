@@ -212,6 +212,7 @@ fn rehearse(
     let indirect_inputs = source.iter().flat_map(|source| &source.cluster.source_files);
     let inputs = args.files.iter().chain(indirect_inputs).cloned();
     let mut outputs = Outputs::new(args.output, inputs).with_json(is_json);
+    // An earlier JUnit report must not survive an error in the inputs.
     let junit = args.junit.open(&mut outputs);
     let mut source = source?;
     if let Some(requested) = args.kafka_version.requested() {
@@ -219,14 +220,11 @@ fn rehearse(
     }
     let junit = junit?;
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
+    let mut runbook = None;
     if let Some(directory) = &args.save {
         outputs.directory(directory)?;
+        runbook = Some(outputs.file_in(directory, RUNBOOK, Kind::Runbook)?);
     }
-    let runbook = args
-        .save
-        .as_ref()
-        .map(|directory| outputs.file_in(directory, RUNBOOK, Kind::Runbook))
-        .transpose()?;
     let progress = progress::start(None, "starting");
     let requested = args.kafka_version.requested();
     let options = PlanOptions {
@@ -248,8 +246,13 @@ fn rehearse(
     if runbook.is_some() {
         files = runbook_files(&report);
         for (run, page) in operations::pages(&source, &report, &options) {
-            files.push((format!("{}.toml", run.name), Kind::Scenario, run.scenario.to_toml()));
-            files.push((format!("{}.html", run.name), Kind::Html, page));
+            let name = &run.name;
+            files.push(PlanFile::new(
+                format!("{name}.toml"),
+                Kind::Scenario,
+                run.scenario.to_toml(),
+            ));
+            files.push(PlanFile::new(format!("{name}.html"), Kind::Html, page));
         }
     }
     progress.finish_and_clear();
@@ -273,11 +276,12 @@ fn rehearse(
     if let Some(runbook) = runbook {
         // The file names are only known now. Validate all destinations before writing any of them.
         let mut destinations = vec![(runbook, report.to_markdown())];
-        for (name, kind, text) in files {
+        for PlanFile { name, kind, text } in files {
             destinations.push((outputs.file_in(options.directory, &name, kind)?, text));
         }
         destinations.iter().try_for_each(|(destination, text)| destination.write(text))?;
-        let [runbook, overview] = [RUNBOOK, OVERVIEW].map(|name| options.directory.join(name));
+        let runbook = options.directory.join(RUNBOOK);
+        let overview = options.directory.join(OVERVIEW);
         last_line = format!("Wrote {} and {}.", runbook.display(), overview.display());
     }
     if !is_json {
@@ -286,17 +290,30 @@ fn rehearse(
     Ok(report.verdict().into())
 }
 
-/// The overview and the files that the runbook refers to, each with its name and kind.
-fn runbook_files(report: &OperationReport) -> Vec<(String, Kind, String)> {
+/// A file in the `--save` directory.
+struct PlanFile {
+    name: String,
+    kind: Kind,
+    text: String,
+}
+
+impl PlanFile {
+    fn new(name: impl Into<String>, kind: Kind, text: String) -> Self {
+        Self { name: name.into(), kind, text }
+    }
+}
+
+/// The overview and the files that the runbook refers to.
+fn runbook_files(report: &OperationReport) -> Vec<PlanFile> {
     let mut files = vec![
-        (OVERVIEW.to_owned(), Kind::Html, report.to_html(true)),
-        (SETUP_FILE.to_owned(), Kind::Script, report.runbook.setup_script.clone()),
+        PlanFile::new(OVERVIEW, Kind::Html, report.to_html(true)),
+        PlanFile::new(SETUP_FILE, Kind::Script, report.runbook.setup_script.clone()),
     ];
     if let Some(json) = &report.runbook.copy {
-        files.push((COPY_FILE.to_owned(), Kind::Reassignment, json.clone()));
+        files.push(PlanFile::new(COPY_FILE, Kind::Reassignment, json.clone()));
     }
     if let Some(json) = &report.runbook.reassignment {
-        files.push((REASSIGNMENT_FILE.to_owned(), Kind::Reassignment, json.clone()));
+        files.push(PlanFile::new(REASSIGNMENT_FILE, Kind::Reassignment, json.clone()));
     }
     files
 }

@@ -38,6 +38,7 @@ fn log_periodically(bar: &ProgressBar) {
         while let Some(bar) = bar.upgrade().filter(|bar| !bar.is_finished()) {
             let seconds = bar.elapsed().as_secs();
             terminal::print_to_stderr(&format!("progress: {} ({seconds} s)\n", bar.message()));
+            // A reference held while sleeping would keep a dropped bar alive.
             drop(bar);
             thread::sleep(LINE_INTERVAL);
         }

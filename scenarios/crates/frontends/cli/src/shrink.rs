@@ -58,43 +58,46 @@ pub struct ShrinkArgs {
 }
 
 pub fn shrink(args: &ShrinkArgs) -> Exit {
-    exit_of(args.run.load_on(&args.engine, args.file.as_deref()).and_then(|(loaded, seed)| {
-        let kind = if args.rust { Kind::RustTest } else { Kind::Scenario };
-        let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
-        let save = outputs.optional(args.save.as_deref(), kind)?;
-        let files = args.run.target.files();
-        let (shrunk, interruption) = with_progress(&loaded, files, seed, Preserve::MainViolation)?;
-        let text = record::saved_text(&shrunk.scenario);
-        let text = if args.rust { record::rust_test(&loaded.scenario.name, &text) } else { text };
-        if args.json {
-            terminal::print_json(
-                ObjectType::Shrink,
-                &json!({
-                    "violation": shrunk.violation,
-                    "steps_before": shrunk.steps.0,
-                    "steps": shrunk.steps.1,
-                    "runs": shrunk.runs,
-                    "scenario": text,
-                }),
-            );
-        } else if args.save.is_none() {
-            terminal::print(&text);
-        }
-        let (before, after) = shrunk.steps;
-        let runs = shrunk.runs;
-        terminal::print_to_stderr(&format!(
-            "Shrunk from {before} to {after} steps in {runs} runs.\nFailure: {}: {}\n",
-            shrunk.violation.invariant, shrunk.violation.message
-        ));
-        if let Some(known) = shrunk.violation.kind.known() {
-            terminal::print_to_stderr(&format!("Known issue: {}\n", known.name));
-        }
-        if let Some(save) = save {
-            // Shrinking can take a long time, so print the result if the file cannot be written.
-            save.write(&text).inspect_err(|_| terminal::print_to_stderr(&text))?;
-        }
-        Ok(interruption.unwrap_or(Exit::Fail))
-    }))
+    exit_of(shrink_and_save(args))
+}
+
+fn shrink_and_save(args: &ShrinkArgs) -> Result<Exit, ScenarioError> {
+    let (loaded, seed) = args.run.load_on(&args.engine, args.file.as_deref())?;
+    let kind = if args.rust { Kind::RustTest } else { Kind::Scenario };
+    let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
+    let save = outputs.optional(args.save.as_deref(), kind)?;
+    let files = args.run.target.files();
+    let (shrunk, interruption) = with_progress(&loaded, files, seed, Preserve::MainViolation)?;
+    let text = record::saved_text(&shrunk.scenario);
+    let text = if args.rust { record::rust_test(&loaded.scenario.name, &text) } else { text };
+    if args.json {
+        terminal::print_json(
+            ObjectType::Shrink,
+            &json!({
+                "violation": shrunk.violation,
+                "steps_before": shrunk.steps.0,
+                "steps": shrunk.steps.1,
+                "runs": shrunk.runs,
+                "scenario": text,
+            }),
+        );
+    } else if args.save.is_none() {
+        terminal::print(&text);
+    }
+    let (before, after) = shrunk.steps;
+    let runs = shrunk.runs;
+    terminal::print_to_stderr(&format!(
+        "Shrunk from {before} to {after} steps in {runs} runs.\nFailure: {}: {}\n",
+        shrunk.violation.invariant, shrunk.violation.message
+    ));
+    if let Some(known) = shrunk.violation.kind.known() {
+        terminal::print_to_stderr(&format!("Known issue: {}\n", known.name));
+    }
+    if let Some(save) = save {
+        // Shrinking can take a long time, so print the result if the file cannot be written.
+        save.write(&text).inspect_err(|_| terminal::print_to_stderr(&text))?;
+    }
+    Ok(interruption.unwrap_or(Exit::Fail))
 }
 
 /// Shrinks a run, and shows the progress. After a signal, returns the best result so far together

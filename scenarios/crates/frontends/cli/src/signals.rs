@@ -57,10 +57,12 @@ impl Signals {
         use std::task::Poll;
 
         std::future::poll_fn(|context| {
-            let mut signals = self.0.iter_mut();
-            let exit = signals
-                .find_map(|(signal, exit)| signal.poll_recv(context).is_ready().then_some(*exit));
-            exit.map_or(Poll::Pending, Poll::Ready)
+            for (signal, exit) in &mut self.0 {
+                if signal.poll_recv(context).is_ready() {
+                    return Poll::Ready(*exit);
+                }
+            }
+            Poll::Pending
         })
         .await
     }

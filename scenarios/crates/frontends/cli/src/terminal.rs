@@ -183,6 +183,9 @@ pub fn print_warning(message: &str) {
 
 /// Formats a hint such as ``did you mean `a` or `b`?``.
 pub fn did_you_mean(names: &[&str]) -> Option<String> {
+    if names.is_empty() {
+        return None;
+    }
     let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
-    (!names.is_empty()).then(|| format!("did you mean {}?", names.join(" or ")))
+    Some(format!("did you mean {}?", names.join(" or ")))
 }

@@ -21,6 +21,7 @@ use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant};
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
 use crate::json::ObjectType;
+use crate::library::is_toml;
 use crate::load::{self, HostArgs, ImportArgs};
 use crate::options::{DenyArgs, JobsArgs, KafkaVersionArgs};
 use crate::output::{Destination, Kind, OutputArgs, Outputs};
@@ -50,6 +51,8 @@ const ENV_HELP: &str =
 
 /// The maximum number of names to try for the default failure file.
 const FAILURE_FILES_MAX: u32 = 100;
+
+const SCRIPT_EXTENSIONS: [&str; 6] = ["py", "js", "mjs", "jar", "java", "sh"];
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES, mut_arg("env", |option| option.help(ENV_HELP)))]
@@ -232,56 +235,61 @@ struct ApplicationArgs {
 
 impl ApplicationArgs {
     /// Overrides the application settings that were given on the command line.
-    fn apply(&self, command: &[String], samples: &[Sample], own: &mut Application) {
+    fn apply(&self, command: &[String], samples: &[Sample], application: &mut Application) {
         fn replace<T: Clone, U: From<T>>(setting: &mut U, option: &Option<T>) {
             if let Some(value) = option {
                 *setting = value.clone().into();
             }
         }
-        replace(&mut own.command, &(!command.is_empty()).then(|| command.to_vec()));
-        replace(&mut own.input, &self.input);
-        replace(&mut own.output, &self.output);
-        replace(&mut own.dead_letters, &self.dead_letters);
-        replace(&mut own.id_location, &self.id_location);
-        replace(
-            &mut own.is_exactly_once,
-            &self.guarantee.as_ref().map(|word| word == "exactly-once"),
-        );
-        own.is_in_order |= self.in_order;
-        own.allows_at_risk |= self.allow_at_risk;
-        replace(&mut own.samples, &(!samples.is_empty()).then(|| samples.to_vec()));
-        for sample in &mut own.samples {
+        if !command.is_empty() {
+            application.command = command.to_vec();
+        }
+        replace(&mut application.input, &self.input);
+        replace(&mut application.output, &self.output);
+        replace(&mut application.dead_letters, &self.dead_letters);
+        replace(&mut application.id_location, &self.id_location);
+        if let Some(guarantee) = &self.guarantee {
+            application.is_exactly_once = guarantee == "exactly-once";
+        }
+        application.is_in_order |= self.in_order;
+        application.allows_at_risk |= self.allow_at_risk;
+        if !samples.is_empty() {
+            application.samples = samples.to_vec();
+        }
+        for sample in &mut application.samples {
             replace(&mut sample.key, &self.key);
             sample.headers.extend_from_slice(&self.headers);
         }
-        replace(&mut own.http_input, &self.http_input);
-        replace(&mut own.keys, &self.keys);
-        replace(&mut own.schema, &self.schema);
-        replace(&mut own.key_schema, &self.key_schema);
-        replace(&mut own.schema_id, &self.schema_id);
-        own.dependencies.extend_from_slice(&self.dependencies);
-        own.results.extend_from_slice(&self.results);
-        own.ignore.extend_from_slice(&self.ignore);
-        own.users.extend_from_slice(&self.users);
-        own.security.extend_from_slice(&self.security);
-        own.has_one_result_per_input |= self.one_result_per_input;
-        own.is_unframed |= self.unframed;
-        own.has_tombstones |= self.tombstones;
-        own.has_malformed_record |= self.malformed;
-        own.has_tls |= self.tls;
-        replace(&mut own.records, &self.records);
-        replace(&mut own.records_per_second, &self.rate);
-        own.has_transactional_input |= self.transactional_input;
-        replace(&mut own.sends, &self.sends);
-        replace(&mut own.instances, &self.instances);
-        replace(&mut own.has_real_clock, &self.clock.as_ref().map(|word| word == "real"));
+        replace(&mut application.http_input, &self.http_input);
+        replace(&mut application.keys, &self.keys);
+        replace(&mut application.schema, &self.schema);
+        replace(&mut application.key_schema, &self.key_schema);
+        replace(&mut application.schema_id, &self.schema_id);
+        application.dependencies.extend_from_slice(&self.dependencies);
+        application.results.extend_from_slice(&self.results);
+        application.ignore.extend_from_slice(&self.ignore);
+        application.users.extend_from_slice(&self.users);
+        application.security.extend_from_slice(&self.security);
+        application.has_one_result_per_input |= self.one_result_per_input;
+        application.is_unframed |= self.unframed;
+        application.has_tombstones |= self.tombstones;
+        application.has_malformed_record |= self.malformed;
+        application.has_tls |= self.tls;
+        replace(&mut application.records, &self.records);
+        replace(&mut application.records_per_second, &self.rate);
+        application.has_transactional_input |= self.transactional_input;
+        replace(&mut application.sends, &self.sends);
+        replace(&mut application.instances, &self.instances);
+        if let Some(clock) = &self.clock {
+            application.has_real_clock = clock == "real";
+        }
         let restart =
             RESTART_POLICIES.iter().find(|(word, _)| self.restart.as_deref() == Some(word));
-        replace(&mut own.restart, &restart.map(|(_, policy)| *policy));
-        replace(&mut own.recovers_within, &self.recovers_within);
-        replace(&mut own.session_timeout, &self.session_timeout);
-        replace(&mut own.reset, &self.reset);
-        replace(&mut own.bootstrap_variable, &self.bootstrap_variable);
+        replace(&mut application.restart, &restart.map(|(_, policy)| *policy));
+        replace(&mut application.recovers_within, &self.recovers_within);
+        replace(&mut application.session_timeout, &self.session_timeout);
+        replace(&mut application.reset, &self.reset);
+        replace(&mut application.bootstrap_variable, &self.bootstrap_variable);
     }
 }
 
@@ -309,18 +317,13 @@ fn read_samples(path: &Path) -> Result<Vec<Sample>, ScenarioError> {
     let error =
         |why: String| ScenarioError::new(&name, format!("cannot use `{name}`: {why}"), help);
     let bytes = std::fs::read(path).map_err(|why| error(why.to_string()))?;
-    let is_text = |text: &&str| !text.contains(|letter| letter < ' ' && !"\t\n\r".contains(letter));
-    let Some(text) = str::from_utf8(&bytes).ok().filter(is_text) else {
-        return Ok(vec![binary_template(&bytes).into()]);
+    let text = match str::from_utf8(&bytes) {
+        Ok(text) if !text.contains(is_binary) => text,
+        _ => return Ok(vec![binary_template(&bytes).into()]),
     };
-    // A formatted JSON document is one value.
-    if serde_json::from_str::<serde_json::Value>(
-        &["{id}", "{n}", "{key}"]
-            .iter()
-            .fold(text.to_owned(), |text, name| text.replace(name, "1")),
-    )
-    .is_ok()
-    {
+    // A formatted JSON document is one value. Its placeholders may stand for numbers.
+    let filled_in = text.replace("{id}", "1").replace("{n}", "1").replace("{key}", "1");
+    if serde_json::from_str::<serde_json::Value>(&filled_in).is_ok() {
         return Ok(vec![text.trim().into()]);
     }
     let samples: Vec<_> =
@@ -328,18 +331,23 @@ fn read_samples(path: &Path) -> Result<Vec<Sample>, ScenarioError> {
     if samples.is_empty() { Err(error("the file is empty".to_owned())) } else { Ok(samples) }
 }
 
+fn is_binary(letter: char) -> bool {
+    letter < ' ' && !"\t\n\r".contains(letter)
+}
+
+fn is_script(path: &Path) -> bool {
+    let extension = path.extension().and_then(|extension| extension.to_str());
+    extension.is_some_and(|extension| SCRIPT_EXTENSIONS.contains(&extension))
+}
+
 /// Derives the application name from its command: `shop` for `python shop.py` or `./shop`. Falls
 /// back to `app`.
 fn name_of(command: &[String]) -> String {
     let mut paths = command.iter().map(Path::new);
-    let is_script = |path: &&Path| {
-        path.extension().is_some_and(|extension| {
-            ["py", "js", "mjs", "jar", "java", "sh"].iter().any(|own| extension == *own)
-        })
-    };
+    let script = paths.clone().find(|path| is_script(path));
     let module = paths.clone().skip_while(|word| *word != "-m").nth(1);
-    let file =
-        paths.clone().find(is_script).or(module).or(paths.next().filter(|path| path.is_file()));
+    let program = paths.next().filter(|path| path.is_file());
+    let file = script.or(module).or(program);
     let stem = file.and_then(Path::file_stem).and_then(|stem| stem.to_str()).unwrap_or_default();
     let name = stem.replace('_', "-").to_lowercase();
     let is_usable = name
@@ -356,10 +364,10 @@ pub fn test(args: &TestArgs) -> Exit {
 fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
     let samples = args.application.samples.iter().map(|path| read_samples(path));
     let samples = samples.collect::<Result<Vec<_>, _>>()?.concat();
-    let apply = &|own: &mut Application| {
-        args.application.apply(&args.command, &samples, own);
+    let apply = &|application: &mut Application| {
+        args.application.apply(&args.command, &samples, application);
         let variables = args.import.options().variables.into_iter();
-        own.env.extend(variables.map(|(name, value)| format!("{name}={value}")));
+        application.env.extend(variables.map(|(name, value)| format!("{name}={value}")));
     };
     let default_name = &args.application.name.clone().unwrap_or_else(|| name_of(&args.command));
     let mut target = TargetCluster::FromScenario;
@@ -367,16 +375,19 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
     let mut files = &args.files[..];
     let mut options = None;
     if let [first, rest @ ..] = files
-        && first.extension().is_some_and(|extension| extension == "toml")
+        && is_toml(first)
     {
         let name = first.to_string_lossy();
         options = scenario::parse_application_options(&load::read_text(&name)?, &name, overrides)
             .transpose()?;
-        files = if options.is_some() { rest } else { files };
+        if options.is_some() {
+            files = rest;
+        }
     }
     let ApplicationArgs { input, http_input, output, .. } = &args.application;
     let has_work = input.is_some() || http_input.is_some() || output.is_some();
     let scenario = match files {
+        // A name that has no extension and is not a file is a built-in scenario.
         [file]
             if options.is_none()
                 && file.extension().map_or(!file.exists(), |extension| extension == "toml") =>
@@ -453,27 +464,30 @@ impl TestFiles {
     /// Returns `NAME.failure.toml`, or `NAME.failure-2.toml` and so on if that file must not be
     /// overwritten.
     fn default_failure_file(&mut self, name: &str) -> Result<Destination, ScenarioError> {
-        let mut open = |suffix: String| {
-            self.outputs.file_in(
-                Path::new(""),
-                &format!("{name}.failure{suffix}.toml"),
-                Kind::Scenario,
-            )
-        };
-        open(String::new()).or_else(|error| {
-            (2..=FAILURE_FILES_MAX).find_map(|number| open(format!("-{number}")).ok()).ok_or(error)
-        })
+        let directory = Path::new("");
+        let first =
+            self.outputs.file_in(directory, &format!("{name}.failure.toml"), Kind::Scenario);
+        if first.is_err() {
+            for number in 2..=FAILURE_FILES_MAX {
+                let numbered = format!("{name}.failure-{number}.toml");
+                if let Ok(file) = self.outputs.file_in(directory, &numbered, Kind::Scenario) {
+                    return Ok(file);
+                }
+            }
+        }
+        first
     }
 }
 
 fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
+    let mut inputs = Vec::new();
     let loaded = load(args).and_then(|(scenario, target)| {
-        let inputs = load::indirect_inputs(&scenario, &target.resolve(&scenario)?);
-        Ok((scenario, target, inputs))
+        inputs = load::indirect_inputs(&scenario, &target.resolve(&scenario)?);
+        Ok((scenario, target))
     });
-    let inputs = loaded.as_ref().map(|(.., inputs)| inputs.clone()).unwrap_or_default();
+    // The outputs are opened even if loading fails, which clears the reports of an earlier command.
     let files = TestFiles::open(args, inputs);
-    let (mut scenario, target, _) = loaded?;
+    let (mut scenario, target) = loaded?;
     let files = files?;
     check_program_exists(&scenario)?;
     args.hosts.apply(&mut scenario)?;
@@ -549,11 +563,19 @@ fn write_files(
     if let Some(html) = &files.html {
         html.write(render::html::page(run).expect("a search records its runs"))?;
     }
-    let mut deciding = SweptRun { verdict: found.verdict, ..SweptRun::from(&*run) };
-    if found.verdict != run.verdict {
-        let key = "fault search".to_owned();
-        let failure = SweptFailure::new(found.verdict, "search", key, found.headline.clone());
-        deciding.failures = Vec::from_iter((found.verdict != Verdict::Pass).then_some(failure));
+    files.reports.write(&summarise(found))
+}
+
+/// For the CI reports: the run that determined the verdict, and one run per point that passed.
+fn summarise(found: &Search) -> SweepSummary {
+    let mut deciding = SweptRun { verdict: found.verdict, ..SweptRun::from(&found.run) };
+    if found.verdict != found.run.verdict {
+        deciding.failures.clear();
+        if found.verdict != Verdict::Pass {
+            let key = "fault search".to_owned();
+            let failure = SweptFailure::new(found.verdict, "search", key, found.headline.clone());
+            deciding.failures.push(failure);
+        }
     }
     let mut summary = SweepSummary::default();
     summary.add(&deciding);
@@ -567,5 +589,5 @@ fn write_files(
             });
         }
     }
-    files.reports.write(&summary)
+    summary
 }

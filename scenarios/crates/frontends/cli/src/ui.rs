@@ -11,6 +11,7 @@ use clap_complete::engine::ArgValueCompleter;
 use lessons::LessonSource;
 use lessons::playground::Playground;
 use scenario::ScenarioError;
+use scenario::kafka_variant::KafkaVariant;
 use web::{Backend, Contents};
 
 use crate::diagnostics::exit_of;
@@ -71,7 +72,7 @@ pub fn ui(args: &UiArgs) -> Exit {
             && target.files().is_empty()
             && target.kafka_versions.is_empty()
             && seed.is_none();
-        let served = (!is_default).then_some(playground);
+        let served = if is_default { None } else { Some(playground) };
         let backend = Backend { starts_in_playground: true, served, options, seed: *seed };
         args.server.serve(backend, library::lessons())
     }))
@@ -86,12 +87,11 @@ fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, ScenarioErr
         }
         files => {
             let target = target.with_files(files.to_vec());
-            let default =
-                target.files().is_empty().then_some(scenario::kafka_variant::KafkaVariant::KRAFT);
-            let kafka_variant = target.kafka_variant()?.or(default);
+            let kafka_variant = target.kafka_variant()?;
             let playground = Playground::of_cluster(target.files(), target.import_cluster()?)?;
             match kafka_variant {
                 Some(kafka_variant) => playground.on_kafka(kafka_variant),
+                None if target.files().is_empty() => playground.on_kafka(KafkaVariant::KRAFT),
                 None => Ok(playground),
             }
         }
@@ -118,8 +118,11 @@ impl ServerArgs {
             let message = format!("cannot listen on 127.0.0.1: {error}");
             ScenarioError::new("", message, "use --port 0 to pick a free port")
         };
-        let bind_default = || HttpServer::bind(DEFAULT_PORT).or_else(|_| HttpServer::bind(0));
-        let server = self.port.map_or_else(bind_default, HttpServer::bind).map_err(failed)?;
+        let server = match self.port {
+            Some(port) => HttpServer::bind(port),
+            None => HttpServer::bind(DEFAULT_PORT).or_else(|_| HttpServer::bind(0)),
+        };
+        let server = server.map_err(failed)?;
         let url = server.url();
         let serving = server.spawn(handler);
         terminal::print(&format!("{url}\n"));

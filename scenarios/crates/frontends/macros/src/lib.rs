@@ -81,6 +81,7 @@ impl MacroInput {
             }
             let relative = format!("{}/{name}", self.directory);
             let absolute = file.display();
+            // The unused `include_str!` makes Cargo rebuild the test when the file changes.
             text.push_str(&format!(
                 "#[test] fn {test}() {{
                     const _: &str = include_str!({absolute:?});
@@ -130,9 +131,9 @@ fn scenario_files(directory: &Path) -> Result<Vec<PathBuf>, String> {
 /// The name of the test for a file: `lose_the_leader` for `lose-the-leader.toml`.
 fn test_name(file: &str) -> String {
     let stem = file.strip_suffix(".toml").unwrap_or(file);
-    let letter = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '_' };
-    let name: String = stem.chars().map(letter).collect();
+    let name = stem.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
     if name.starts_with(|first: char| first.is_ascii_alphabetic()) {
+        // The name may be a keyword, as for `loop.toml`.
         format!("r#{name}")
     } else {
         format!("scenario_{name}")

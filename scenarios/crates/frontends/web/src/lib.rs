@@ -26,6 +26,7 @@ use what_if::{Question, ToleranceAnalyzer, ToleranceOptions};
 const RESPONSE_BYTES_MAX: usize = 24 << 20;
 /// The maximum total number of servers, brokers and clients in a run.
 const NODES_MAX: usize = 250;
+const MICROS_PER_MINUTE: f64 = 60e6;
 
 /// A callback that receives the completed fraction of the work, from 0 to 1.
 pub type Progress<'a> = &'a (dyn Fn(f64) + Sync);
@@ -104,33 +105,33 @@ impl Backend {
     /// # Errors
     /// A lesson or a scenario is invalid.
     pub fn page(&self, contents: &Contents) -> Result<String, ScenarioError> {
-        let lesson = |source| {
+        let mut lessons = Vec::new();
+        for source in &contents.lessons {
             let lesson = json!(Lesson::parse(source)?);
             let mut entry = json!({ "source": source });
             for key in ["name", "title", "chapter", "minutes"] {
                 entry[key] = lesson[key].clone();
             }
-            Ok(entry)
-        };
-        let library_entry = |source: &String| {
+            lessons.push(entry);
+        }
+        let mut library = Vec::new();
+        for source in &contents.library {
             let scenario = scenario::parse(source, "library")?;
-            Ok(
-                json!({ "name": scenario.name.value, "description": scenario.description, "source": source }),
-            )
-        };
-        let lessons =
-            contents.lessons.iter().map(lesson).collect::<Result<Vec<_>, ScenarioError>>()?;
-        let library = contents
-            .library
-            .iter()
-            .map(library_entry)
-            .collect::<Result<Vec<_>, ScenarioError>>()?;
+            library.push(json!({
+                "name": scenario.name.value,
+                "description": scenario.description,
+                "source": source,
+            }));
+        }
         let served = self.served.as_ref().map(|playground| &playground.scenario.name.value);
         // A link is shareable only if it embeds the scenario itself.
         let subject = self.served.as_ref().map(|Playground { scenario, cluster, imported }| {
             let has_files = !imported.is_empty() || scenario.build_cluster(None).is_none();
-            let text = || record::standalone(scenario, cluster, imported).to_toml();
-            let subject = if has_files { json!("served") } else { json!({ "scenario": text() }) };
+            let subject = if has_files {
+                json!("served")
+            } else {
+                json!({ "scenario": record::standalone(scenario, cluster, imported).to_toml() })
+            };
             let seed = self.seed.or(scenario.seed).unwrap_or(1);
             json!({ "subject": subject, "seed": seed.to_string() })
         });
@@ -149,12 +150,18 @@ impl Backend {
     /// Handles a JSON request and returns a JSON response. Errors are returned as `{"error":
     /// MESSAGE}`.
     pub fn handle(&self, request: &[u8], progress: Progress<'_>) -> String {
-        let request = serde_json::from_slice(request).map_err(|error| invalid(error.to_string()));
-        let response = request.and_then(|request| self.respond(request, progress));
-        let response = response.map(|response| response.to_string()).and_then(|text| {
-            if text.len() > RESPONSE_BYTES_MAX { Err(too_large()) } else { Ok(text) }
-        });
-        response.unwrap_or_else(|error| json!({ "error": error.to_string() }).to_string())
+        self.try_handle(request, progress)
+            .unwrap_or_else(|error| json!({ "error": error.to_string() }).to_string())
+    }
+
+    fn try_handle(&self, request: &[u8], progress: Progress<'_>) -> Result<String, ScenarioError> {
+        let request =
+            serde_json::from_slice(request).map_err(|error| invalid(error.to_string()))?;
+        let response = self.respond(request, progress)?.to_string();
+        if response.len() > RESPONSE_BYTES_MAX {
+            return Err(too_large());
+        }
+        Ok(response)
     }
 
     fn respond(&self, request: Request, progress: Progress<'_>) -> Result<Value, ScenarioError> {
@@ -208,7 +215,7 @@ impl Backend {
         let playground = self.playground(subject)?;
         let seed = seed.or(playground.scenario.seed).or(self.seed).unwrap_or(1);
         let minutes = fork.extra_minutes as f64;
-        let length = playground.scenario.duration.as_micros() as f64 + minutes * 60e6;
+        let length = playground.scenario.duration.as_micros() as f64 + minutes * MICROS_PER_MINUTE;
         let mut on_progress = |now: Instant| progress(now.as_micros() as f64 / length);
         let observer = RunObserver {
             traffic: Some(traffic),

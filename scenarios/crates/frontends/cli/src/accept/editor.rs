@@ -23,20 +23,25 @@ pub fn add_expected_outages(source: &str, entries: &[InlineTable]) -> String {
 /// normalises line endings and regroups dotted keys such as `log.retention.ms`. Returns `None` if
 /// the change falls among the regrouped keys.
 fn apply_change(source: &str, before: &str, after: &str) -> Option<String> {
-    let [source, old, new] =
-        [source, before, after].map(|text| Vec::from_iter(text.split_inclusive('\n')));
+    let source: Vec<_> = source.split_inclusive('\n').collect();
+    let old: Vec<_> = before.split_inclusive('\n').collect();
+    let new: Vec<_> = after.split_inclusive('\n').collect();
+    // The change is one block of lines, between a common head and a common tail.
     let head = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
     let tails = old[head..].iter().rev().zip(new[head..].iter().rev());
     let tail = tails.take_while(|(old, new)| old == new).count();
     let lines =
         [source.get(..head)?, &new[head..new.len() - tail], source.get(old.len() - tail..)?];
     let changed = lines.concat().concat();
-    (changed.parse::<DocumentMut>().ok()?.to_string() == after).then_some(changed)
+    let normalised = changed.parse::<DocumentMut>().ok()?.to_string();
+    if normalised == after { Some(changed) } else { None }
 }
 
 /// Appends each entry on a line of its own, below any comments at the end of the array.
 fn append_lines(array: &mut Array, entries: &[InlineTable]) {
     let mut comments = text(Some(array.trailing())).to_owned();
+    // Without a trailing comma, the last comment belongs to the last value, and the new comma would
+    // follow it.
     if !array.trailing_comma()
         && let Some(last) = array.iter_mut().last()
     {

@@ -1,7 +1,7 @@
 //! Converts observed outages into expectations, with margins that allow for other seeds.
 
 use machine::{SortedMap, SortedSet};
-use report::run::{ExecutedStep, Run};
+use report::run::Run;
 use report::time::Micros;
 use scenario::Scenario;
 use scenario::action::ActionKind;
@@ -12,14 +12,30 @@ use toml_edit::InlineTable;
 const IN_FLIGHT_MICROS: u64 = 1_000_000;
 const SECOND: u64 = 1_000_000;
 
-/// The key by which outages are grouped: the operation, the last step before the outage starts, and
-/// the last step before it ends. Steps are indices; `None` is the start of the run. The outer
-/// `None` of the last field means that the outage never ends.
-type Kind = (String, Option<usize>, Option<Option<usize>>);
+/// The key by which outages are grouped. Steps are indices; `None` is the start of the run.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct OutageKey {
+    operation: String,
+    begins_after: Option<usize>,
+    ends: OutageEnding,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum OutageEnding {
+    Never,
+    After(Option<usize>),
+}
+
+/// The step that a time is relative to. The default is the start of the run.
+#[derive(Default)]
+struct StepAnchor {
+    step: Option<usize>,
+    at_micros: u64,
+}
 
 /// The start and end times of one kind of outage, in µs after the preceding step.
 #[derive(Default)]
-struct Times {
+struct OutageTimes {
     begins: Vec<u64>,
     ends: Vec<u64>,
     seeds: SortedSet<u64>,
@@ -28,67 +44,78 @@ struct Times {
 /// Returns `expect.outage` entries for all outages that the scenario does not expect yet. `runs`
 /// are runs of the scenario with different seeds.
 pub fn expectations_for(scenario: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
-    let mut kinds: SortedMap<Kind, Times> = SortedMap::new();
+    let mut groups: SortedMap<OutageKey, OutageTimes> = SortedMap::new();
     for run in runs {
-        let step_before = |at: u64, slack: u64| {
-            let steps = scenario.steps.iter().enumerate().filter_map(|(index, step)| {
-                let executed = |executed: &&ExecutedStep| {
-                    executed.id == step.id.value && executed.at.micros() <= at + slack
-                };
-                // A run lists every stop and start of a rolling restart, but expectation times are
-                // relative to the first of them.
-                let is_roll = matches!(step.action.kind, ActionKind::Roll(_));
-                let mut executions = run.steps.iter().filter(executed);
-                let anchor = if is_roll { executions.next() } else { executions.next_back() };
-                Some((anchor?.at.micros(), index))
-            });
-            steps.max()
-        };
         let clients = run.impact.outages.iter().filter(|outage| outage.expected.is_none());
         let clients = clients.map(|outage| (outage.operation.clone(), outage.period()));
         let commits = run.impact.commit_outages.iter().filter(|outage| !outage.is_expected);
         let commits = commits.map(|outage| (outage.operation(), outage.period));
         for (operation, outage) in clients.chain(commits) {
             let from = outage.from.micros();
-            let to = outage.to.map(Micros::micros);
-            let begins = step_before(from, IN_FLIGHT_MICROS);
-            let ends = to.map(|to| step_before(to, 0));
-            let kind = (
-                operation,
-                begins.map(|(_, step)| step),
-                ends.map(|step| step.map(|(_, step)| step)),
-            );
-            let times = kinds.entry(kind).or_default();
-            let since = |at: u64, step: Option<(u64, usize)>| {
-                at.saturating_sub(step.map_or(0, |(step_at, _)| step_at))
+            let begin = last_step_until(scenario, run, from + IN_FLIGHT_MICROS);
+            let (ends, end_offset) = match outage.to.map(Micros::micros) {
+                Some(to) => {
+                    let end = last_step_until(scenario, run, to);
+                    (OutageEnding::After(end.step), Some(to - end.at_micros))
+                }
+                None => (OutageEnding::Never, None),
             };
-            times.begins.push(since(from, begins));
-            if let (Some(to), Some(step)) = (to, ends) {
-                times.ends.push(since(to, step));
+            let key = OutageKey { operation, begins_after: begin.step, ends };
+            let times = groups.entry(key).or_default();
+            // An operation that was in flight has started before its step.
+            times.begins.push(from.saturating_sub(begin.at_micros));
+            if let Some(offset) = end_offset {
+                times.ends.push(offset);
             }
             times.seeds.insert(run.seed);
         }
     }
-    let name = |step: Option<usize>| step.map(|index| scenario.steps[index].id.value.as_str());
-    let entry = |((operation, begins, ends), times): (&Kind, &Times)| {
-        // An outage that did not occur in every run may not occur with other seeds either.
-        // After a repeated step, `begins` would require it for every repetition.
-        let is_repeated = |run: &Run| {
-            run.steps.iter().filter(|step| Some(step.id.as_str()) == name(*begins)).count() > 1
-        };
-        let key = if times.seeds.len() == runs.len() && !runs.iter().any(is_repeated) {
-            "begins"
-        } else {
-            "may-begin"
-        };
-        let begins = window(name(*begins), &times.begins);
-        let ends = match ends {
-            Some(step) => window(name(*step), &times.ends),
-            None => "never".to_owned(),
-        };
-        InlineTable::from_iter([("operation", operation), (key, &begins), ("ends", &ends)])
+    groups.iter().map(|(outage, times)| expectation(scenario, runs, outage, times)).collect()
+}
+
+/// The last step that was executed at or before `until_micros`.
+fn last_step_until(scenario: &Scenario, run: &Run, until_micros: u64) -> StepAnchor {
+    let mut last = StepAnchor::default();
+    for (index, step) in scenario.steps.iter().enumerate() {
+        let mut executions = run.steps.iter().filter(|executed| {
+            executed.id == step.id.value && executed.at.micros() <= until_micros
+        });
+        // A run lists every stop and start of a rolling restart, but expectation times are relative
+        // to the first of them.
+        let is_roll = matches!(step.action.kind, ActionKind::Roll(_));
+        let executed = if is_roll { executions.next() } else { executions.next_back() };
+        if let Some(executed) = executed
+            && executed.at.micros() >= last.at_micros
+        {
+            last = StepAnchor { step: Some(index), at_micros: executed.at.micros() };
+        }
+    }
+    last
+}
+
+fn expectation(
+    scenario: &Scenario,
+    runs: &[Run],
+    outage: &OutageKey,
+    times: &OutageTimes,
+) -> InlineTable {
+    let begin_step = step_id(scenario, outage.begins_after);
+    let is_repeated = runs.iter().any(|run| {
+        run.steps.iter().filter(|step| Some(step.id.as_str()) == begin_step).count() > 1
+    });
+    // An outage that did not occur in every run may not occur with other seeds either.
+    // After a repeated step, `begins` would require it for every repetition.
+    let key = if times.seeds.len() == runs.len() && !is_repeated { "begins" } else { "may-begin" };
+    let begins = window(begin_step, &times.begins);
+    let ends = match outage.ends {
+        OutageEnding::After(step) => window(step_id(scenario, step), &times.ends),
+        OutageEnding::Never => "never".to_owned(),
     };
-    kinds.iter().map(entry).collect()
+    InlineTable::from_iter([("operation", &outage.operation), (key, &begins), ("ends", &ends)])
+}
+
+fn step_id(scenario: &Scenario, step: Option<usize>) -> Option<&str> {
+    step.map(|index| scenario.steps[index].id.value.as_str())
 }
 
 /// Formats a time window around the measured times, in whole seconds after `step`. Each bound has a

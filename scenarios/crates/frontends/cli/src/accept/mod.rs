@@ -21,6 +21,8 @@ use crate::signals;
 use crate::terminal::{self, Exit};
 use crate::{diagnostics, output};
 
+const SEEDS_DEFAULT: RangeInclusive<u64> = 1..=10;
+
 const EXAMPLES: &str = "\
 Examples:
   # Add the observed outages to the scenario's [expect] table
@@ -59,7 +61,7 @@ pub fn accept(args: &AcceptArgs) -> Exit {
 
 fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
     args.jobs.apply();
-    let seeds = args.seed.range().unwrap_or(1..=10);
+    let seeds = args.seed.range().unwrap_or(SEEDS_DEFAULT);
     let file = args.file.as_str();
     let source = std::fs::read_to_string(file)
         .map_err(|error| ScenarioError::new(file, format!("cannot read `{file}`: {error}"), ""))?;
@@ -94,6 +96,7 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
         });
     }
     let mut text = editor::add_expected_outages(&source, &entries);
+    // A formatted file stays formatted, and any other file keeps its layout.
     if scenario::format_source(&source, file)? == source {
         text = scenario::format_source(&text, file)?;
     }
@@ -135,28 +138,29 @@ fn print_result(args: &AcceptArgs, added: &[InlineTable], text: &str) {
 }
 
 fn run_seeds(scenario: &LoadedScenario, seeds: &RangeInclusive<u64>) -> Vec<Run> {
-    let run = |&seed: &u64| {
-        let plan = plan::make_plan(&scenario.scenario, &scenario.cluster, seed);
-        runner::run(&plan, &scenario.cluster, &mut RunObserver::default())
-    };
     let progress = progress::start(None, "starting");
     let on_progress = |done, all| progress.set_message(format!("{done} of {all} runs"));
-    in_parallel(&Vec::from_iter(seeds.clone()), &on_progress, run)
+    in_parallel(&Vec::from_iter(seeds.clone()), &on_progress, |&seed| {
+        let plan = plan::make_plan(&scenario.scenario, &scenario.cluster, seed);
+        runner::run(&plan, &scenario.cluster, &mut RunObserver::default())
+    })
 }
 
 /// Prints the first violation that is not an outage. Returns `true` if there is one.
 fn report_other_failure(runs: &[Run]) -> bool {
-    let failed = runs.iter().find_map(|run| {
-        let violation = run.violations.iter().find(|violation| violation.invariant != "outage")?;
-        Some(format!(
-            "{} failed with seed {}: {}",
-            violation.invariant, run.seed, violation.message
-        ))
-    });
-    if let Some(message) = &failed {
-        diagnostics::print_message(message, Some("only outages can be accepted"));
+    for run in runs {
+        if let Some(violation) =
+            run.violations.iter().find(|violation| !violation.is_about_outages())
+        {
+            let message = format!(
+                "{} failed with seed {}: {}",
+                violation.invariant, run.seed, violation.message
+            );
+            diagnostics::print_message(&message, Some("only outages can be accepted"));
+            return true;
+        }
     }
-    failed.is_some()
+    false
 }
 
 /// Prints the added lines with their line numbers.

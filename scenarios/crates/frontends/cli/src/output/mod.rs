@@ -43,9 +43,10 @@ pub struct Outputs {
 impl Outputs {
     /// `inputs` are all files that the command reads; `-` is stdin. They need not exist.
     pub fn new(args: OutputArgs, inputs: impl IntoIterator<Item = PathBuf>) -> Self {
-        let name_stdin =
-            |input: PathBuf| if input == Path::new("-") { "/dev/stdin".into() } else { input };
-        let inputs = inputs.into_iter().map(name_stdin).collect();
+        let inputs = inputs
+            .into_iter()
+            .map(|input| if input == Path::new("-") { "/dev/stdin".into() } else { input })
+            .collect();
         Self { force: args.force, inputs, files: Vec::new(), is_stdout_taken: false }
     }
 
@@ -172,7 +173,10 @@ pub struct Destination {
 impl Destination {
     /// The path as it was given, if it is a regular file that a later command can read.
     pub fn file(&self) -> Option<&Path> {
-        (self.sink == Sink::File).then_some(&self.path)
+        match self.sink {
+            Sink::File => Some(&self.path),
+            Sink::Stdout | Sink::Stream => None,
+        }
     }
 
     /// Whether the file exists, and is an unedited output of the same kind.
@@ -217,8 +221,9 @@ impl Destination {
     }
 
     fn check_replaceable(&self) -> Result<(), ScenarioError> {
-        let has_content = |path: &Path| path.metadata().is_ok_and(|metadata| metadata.len() > 0);
-        if self.force || !self.file().is_some_and(has_content) || self.has_earlier_output() {
+        let metadata = self.file().and_then(|path| path.metadata().ok());
+        let has_content = metadata.is_some_and(|metadata| metadata.len() > 0);
+        if self.force || !has_content || self.has_earlier_output() {
             return Ok(());
         }
         let reason = format!(

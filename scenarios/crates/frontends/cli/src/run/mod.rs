@@ -14,6 +14,7 @@ use cluster::diagnostic::Diagnostic;
 use logging::{InvalidDirective, Logger};
 use scenario::ScenarioError;
 use scenario::cluster_section::ServerSource;
+use scenario::kafka_variant::KafkaVariant;
 
 pub use args::RunArgs;
 pub use reproduce::{rerun_command, shrink_command};
@@ -51,50 +52,69 @@ fn errors(error: ScenarioError) -> Vec<Diagnostic> {
     error.diagnostics().to_vec()
 }
 
-struct Loaded {
+struct RunInputs {
     /// The cluster imported with `--cluster`.
     imported: Option<Cluster>,
     scenarios: Vec<LoadedScenario>,
     skipped: Vec<SkippedVariant>,
 }
 
+fn load(
+    args: &RunArgs,
+    file: &str,
+    kafka_variant: Option<KafkaVariant>,
+    imported: Option<&Cluster>,
+) -> Result<LoadedScenario, ScenarioError> {
+    let target = args.target.on(kafka_variant);
+    if !args.chaos {
+        target.load_scenario(file, imported)
+    } else if file.is_empty() {
+        target.load_chaos(None, imported)
+    } else {
+        target.load_chaos(Some(file), imported)
+    }
+}
+
 /// Loads all scenarios. If any of them has an error, nothing is run.
-fn load_all(args: &RunArgs) -> Result<Loaded, Vec<Diagnostic>> {
+fn load_all(args: &RunArgs) -> Result<RunInputs, Vec<Diagnostic>> {
     args.target.check_distinct_versions().map_err(errors)?;
     let imported = args.target.import_cluster().map_err(errors)?;
-    let load = |file: &str, kafka_variant| match (args.chaos, args.target.on(kafka_variant)) {
-        (false, target) => target.load_scenario(file, imported.as_ref()),
-        (true, target) => target.load_chaos((!file.is_empty()).then_some(file), imported.as_ref()),
-    };
     let mut scenarios = Vec::new();
     let mut skipped = Vec::new();
+    let mut skip_errors = Vec::new();
     let mut failed = Vec::new();
     let kafka_variants = args.target.each_variant();
     for file in &args.files {
         for kafka_variant in &kafka_variants {
-            match (load(file, *kafka_variant), *kafka_variant) {
+            match (load(args, file, *kafka_variant, imported.as_ref()), *kafka_variant) {
                 (Ok(loaded), _) => scenarios.push(loaded),
-                (Err(error), Some(kafka_variant)) => match load(file, None) {
-                    Ok(own) => skipped.push((own.scenario.name.value, kafka_variant, error)),
-                    Err(error) => failed.push(error),
-                },
+                // If the scenario loads on its own Kafka version, only this version is skipped.
+                (Err(error), Some(kafka_variant)) => {
+                    match load(args, file, None, imported.as_ref()) {
+                        Ok(as_written) => {
+                            skipped.push(SkippedVariant {
+                                scenario: as_written.scenario.name.value,
+                                kafka_variant,
+                                reason: error.diagnostics()[0].message.clone(),
+                            });
+                            skip_errors.push(error);
+                        }
+                        Err(error) => failed.push(error),
+                    }
+                }
                 (Err(error), None) => failed.push(error),
             }
         }
     }
     if scenarios.is_empty() {
-        failed.extend(skipped.drain(..).map(|(.., error)| error));
+        failed.extend(skip_errors);
     }
+    // An invalid file gives the same error for every Kafka version.
     failed.dedup();
     if !failed.is_empty() {
         return Err(failed.into_iter().flat_map(errors).collect());
     }
-    let skipped = skipped.into_iter().map(|(scenario, kafka_variant, error)| SkippedVariant {
-        scenario,
-        kafka_variant,
-        reason: error.diagnostics()[0].message.clone(),
-    });
-    Ok(Loaded { imported, scenarios, skipped: skipped.collect() })
+    Ok(RunInputs { imported, scenarios, skipped })
 }
 
 fn open_files(args: &RunArgs, scenarios: &[LoadedScenario]) -> Result<RunFiles, ScenarioError> {
@@ -116,9 +136,10 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     if args.save.is_some() {
         check_saveable(args.target.files()).map_err(errors)?;
     }
+    // The outputs are opened even if loading fails, which clears the reports of an earlier command.
     let loaded = load_all(args);
     let files = open_files(args, loaded.as_ref().map_or(&[], |loaded| &loaded.scenarios));
-    let Loaded { imported, mut scenarios, skipped } = loaded?;
+    let RunInputs { imported, mut scenarios, skipped } = loaded?;
     let files = files.map_err(errors)?;
     for loaded in &mut scenarios {
         args.target.select_engine(loaded).map_err(errors)?;

@@ -90,8 +90,10 @@ impl RunOutput {
             (metrics, finished.metrics.as_deref().map(str::as_bytes)),
         ];
         for (destination, content) in files {
-            if let (Some(destination), Some(content)) = (destination, content) {
-                self.errors.extend(destination.write(content).err());
+            if let (Some(destination), Some(content)) = (destination, content)
+                && let Err(error) = destination.write(content)
+            {
+                self.errors.push(error);
             }
         }
         if let Some(rules) = &self.jobs.rules {
@@ -106,8 +108,9 @@ impl RunOutput {
                 inferred_outages: &[],
             };
             let args = &self.jobs.args;
-            self.errors
-                .extend(args.monitoring.test_alerts(rules, &[case], Vec::new(), args.json).err());
+            if let Err(error) = args.monitoring.test_alerts(rules, &[case], Vec::new(), args.json) {
+                self.errors.push(error);
+            }
         }
         is_open
     }
@@ -115,8 +118,8 @@ impl RunOutput {
     fn print_run(&mut self, finished: &FinishedRun) -> bool {
         let FinishedRun { run, sometimes_points, second_fingerprint, saved_fingerprint, .. } =
             finished;
-        if let Some(second) =
-            second_fingerprint.as_ref().filter(|second| **second != run.fingerprint)
+        if let Some(second) = second_fingerprint
+            && *second != run.fingerprint
         {
             self.is_nondeterministic = true;
             let Run { scenario, seed, fingerprint, reproduce, .. } = run;
@@ -151,7 +154,7 @@ impl RunOutput {
             print_line(run, &text::one_line(run, &self.style))
         } else if args.quiet {
             self.scenario_summary.add_run(run, sometimes_points);
-            run.seed != *args.seeds().end() || self.print_scenario()
+            if run.seed == *args.seeds().end() { self.print_scenario() } else { true }
         } else if args.total_runs() == 1 {
             self.clear();
             let render = match (args.verbose, self.has_printed_result) {
@@ -211,7 +214,11 @@ impl RunOutput {
             self.summary.add_skipped(format!("{scenario} on {kafka_variant}"), reason.clone());
             if args.json {
                 let kafka_variant = kafka_variant.to_string();
-                let line = serde_json::json!({ "scenario": scenario, "kafka_version": kafka_variant, "skipped": reason });
+                let line = serde_json::json!({
+                    "scenario": scenario,
+                    "kafka_version": kafka_variant,
+                    "skipped": reason,
+                });
                 terminal::print_json(ObjectType::SkippedRun, &line);
             } else if self.tables.iter().all(|(name, _)| name != scenario) {
                 terminal::print(&format!("SKIPPED  {scenario} on {kafka_variant}  {reason}\n"));
@@ -229,10 +236,9 @@ impl RunOutput {
             terminal::print(&tables.collect::<Vec<_>>().join("\n"));
             self.summary.reproduce_commands().iter().for_each(|command| print_command(command));
         } else if args.json {
-            let unreached = self.summary.unreached_points();
-            unreached.iter().for_each(|coverage_point| {
-                terminal::print_to_stderr(&format!("{coverage_point}\n"))
-            });
+            for message in self.summary.unreached_points() {
+                terminal::print_to_stderr(&format!("{message}\n"));
+            }
         } else if args.quiet {
             self.print_scenario();
         } else if args.total_runs() > 1 {
@@ -245,7 +251,9 @@ impl RunOutput {
             }
         }
         self.summary.check_coverage(&[]);
-        self.errors.extend(self.jobs.files.reports.write(&self.summary).err());
+        if let Err(error) = self.jobs.files.reports.write(&self.summary) {
+            self.errors.push(error);
+        }
         if !self.errors.is_empty() {
             self.errors.iter().for_each(diagnostics::print_error);
             return Exit::Unusable;
@@ -296,7 +304,7 @@ fn empty_table(jobs: &Jobs, name: &str) -> VariantTable {
             let keys = loaded.scenario.cluster_section.ignored_keys(&loaded.cluster);
             let keys = keys.iter().filter(|key| **key != "kafka-version");
             let keys: Vec<_> = keys.map(|key| format!("`{key}`")).collect();
-            (!keys.is_empty()).then(|| format!("without {}", keys.join(", ")))
+            if keys.is_empty() { None } else { Some(format!("without {}", keys.join(", "))) }
         });
         let skipped = skipped.map(|skipped| format!("not run: {}", skipped.reason));
         table.add_variant(kafka_variant.to_string(), skipped.or(ignored));

@@ -41,47 +41,59 @@ pub fn confirm_command(
         return None;
     }
     let mut options = options_of_run(plan.seed, is_chaos);
-    options.extend((!left_out.is_empty()).then(|| "--skip-unsupported".to_owned()));
+    if !left_out.is_empty() {
+        options.push("--skip-unsupported".to_owned());
+    }
     Some(command("confirm", &[file.to_owned()], options, target))
 }
 
 fn options_of_run(seed: u64, is_chaos: bool) -> Vec<String> {
     let mut options = vec![format!("--seed {seed}")];
-    options.extend(is_chaos.then(|| "--chaos".to_owned()));
+    if is_chaos {
+        options.push("--chaos".to_owned());
+    }
     options
 }
 
 /// The commands that execute the remaining runs, starting at `seed` of the scenario at `index`.
 pub fn remaining_commands(args: &RunArgs, index: usize, seed: u64) -> Vec<String> {
     let files = &args.files[index..];
-    let seeds = args.seeds();
-    let rest = |files: &[String], from: u64| {
-        let mut options = vec![if seeds.start() == seeds.end() {
-            format!("--seed {from}")
-        } else {
-            format!("--seeds {from}..{}", seeds.end())
-        }];
-        options.extend(args.jobs.requested().map(|jobs| format!("--jobs {jobs}")));
-        let flags = [
-            (args.chaos, "--chaos"),
-            (args.twice, "--twice"),
-            (args.quiet, "--quiet"),
-            (args.json, "--json"),
-        ];
-        options.extend(flags.iter().filter(|(on, _)| *on).map(|(_, flag)| (*flag).to_owned()));
-        let mut files = files.to_vec();
-        files.dedup();
-        command("run", &files, options, &args.target)
-    };
-    match files.split_first() {
-        Some((_, others)) if args.target.kafka_versions.len() > 1 && !others.is_empty() => {
-            vec![rest(files, *seeds.start())]
-        }
-        Some((_, others)) if seed > *seeds.start() && !others.is_empty() => {
-            vec![rest(&files[..1], seed), rest(others, *seeds.start())]
-        }
-        _ => vec![rest(files, seed)],
+    let first_seed = *args.seeds().start();
+    if files.len() > 1 && args.target.kafka_versions.len() > 1 {
+        // The command runs every Kafka version, and the later ones still need all seeds.
+        vec![resume_command(args, files, first_seed)]
+    } else if files.len() > 1 && seed > first_seed {
+        vec![resume_command(args, &files[..1], seed), resume_command(args, &files[1..], first_seed)]
+    } else {
+        vec![resume_command(args, files, seed)]
     }
+}
+
+/// The command that runs `files` with the seeds from `from` on.
+fn resume_command(args: &RunArgs, files: &[String], from: u64) -> String {
+    let seeds = args.seeds();
+    let mut options = vec![if seeds.start() == seeds.end() {
+        format!("--seed {from}")
+    } else {
+        format!("--seeds {from}..{}", seeds.end())
+    }];
+    if let Some(jobs) = args.jobs.requested() {
+        options.push(format!("--jobs {jobs}"));
+    }
+    for (is_set, flag) in [
+        (args.chaos, "--chaos"),
+        (args.twice, "--twice"),
+        (args.quiet, "--quiet"),
+        (args.json, "--json"),
+    ] {
+        if is_set {
+            options.push(flag.to_owned());
+        }
+    }
+    // Each file is listed once per Kafka version.
+    let mut files = files.to_vec();
+    files.dedup();
+    command("run", &files, options, &args.target)
 }
 
 /// Whether this binary is in Cargo's `release` directory. Suggesting a different profile would

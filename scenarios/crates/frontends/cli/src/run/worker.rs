@@ -8,7 +8,7 @@ use logging::Logger;
 use machine::Instant;
 use monitoring::Rules;
 use render::text;
-use report::run::{Expectation, ExpectationKind, ExpectationStatus, Run, Statistics};
+use report::run::{Expectation, ExpectationKind, ExpectationStatus, Run, Statistics, Verdict};
 use report::run_data;
 use runner::{RunObserver, ScrapeOptions, add_cluster_errors};
 use scenario::{plan, record};
@@ -85,13 +85,6 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     let loaded = &jobs.scenarios[index];
     let is_given = args.seed.range().is_some();
     let seed = if is_given || args.chaos { seed } else { loaded.scenario.seed.unwrap_or(seed) };
-    let is_as_saved = loaded.scenario.seed == Some(seed)
-        && !args.chaos
-        && loaded.deny.is_empty()
-        && loaded.scenario.apache.is_some() == loaded.apache.is_some()
-        && loaded.kafka_variant.is_none()
-        && args.target.files().is_empty();
-    let saved_fingerprint = if is_as_saved { loaded.scenario.fingerprint.clone() } else { None };
     let (scenario, cluster) = loaded.at_seed(seed);
     let scenario = scenario.as_ref();
     let cluster = cluster.as_ref();
@@ -122,17 +115,29 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     let cpu_before = thread_cpu_micros();
     let mut run = loaded.engine.run(&plan, cluster, &mut observer);
     add_cost(&mut run.statistics, thread_cpu_micros().saturating_sub(cpu_before));
+    // The progress bar expects the full duration, even if the run has ended early.
     advance(scenario.duration.value.as_millis());
-    let replay = || loaded.engine.run(&plan, cluster, &mut RunObserver::default()).fingerprint;
-    let second_fingerprint = (args.twice && !run.has_exceeded_memory()).then(replay);
-    let saved_fingerprint = saved_fingerprint.filter(|_| !run.has_exceeded_memory());
+    let mut second_fingerprint = None;
+    let mut saved_fingerprint = None;
+    // The point at which a run reaches the memory limit is not determined by its seed.
+    if !run.has_exceeded_memory() {
+        if args.twice {
+            let replay = loaded.engine.run(&plan, cluster, &mut RunObserver::default());
+            second_fingerprint = Some(replay.fingerprint);
+        }
+        if is_as_saved(args, loaded, seed) {
+            saved_fingerprint = loaded.scenario.fingerprint.clone();
+        }
+    }
     add_cluster_errors(&mut run, cluster);
-    run.warnings.extend(loaded.scope().and_then(|scope| scope.warning()));
+    if let Some(warning) = loaded.scope().and_then(|scope| scope.warning()) {
+        run.warnings.push(warning);
+    }
     run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
     run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));
-    if run.verdict == report::run::Verdict::Fail && loaded.engine.is_model() {
+    if run.verdict == Verdict::Fail && loaded.engine.is_model() {
         run.confirm = reproduce::confirm_command(&loaded.path, &plan, cluster, args.chaos, &target);
-    } else if run.verdict == report::run::Verdict::Fail
+    } else if run.verdict == Verdict::Fail
         && run.apache.as_ref().is_some_and(|build| !build.is_cold_start)
     {
         let mut cold = target.clone();
@@ -141,18 +146,7 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     }
     let sometimes_points = plan.expectations.sometimes.clone();
     if args.total_runs() == 1 {
-        // `sometimes` applies to a set of runs, so a single run cannot violate it.
-        for coverage_point in &sometimes_points {
-            let text = format!("sometimes {coverage_point}");
-            if run.coverage_points.contains(coverage_point) {
-                let kind = ExpectationKind::Condition;
-                let held = ExpectationStatus::Held;
-                run.expectations.push(Expectation::new(kind, text, held, "reached".to_owned()));
-            } else {
-                run.warnings
-                    .push(format!("`{text}` was not reached in this run; try several seeds"));
-            }
-        }
+        report_sometimes(&mut run, &sometimes_points);
     }
     // Re-runs on Apache's code are slow, so they are left to `explain`.
     if loaded.engine.is_model() && args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
@@ -165,12 +159,18 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     if args.html.is_some() {
         runner::add_traffic(&mut run, &plan, cluster);
     }
-    let record =
-        args.save.is_some().then(|| record::record(scenario, cluster, &run, args.target.files()));
-    let record = record.as_ref().map(record::saved_text);
-    let metrics = run_data::metrics(&run).filter(|_| args.metrics.is_some()).map(|metrics| {
-        monitoring::time_series(metrics, &args.monitoring.exporter(cluster, jobs.rules.as_ref()))
-    });
+    let mut record = None;
+    if args.save.is_some() {
+        let recorded = record::record(scenario, cluster, &run, args.target.files());
+        record = Some(record::saved_text(&recorded));
+    }
+    let mut metrics = None;
+    if args.metrics.is_some()
+        && let Some(scraped) = run_data::metrics(&run)
+    {
+        let exporter = args.monitoring.exporter(cluster, jobs.rules.as_ref());
+        metrics = Some(monitoring::time_series(scraped, &exporter));
+    }
     FinishedRun {
         run,
         sometimes_points,
@@ -179,6 +179,30 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
         record,
         trace,
         metrics,
+    }
+}
+
+/// Whether this is the run that the scenario file has recorded, with no option that alters it.
+fn is_as_saved(args: &RunArgs, loaded: &LoadedScenario, seed: u64) -> bool {
+    loaded.scenario.seed == Some(seed)
+        && !args.chaos
+        && loaded.deny.is_empty()
+        && loaded.scenario.apache.is_some() == loaded.apache.is_some()
+        && loaded.kafka_variant.is_none()
+        && args.target.files().is_empty()
+}
+
+/// `sometimes` applies to a set of runs, so a single run that misses a point only gets a warning.
+fn report_sometimes(run: &mut Run, coverage_points: &[String]) {
+    for coverage_point in coverage_points {
+        let text = format!("sometimes {coverage_point}");
+        if run.coverage_points.contains(coverage_point) {
+            let kind = ExpectationKind::Condition;
+            let held = ExpectationStatus::Held;
+            run.expectations.push(Expectation::new(kind, text, held, "reached".to_owned()));
+        } else {
+            run.warnings.push(format!("`{text}` was not reached in this run; try several seeds"));
+        }
     }
 }
 

@@ -31,7 +31,8 @@ impl Counterexample {
     /// for an HTML report.
     pub fn find(
         sweep: &Sweep,
-        (loaded, seed): (&LoadedScenario, u64),
+        loaded: &LoadedScenario,
+        seed: u64,
         save: Option<Destination>,
         outputs: &mut Outputs,
         has_html: bool,
@@ -41,7 +42,10 @@ impl Counterexample {
             shrink::with_progress(&loaded.fixed_at(seed), files, seed, Preserve::UnmetExpectation)?;
         let text = record::saved_text(&shrunk.scenario);
         let name = format!("{}-seed-{seed}.toml", loaded.scenario.name);
-        let save = save.map_or_else(|| outputs.file_in(Path::new(""), &name, Kind::Scenario), Ok);
+        let save = match save {
+            Some(save) => Ok(save),
+            None => outputs.file_in(Path::new(""), &name, Kind::Scenario),
+        };
         let file = match save.and_then(|save| save.write(&text).map(|()| save)) {
             Ok(save) => save.file().map(|path| path.display().to_string()),
             // The sweep has its verdict all the same.

@@ -13,7 +13,7 @@ use scenario::{ScenarioError, plan};
 
 use super::SweepArgs;
 use crate::driver::RunId;
-use crate::load::{LoadedScenario, TargetArgs};
+use crate::load::{LoadedScenario, TargetArgs, has_cluster_extension};
 use crate::run::{rerun_command, shrink_command, thread_cpu_micros};
 use crate::single_run::run_once;
 use crate::terminal;
@@ -54,11 +54,15 @@ impl Sweep {
         })
     }
 
+    fn is_in_shard(&self, seed: u64) -> bool {
+        let (part, parts) = self.shard;
+        seed % parts == part % parts
+    }
+
     /// All runs in this shard, as pairs of scenario index and seed.
     pub fn jobs(&self) -> impl Iterator<Item = (usize, u64)> + Clone {
-        let (part, parts) = self.shard;
         let count = self.scenarios.len();
-        let seeds = self.seeds.clone().filter(move |seed| seed % parts == part % parts);
+        let seeds = self.seeds.clone().filter(|seed| self.is_in_shard(*seed));
         seeds.flat_map(move |seed| (0..count).map(move |index| (index, seed)))
     }
 
@@ -75,13 +79,12 @@ impl Sweep {
 
     /// Counts [`Self::jobs_without`] without enumerating the jobs, because there may be billions.
     pub fn count_without(&self, done: &BTreeSet<(String, u64)>) -> u64 {
-        let (part, parts) = self.shard;
-        let is_in_shard = |seed: &u64| seed % parts == part % parts;
-        let first = self.seeds.clone().find(is_in_shard);
+        let (_, parts) = self.shard;
+        let first = self.seeds.clone().find(|seed| self.is_in_shard(*seed));
         let seeds = first.map_or(0, |first| ((self.seeds.end() - first) / parts).saturating_add(1));
         let titles: Vec<_> = self.scenarios.iter().map(LoadedScenario::title).collect();
         let done = done.iter().filter(|(title, seed)| {
-            titles.contains(title) && self.seeds.contains(seed) && is_in_shard(seed)
+            titles.contains(title) && self.seeds.contains(seed) && self.is_in_shard(*seed)
         });
         seeds.saturating_mul(titles.len() as u64) - done.count() as u64
     }
@@ -114,10 +117,11 @@ impl Sweep {
         run.reproduce = rerun_command(&loaded.path, seed, true, &target);
         run.shrink = Some(shrink_command(&loaded.path, seed, true, &target));
         run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
-        let replay = || describe_difference(&run, &run_once(&scenario, seed));
+        // The point at which a run reaches the memory limit is not determined by its seed.
         let is_replayed =
             seed.is_multiple_of(DETERMINISM_CHECK_INTERVAL) && !run.has_exceeded_memory();
-        let difference = if is_replayed { replay() } else { None };
+        let difference =
+            if is_replayed { describe_difference(&run, &run_once(&scenario, seed)) } else { None };
         (SweptRun::from(&run), difference)
     }
 
@@ -153,11 +157,8 @@ fn describe_difference(run: &Run, replay: &Run) -> Option<String> {
 
 /// Loads each scenario separately. All other files together define one cluster.
 fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>), ScenarioError> {
-    let is_cluster_file = |file: &&String| {
-        let extension = Path::new(file).extension().and_then(|extension| extension.to_str());
-        matches!(extension, Some("yml" | "yaml" | "cfg" | "properties"))
-    };
-    let (files, scenarios): (Vec<_>, Vec<_>) = args.files.iter().partition(is_cluster_file);
+    let (files, scenarios): (Vec<_>, Vec<_>) =
+        args.files.iter().partition(|file| has_cluster_extension(Path::new(file)));
     let files = files.into_iter().map(PathBuf::from).collect();
     let mut target = TargetArgs::new(files, args.import.clone());
     target.kafka_versions.clone_from(&args.kafka_versions);
@@ -175,6 +176,7 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
             loaded.push(target.load_chaos(Some(name), imported)?);
         }
     }
+    // The summary and the database identify a scenario by its title.
     for (index, candidate) in loaded.iter().enumerate() {
         if loaded[..index].iter().any(|other| other.title() == candidate.title()) {
             let message = format!("two scenarios are named `{}`", candidate.scenario.name.value);

@@ -187,6 +187,7 @@ fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
         let failed = |error| database_error(Some(path), &error);
         let store = SweepStore::open(Some(path)).map_err(failed)?;
         for run in store.runs().map_err(failed)? {
+            // Databases may overlap, and each run must count once.
             if seen.insert((run.scenario.clone(), run.seed, run.fingerprint.clone(), run.verdict)) {
                 summary.add(&run);
             }
@@ -214,6 +215,7 @@ fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
 }
 
 fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
+    // The reports are opened even if loading fails, which clears those of an earlier command.
     let sweep = Sweep::load(args);
     let scenarios = sweep.iter().flat_map(|sweep| &sweep.scenarios);
     let named = args.files.iter().map(PathBuf::from).chain(args.baseline.clone());
@@ -270,8 +272,11 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
         done.insert((run.scenario, run.seed));
     }
     let is_finite = args.seed.range().is_some() || args.time_limit.is_none();
-    let left = is_finite.then(|| sweep.count_without(&done));
-    let planned = left.map(|left| summary.runs().saturating_add(left));
+    let planned = if is_finite {
+        Some(summary.runs().saturating_add(sweep.count_without(&done)))
+    } else {
+        None
+    };
     let end = run_locally(&sweep, &done, planned, &mut summary, &mut store).map_err(failed)?;
     if end == Some(Exit::Panicked) {
         return Ok(Exit::Panicked);
@@ -386,13 +391,17 @@ fn show_failure(
         && let Some(loaded) = sweep.scenario(title)
         && loaded.scope().is_some_and(|scope| scope.has_own_clients)
     {
-        match Counterexample::find(sweep, (loaded, *seed), save, outputs, page.is_some()) {
+        match Counterexample::find(sweep, loaded, *seed, save, outputs, page.is_some()) {
             Ok(found) => {
                 let heading = format!("Counterexample, shrunk from seed {seed}");
                 if args.json {
                     let mut run = found.run.clone();
                     *report::run_data::recording_mut(&mut run) = None;
-                    let object = serde_json::json!({ "file": found.file, "scenario": found.text, "run": run });
+                    let object = serde_json::json!({
+                        "file": found.file,
+                        "scenario": found.text,
+                        "run": run,
+                    });
                     terminal::print_json(ObjectType::Counterexample, &object);
                 } else {
                     let report = text::short(&found.run, &terminal::stdout_style());
@@ -451,7 +460,9 @@ fn empty_summary(args: &SweepArgs, sweep: &Sweep) -> Result<SweepSummary, Scenar
     }
     let versions = args.kafka_versions.iter().filter_map(RequestedKafka::approximation);
     let settings = sweep.scenarios.iter().flat_map(LoadedScenario::settings_not_simulated);
-    versions.chain(settings).for_each(|setting| summary.add_not_simulated(setting));
+    for setting in versions.chain(settings) {
+        summary.add_not_simulated(setting);
+    }
     Ok(summary)
 }
 

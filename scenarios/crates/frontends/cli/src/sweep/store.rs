@@ -50,9 +50,6 @@ pub struct Shard {
     pub is_complete: bool,
 }
 
-const VERDICTS: [(&str, Verdict); 3] =
-    [("pass", Verdict::Pass), ("inconclusive", Verdict::Inconclusive), ("fail", Verdict::Fail)];
-
 impl SweepStore {
     /// Opens the database at `path`, or an in-memory database if `path` is `None`.
     pub fn open(path: Option<&Path>) -> Result<Self> {
@@ -92,15 +89,7 @@ impl SweepStore {
 
     /// Returns the stored shard, or `None` if the sweep has not started.
     pub fn shard(&self) -> Result<Option<Shard>> {
-        let read = |row: &Row<'_>| {
-            Ok(Shard {
-                sweep: row.get("sweep")?,
-                part: row.get::<_, i64>("part")?.cast_unsigned(),
-                parts: row.get::<_, i64>("parts")?.cast_unsigned(),
-                is_complete: row.get("is_complete")?,
-            })
-        };
-        self.0.query_row("SELECT * FROM shard", [], read).optional()
+        self.0.query_row("SELECT * FROM shard", [], read_shard).optional()
     }
 
     pub fn add(&mut self, runs: &[SweptRun]) -> Result<()> {
@@ -109,12 +98,16 @@ impl SweepStore {
             let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?)";
             let mut insert = transaction.prepare(insert)?;
             for run in runs {
-                let verdict = VERDICTS.iter().find(|(_, verdict)| *verdict == run.verdict);
+                let verdict = match run.verdict {
+                    Verdict::Pass => "pass",
+                    Verdict::Inconclusive => "inconclusive",
+                    Verdict::Fail => "fail",
+                };
                 let failure = run.failures.first();
                 insert.execute(params![
                     run.scenario,
                     run.seed.cast_signed(),
-                    verdict.map_or("", |(name, _)| name),
+                    verdict,
                     run.fingerprint,
                     failure.map(|failure| &failure.invariant),
                     failure.map(|failure| &failure.message),
@@ -137,6 +130,16 @@ impl SweepStore {
         let mut select = self.0.prepare("SELECT * FROM scenarios ORDER BY name")?;
         select.query_map([], |row| Ok((row.get("name")?, from_json(row, "scope")?)))?.collect()
     }
+}
+
+fn read_shard(row: &Row<'_>) -> Result<Shard> {
+    // SQLite has only signed integers.
+    Ok(Shard {
+        sweep: row.get("sweep")?,
+        part: row.get::<_, i64>("part")?.cast_unsigned(),
+        parts: row.get::<_, i64>("parts")?.cast_unsigned(),
+        is_complete: row.get("is_complete")?,
+    })
 }
 
 fn to_json(value: &impl Serialize) -> String {

@@ -5,10 +5,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use kafka_wire::messages::TopicName;
 use live::{LiveCluster, LiveHandle, NodeFaults};
 use local_cluster::client;
-use local_cluster::ready::Expected;
+use local_cluster::ready::ExpectedCluster;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use zookeeper::id::SessionId;
@@ -42,7 +41,7 @@ pub struct ControlInterface {
     pub live: LiveHandle,
     /// Node names: the KRaft controllers or ZooKeeper servers first, then the brokers.
     pub names: Vec<String>,
-    pub expected: Expected,
+    pub expected: ExpectedCluster,
 }
 
 /// The response to a request that conflicts with the current cluster state.
@@ -50,8 +49,14 @@ fn conflict(message: &str) -> Response {
     Response::error(409, message)
 }
 
+fn heal(faults: &mut NodeFaults) {
+    faults.is_isolated = false;
+    faults.disk_delay = Duration::ZERO;
+}
+
 impl ControlInterface {
     pub fn handle(&self, request: &Request) -> Response {
+        // A client may percent-encode the parentheses in `leader(orders-0)`.
         let path = request.path.replace("%28", "(").replace("%29", ")");
         let words: Vec<_> = path.trim_end_matches('/').split('/').collect();
         let result = match (request.method.as_str(), &words[..]) {
@@ -59,15 +64,14 @@ impl ControlInterface {
             ("POST", words) => self.execute(words).map(|nodes| json!({ "nodes": nodes })),
             _ => Err(Response::error(405, "use GET for `status`, and POST for everything else")),
         };
-        result.map_or_else(|error| error, |json| Response::json(&json))
+        match result {
+            Ok(json) => Response::json(&json),
+            Err(response) => response,
+        }
     }
 
     /// Executes a command and returns the names of the affected nodes.
     fn execute(&self, words: &[&str]) -> Result<Vec<String>, Response> {
-        let heal = |faults: &mut NodeFaults| {
-            faults.is_isolated = false;
-            faults.disk_delay = Duration::ZERO;
-        };
         let node = match *words {
             ["kill", node] => self.on_node(node, |live, name| {
                 live.kill(name).map(drop).ok_or_else(|| format!("{name} is not running"))
@@ -92,9 +96,10 @@ impl ControlInterface {
             }
             ["slow-disk", node] => return self.execute(&["slow-disk", node, "1s"]),
             ["slow-disk", node, delay] => {
-                let invalid =
-                    || Response::error(400, &format!("`{delay}` is not a duration such as 500ms"));
-                let delay = scenario::time::parse_duration(delay).ok_or_else(invalid)?;
+                let Some(delay) = scenario::time::parse_duration(delay) else {
+                    let message = format!("`{delay}` is not a duration such as 500ms");
+                    return Err(Response::error(400, &message));
+                };
                 let delay = Duration::from_micros(delay.as_micros());
                 self.change_faults(node, move |faults| faults.disk_delay = delay)
             }
@@ -143,10 +148,11 @@ impl ControlInterface {
         let addresses: Vec<_> = addresses.copied().collect();
         let nodes = self.names.clone().into_iter().zip(addresses);
         self.call(|live| {
-            let status = |(node, address): (String, _)| {
+            let mut statuses = Vec::new();
+            for (node, address) in nodes {
                 let running = live.is_running(&node);
                 let faults = live.faults(&node);
-                LiveNodeStatus {
+                statuses.push(LiveNodeStatus {
                     node,
                     address,
                     running,
@@ -154,9 +160,9 @@ impl ControlInterface {
                     isolated: faults.is_isolated,
                     disk_delay: faults.disk_delay.as_millis() as f64 / 1e3,
                     role: None,
-                }
-            };
-            nodes.map(status).collect()
+                });
+            }
+            statuses
         })
     }
 
@@ -186,12 +192,13 @@ impl ControlInterface {
     }
 
     fn zk_leader(&self) -> Result<LiveNodeStatus, Response> {
-        let mut servers = self.nodes()?.into_iter().take(self.expected.servers.len());
-        let leader = servers.find(|server| {
-            let mode = server.is_reachable().then(|| client::server_mode(server.address));
-            matches!(mode.flatten().as_deref(), Some("leader" | "standalone"))
-        });
-        leader.ok_or_else(|| conflict("no ZooKeeper leader is reachable"))
+        let servers = self.nodes()?.into_iter().take(self.expected.servers.len());
+        for server in servers.filter(LiveNodeStatus::is_reachable) {
+            if let Some("leader" | "standalone") = client::server_mode(server.address).as_deref() {
+                return Ok(server);
+            }
+        }
+        Err(conflict("no ZooKeeper leader is reachable"))
     }
 
     fn active_controller(&self) -> Result<LiveNodeStatus, Response> {
@@ -206,8 +213,9 @@ impl ControlInterface {
         let brokers = self.nodes()?.into_iter().skip(self.expected.servers.len());
         let leader = brokers.filter(LiveNodeStatus::is_reachable).find_map(|broker| {
             let topics = client::metadata(broker.address)?.topics;
-            let is_topic = |name: &TopicName| name.as_str() == topic;
-            let topic = topics.iter().find(|entry| entry.name.as_ref().is_some_and(is_topic))?;
+            let topic = topics
+                .iter()
+                .find(|entry| entry.name.as_ref().is_some_and(|name| name.as_str() == topic))?;
             let found = topic
                 .partitions
                 .iter()
@@ -279,11 +287,11 @@ impl ControlInterface {
             Some(Ok(id)) => (owner.to_owned(), SessionId(id.cast_signed())),
             _ => {
                 let name = self.resolve(owner)?;
-                let invalid = || {
-                    Response::error(400, "expected a broker, or a session id such as 0x10a2b0000")
+                let Some(id) = name.strip_prefix("kafka-") else {
+                    let message = "expected a broker, or a session id such as 0x10a2b0000";
+                    return Err(Response::error(400, message));
                 };
-                let path =
-                    format!("/brokers/ids/{}", name.strip_prefix("kafka-").ok_or_else(invalid)?);
+                let path = format!("/brokers/ids/{id}");
                 let znode = self.query_zookeeper(|server| client::read_znode(server, &path))?;
                 (name, znode.map_or(SessionId::NONE, |(_, stat)| stat.ephemeral_owner))
             }

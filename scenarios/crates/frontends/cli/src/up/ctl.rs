@@ -81,12 +81,16 @@ pub fn ctl(args: &CtlArgs) -> Exit {
 
 fn execute(args: &CtlArgs) -> Result<Exit, String> {
     let path = request_path(args)?;
-    let url = args.url.clone().map_or_else(only_cluster, Ok)?;
+    let url = match &args.url {
+        Some(url) => url.clone(),
+        None => only_cluster()?,
+    };
     let method = if args.verb == CtlVerb::Status { "GET" } else { "POST" };
     let (status, mut json) = send(method, &url, &path)
         .map_err(|error| format!("cannot reach a cluster at `{url}`: {error}"))?;
     if let Some(message) = json["error"].as_str() {
         diagnostics::print_message(message, None);
+        // These two statuses mean that the request is valid, but the cluster's state prevents it.
         return Ok(if matches!(status, 409 | 503) { Exit::Fail } else { Exit::Unusable });
     }
     if args.json {
@@ -117,12 +121,16 @@ fn request_path(args: &CtlArgs) -> Result<String, String> {
         CtlVerb::SlowDisk => (1..=2, " NODE [DELAY]"),
         _ => (1..=1, " NODE"),
     };
-    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "._-()".contains(letter);
-    let is_word = |word: &&str| !word.is_empty() && word.chars().all(is_allowed);
-    if !counts.contains(&words.len()) || !words.iter().all(is_word) {
+    if !counts.contains(&words.len()) || !words.iter().all(|word| is_path_segment(word)) {
         return Err(format!("invalid arguments; usage: `rehearsal ctl {verb}{usage}`"));
     }
     Ok(format!("{verb}/{}", words.join("/")))
+}
+
+/// Whether a word can be put into a URL without escaping.
+fn is_path_segment(word: &str) -> bool {
+    !word.is_empty()
+        && word.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-()".contains(letter))
 }
 
 fn only_cluster() -> Result<String, String> {
@@ -153,13 +161,18 @@ fn send(method: &str, url: &str, path: &str) -> io::Result<(u16, Value)> {
 
 fn describe(status: &LiveNodeStatus, width: usize) -> String {
     let slow = format!("slow disk ({:.0} ms)", status.disk_delay * 1e3);
-    let facts = [
-        Some(if status.running { "up" } else { "down" }),
-        status.role.as_deref(),
-        status.paused.then_some("paused"),
-        status.isolated.then_some("isolated"),
-        (status.disk_delay > 0.0).then_some(&slow),
-    ];
-    let facts: Vec<_> = facts.into_iter().flatten().collect();
+    let mut facts = vec![if status.running { "up" } else { "down" }];
+    if let Some(role) = &status.role {
+        facts.push(role);
+    }
+    if status.paused {
+        facts.push("paused");
+    }
+    if status.isolated {
+        facts.push("isolated");
+    }
+    if status.disk_delay > 0.0 {
+        facts.push(&slow);
+    }
     format!("{:<width$}  {}  {}", status.node, status.address, facts.join(", "))
 }

@@ -44,18 +44,26 @@ fn respond(request: &Request, live: &LiveHandle, names: &[String], naming: Namin
     if selected.is_empty() {
         return Response::error(404, "use /metrics or /metrics/NODE");
     }
-    let requested = live.call(move |live| {
-        let request = |name: String| live.request_metrics(&name).map(|samples| (name, samples));
-        Vec::from_iter(selected.into_iter().filter_map(request))
-    });
-    let received = requested
-        .into_iter()
-        .flatten()
-        .filter_map(|(name, samples)| Some((name, samples.recv_timeout(SCRAPE_TIMEOUT).ok()?)));
-    match (Vec::from_iter(received), node) {
-        (nodes, Some(node)) if nodes.is_empty() => {
-            Response::error(503, &format!("{node} is down or paused"))
+    // All nodes are asked first, so that they collect their samples in parallel.
+    let requests = live.call(move |live| {
+        let mut requests = Vec::new();
+        for name in selected {
+            if let Some(response) = live.request_metrics(&name) {
+                requests.push((name, response));
+            }
         }
-        (nodes, _) => Response::ok(OPEN_METRICS_TYPE, monitoring::current_samples(&nodes, naming)),
+        requests
+    });
+    let mut nodes = Vec::new();
+    for (name, response) in requests.unwrap_or_default() {
+        if let Ok(samples) = response.recv_timeout(SCRAPE_TIMEOUT) {
+            nodes.push((name, samples));
+        }
     }
+    if let Some(node) = node
+        && nodes.is_empty()
+    {
+        return Response::error(503, &format!("{node} is down or paused"));
+    }
+    Response::ok(OPEN_METRICS_TYPE, monitoring::current_samples(&nodes, naming))
 }

@@ -18,7 +18,7 @@ use clap::{Args, ValueHint};
 use live::{LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
 use local_cluster::error::UpError;
 use local_cluster::nodes::{AddressArgs, Node, Nodes, local};
-use local_cluster::ready::Expected;
+use local_cluster::ready::ExpectedCluster;
 use local_cluster::registry;
 use local_cluster::security;
 use local_cluster::security::SecurityArgs;
@@ -28,7 +28,7 @@ use scenario::kafka_variant::KafkaVariant;
 use crate::diagnostics;
 use crate::http::HttpServer;
 use crate::json::{self, ObjectType};
-use crate::output::{Destination, Kind, OutputArgs, Outputs};
+use crate::output::{Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 use control::ControlInterface;
 pub use ctl::{CtlArgs, ctl};
@@ -133,7 +133,9 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     }
     let _lock = lock_directory(&directory)?;
     check_earlier_cluster(&directory, &settings)?;
-    ready_file.iter().try_for_each(Destination::remove).map_err(UpError::from_output_error)?;
+    if let Some(file) = &ready_file {
+        file.remove().map_err(UpError::from_output_error)?;
+    }
     let tls = security.tls_config(args.addresses.advertised_hosts(), &directory)?;
     let client_files = security
         .write_client_files(&directory)
@@ -166,8 +168,8 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     for (kind, path) in client_files {
         entries.push((kind.to_owned(), path.display().to_string()));
     }
-    let known = entries.iter().filter(|(_, value)| !value.is_empty());
-    let text: String = known.map(|(name, value)| format!("{name}  {value}\n")).collect();
+    let shown = entries.iter().filter(|(_, value)| !value.is_empty());
+    let text: String = shown.map(|(name, value)| format!("{name}  {value}\n")).collect();
     let ready_text = if args.json {
         entries.push(("data".to_owned(), directory.display().to_string()));
         json::line(ObjectType::LocalCluster, &BTreeMap::from_iter(entries))
@@ -184,8 +186,7 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     let (write_failed, write_failures) = channel();
     let (running, stopped) = channel();
     std::thread::spawn(move || {
-        let report = |message: &str| diagnostics::print_message(message, None);
-        if !expected.wait(&stopped, report) {
+        if !expected.wait(&stopped, |message| diagnostics::print_message(message, None)) {
             return;
         }
         if let Some(file) = ready_file
@@ -199,18 +200,9 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     });
     std::thread::spawn(return_free_memory);
     let was_signalled = restart_until_signal(&mut live, &[&brokers[..], &servers].concat())?;
+    // This ends the readiness check, if it is still waiting.
     drop(running);
-    for name in brokers.iter().chain(&servers) {
-        live.change_faults(name, |faults| *faults = NodeFaults::default());
-    }
-    // Stop the brokers first, so that they can close their sessions.
-    live.stop_all(&brokers, STOP_TIMEOUT);
-    // Kill the controllers, because the active one would wait for a successor. Their logs are
-    // already synced.
-    if is_kraft {
-        servers.iter().for_each(|name| drop(live.kill(name)));
-    }
-    live.stop_all(&servers, STOP_TIMEOUT);
+    stop_nodes(&mut live, &brokers, &servers, is_kraft);
     if !was_signalled {
         diagnostics::print_message("all servers have exited", None);
     }
@@ -218,6 +210,22 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
         return Ok(Exit::Unusable);
     }
     Ok(if was_signalled { Exit::Pass } else { Exit::Fail })
+}
+
+fn stop_nodes(live: &mut LiveCluster, brokers: &[String], servers: &[String], is_kraft: bool) {
+    for name in brokers.iter().chain(servers) {
+        live.change_faults(name, |faults| *faults = NodeFaults::default());
+    }
+    // Stop the brokers first, so that they can close their sessions.
+    live.stop_all(brokers, STOP_TIMEOUT);
+    // Kill the controllers, because the active one would wait for a successor. Their logs are
+    // already synced.
+    if is_kraft {
+        for name in servers {
+            live.kill(name);
+        }
+    }
+    live.stop_all(servers, STOP_TIMEOUT);
 }
 
 /// Restarts nodes that exit, until a signal arrives. Returns `false` if all nodes are down before
@@ -243,9 +251,10 @@ fn restart_until_signal(live: &mut LiveCluster, names: &[String]) -> Result<bool
 /// memory to the OS. Otherwise, an idle cluster would keep its peak memory usage. The block is
 /// never written to, so it uses no physical memory.
 fn return_free_memory() {
+    const BLOCK_BYTES: usize = 20 << 20;
     loop {
         std::thread::park_timeout(Duration::from_secs(1));
-        drop(std::hint::black_box(Vec::<u8>::with_capacity(20 << 20)));
+        drop(std::hint::black_box(Vec::<u8>::with_capacity(BLOCK_BYTES)));
     }
 }
 
@@ -267,10 +276,10 @@ fn print_warnings(settings: &ClusterSettings, nodes: &Nodes) {
     }
 }
 
-fn expectation(settings: ClusterSettings, nodes: &Nodes) -> Expected {
+fn expectation(settings: ClusterSettings, nodes: &Nodes) -> ExpectedCluster {
     let addresses = nodes.brokers.iter().map(|broker| local(broker.address));
     let config = nodes.brokers.first().and_then(Node::kafka_config);
-    Expected {
+    ExpectedCluster {
         is_kraft: settings.kafka_variant.is_kraft,
         servers: nodes.servers.iter().map(|server| local(server.address)).collect(),
         brokers: settings.brokers.keys().copied().zip(addresses).collect(),
@@ -283,15 +292,17 @@ fn expectation(settings: ClusterSettings, nodes: &Nodes) -> Expected {
 /// The file that records the Kafka version and mode of the first cluster in a data directory.
 const VARIANT_FILE: &str = "first-kafka-version";
 
+fn is_node_name(name: &str) -> bool {
+    let Some((role, id)) = name.split_once('-') else { return false };
+    matches!(role, "kafka" | "controller" | "zk") && id.parse::<u32>().is_ok()
+}
+
 /// Fails if a directory that `up` has never used contains files that `up` would overwrite.
 fn check_no_foreign_files(directory: &Path) -> Result<(), UpError> {
-    let is_node = |name: &str| {
-        let ids = ["kafka-", "controller-", "zk-"].map(|prefix| name.strip_prefix(prefix));
-        ids.into_iter().flatten().any(|id| id.parse::<u32>().is_ok())
-    };
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-    match names.filter(|name| is_node(name) || security::FILES.contains(&name.as_str())).min() {
+    match names.filter(|name| is_node_name(name) || security::FILES.contains(&name.as_str())).min()
+    {
         Some(name) if !directory.join(VARIANT_FILE).exists() => Err(UpError::new(
             format!(
                 "`{}` exists and was not created by `rehearsal up`",
@@ -307,8 +318,10 @@ fn check_no_foreign_files(directory: &Path) -> Result<(), UpError> {
 /// and no broker may be missing. KRaft also requires the same voters and a release that supports
 /// the stored `metadata.version`.
 fn check_earlier_cluster(directory: &Path, settings: &ClusterSettings) -> Result<(), String> {
-    let controllers = settings.kafka_variant.is_kraft.then_some(settings.servers);
-    let exists = |number: &u16| directory.join(format!("controller-{number}")).is_dir();
+    let is_kraft = settings.kafka_variant.is_kraft;
+    let earlier_controllers = (1..=99)
+        .take_while(|number| directory.join(format!("controller-{number}")).is_dir())
+        .last();
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let ids = entries
         .filter_map(|entry| entry.file_name().to_str()?.strip_prefix("kafka-")?.parse().ok());
@@ -317,29 +330,31 @@ fn check_earlier_cluster(directory: &Path, settings: &ClusterSettings) -> Result
     let first = std::fs::read_to_string(&record)
         .ok()
         .and_then(|text| text.trim().parse::<KafkaVariant>().ok());
-    let level = |variant: KafkaVariant| {
-        if variant.is_kraft { variant.version.kraft().metadata_versions.1 } else { 0 }
-    };
-    let advice = match (1..=99).take_while(exists).last() {
-        Some(count) if controllers != Some(count) => format!("start it with --controllers {count}"),
-        None if controllers.is_some() && directory.join("zk-1").is_dir() => {
-            "start it with --zookeepers".to_owned()
+    let advice = if let Some(count) = earlier_controllers
+        && (!is_kraft || count != settings.servers)
+    {
+        format!("start it with --controllers {count}")
+    } else if is_kraft && earlier_controllers.is_none() && directory.join("zk-1").is_dir() {
+        "start it with --zookeepers".to_owned()
+    } else if let Some(first) = first
+        && metadata_level(first) > metadata_level(settings.kafka_variant)
+    {
+        format!("start it with --kafka-version {first} or later")
+    } else if let Some(id) = missing {
+        format!("choose --brokers and --first-broker-id to include broker {id}")
+    } else {
+        if first.is_none() {
+            std::fs::write(&record, format!("{}\n", settings.kafka_variant))
+                .map_err(|error| cannot_write(&record, &error))?;
         }
-        _ if let Some(first) =
-            first.filter(|variant| level(*variant) > level(settings.kafka_variant)) =>
-        {
-            format!("start it with --kafka-version {first} or later")
-        }
-        _ if let Some(id) = missing => {
-            format!("choose --brokers and --first-broker-id to include broker {id}")
-        }
-        _ if first.is_some() => return Ok(()),
-        _ => {
-            let written = std::fs::write(&record, format!("{}\n", settings.kafka_variant));
-            return written.map_err(|error| cannot_write(&record, &error));
-        }
+        return Ok(());
     };
     Err(format!("`{}` contains data from a different cluster: {advice}", directory.display()))
+}
+
+/// The highest `metadata.version` that a release supports, or 0 in ZooKeeper mode.
+fn metadata_level(variant: KafkaVariant) -> i16 {
+    if variant.is_kraft { variant.version.kraft().metadata_versions.1 } else { 0 }
 }
 
 /// Returns the absolute path of the data directory. By default, creates a temporary directory that

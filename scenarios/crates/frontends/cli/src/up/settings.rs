@@ -97,9 +97,18 @@ const RESERVED_KEYS: [(&[&str], &str); 6] = [
 
 /// The options to use instead of a key that `up` sets itself.
 fn options_for(key: &str) -> Option<&'static str> {
-    let matches = |name: &&str| key == *name || (name.ends_with('.') && key.starts_with(name));
-    let reserved = RESERVED_KEYS.iter().find(|(names, _)| names.iter().any(matches));
-    reserved.map(|(_, options)| *options)
+    for (names, options) in RESERVED_KEYS {
+        if names.iter().any(|name| key == *name || (name.ends_with('.') && key.starts_with(name))) {
+            return Some(options);
+        }
+    }
+    None
+}
+
+/// The properties of a node, except those that `up` sets itself.
+fn unreserved_properties(node: &Broker) -> Properties {
+    let lines = node.properties.iter().filter(|line| options_for(&line.key).is_none());
+    lines.map(|line| (line.key.clone(), line.value.to_string())).collect()
 }
 
 impl SettingsArgs {
@@ -169,10 +178,6 @@ impl SettingsArgs {
     }
 
     fn imported_settings(&self, cluster: &Cluster) -> Result<ClusterSettings, UpError> {
-        let own_properties = |node: &Broker| -> Properties {
-            let lines = node.properties.iter().filter(|line| options_for(&line.key).is_none());
-            lines.map(|line| (line.key.clone(), line.value.to_string())).collect()
-        };
         let mut brokers = SortedMap::new();
         for broker in &cluster.brokers {
             let id = broker.id().filter(|id| *id >= 0 && !brokers.contains_key(id));
@@ -184,7 +189,7 @@ impl SettingsArgs {
                     "run `rehearsal check` on the files for details",
                 ));
             };
-            brokers.insert(id, own_properties(broker));
+            brokers.insert(id, unreserved_properties(broker));
         }
         if self.brokers.is_some_and(|count| usize::from(count) != brokers.len()) {
             let message = format!("the broker count in the cluster files is {}", brokers.len());
@@ -195,7 +200,7 @@ impl SettingsArgs {
         Ok(ClusterSettings {
             kafka_variant: self.kafka_variant(KafkaVariant::of(cluster))?,
             servers: self.controllers.or(self.zookeepers).unwrap_or(voters),
-            controller: controller.map(own_properties).unwrap_or_default(),
+            controller: controller.map(unreserved_properties).unwrap_or_default(),
             brokers,
             topics: self.topics.clone(),
             warnings: differences_from(cluster),
@@ -206,6 +211,7 @@ impl SettingsArgs {
     /// Returns the Kafka version from `--kafka-version` or the cluster files. Fails if its mode
     /// conflicts with `--controllers` or `--zookeepers`.
     fn kafka_variant(&self, imported: Option<KafkaVariant>) -> Result<KafkaVariant, String> {
+        // Cluster files imply no Kafka version only if they have no Kafka nodes.
         let is_zookeeper_alone = !self.cluster.is_empty();
         match self.kafka_version.variant().or(imported) {
             None if self.zookeepers.is_some() || is_zookeeper_alone => {
@@ -264,8 +270,8 @@ fn differences_from(cluster: &Cluster) -> Vec<String> {
     let mut warnings = Vec::new();
     let lines = cluster.kafka_nodes().flat_map(|node| &node.properties);
     let written = lines.filter(|line| line.origin.location().is_some()).map(|line| &*line.key);
-    let is_replaced = |key: &&str| !key.ends_with(".id") && options_for(key).is_some();
-    let replaced: SortedSet<&str> = written.filter(is_replaced).collect();
+    let replaced: SortedSet<&str> =
+        written.filter(|key| !key.ends_with(".id") && options_for(key).is_some()).collect();
     if !replaced.is_empty() {
         let keys = replaced.into_iter().collect::<Vec<_>>().join(", ");
         warnings.push(format!(

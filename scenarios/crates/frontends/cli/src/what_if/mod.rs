@@ -2,6 +2,7 @@
 
 mod tolerance;
 
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
@@ -83,6 +84,7 @@ test each host or zone in turn. Your nodes also have the aliases `zk-N`,
 
 The default seeds are 1..5, or 1..2 for a fault-tolerance table.";
 
+const SEEDS_DEFAULT: RangeInclusive<u64> = 1..=5;
 /// The maximum number of seeds, because the analysis keeps all runs in memory.
 const SEEDS_MAX: u64 = 1_000;
 
@@ -174,9 +176,10 @@ pub struct WhatIfArgs {
 }
 
 fn parse_failure_mode(text: &str) -> Result<FailureMode, String> {
-    let mut all = FailureMode::ALL.into_iter();
-    let names = || FailureMode::ALL.map(FailureMode::name).join(", ");
-    all.find(|mode| mode.name() == text).ok_or_else(|| format!("expected one of {}", names()))
+    let mode = FailureMode::ALL.into_iter().find(|mode| mode.name() == text);
+    mode.ok_or_else(|| {
+        format!("expected one of {}", FailureMode::ALL.map(FailureMode::name).join(", "))
+    })
 }
 
 fn parse_host(text: &str) -> Result<(String, String), String> {
@@ -243,9 +246,10 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
         load::check_saveable(&args.files)?;
     }
     // Use absolute paths if the final location of the saved scenario is unknown.
-    let is_elsewhere = |path: &Path| path == "-" || path.starts_with("/dev") || path.is_symlink();
     let mut files = args.files.clone();
-    if args.save.as_deref().is_some_and(is_elsewhere) {
+    if let Some(path) = args.save.as_deref()
+        && (path == "-" || path.starts_with("/dev") || path.is_symlink())
+    {
         files = files.into_iter().map(|file| std::path::absolute(&file).unwrap_or(file)).collect();
     }
     let source = read_source(&files, args)?;
@@ -270,7 +274,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
         observe_for: args.observe_for,
         topic: args.topic.clone(),
         acks: args.acks.or(source.written_acks()).unwrap_or_default(),
-        seeds: seeds.clone().unwrap_or(1..=5),
+        seeds: seeds.clone().unwrap_or(SEEDS_DEFAULT),
         command_line: format!("rehearsal {}", words.join(" ")),
     };
     let needs_scenario = args.full || args.show || args.save.is_some();

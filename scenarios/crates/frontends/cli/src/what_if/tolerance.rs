@@ -90,7 +90,13 @@ impl ToleranceFiles {
         let args = &all_args.tolerance;
         let mut inputs = args.before.clone();
         inputs.extend(before.iter().flat_map(|before| &before.cluster.source_files).cloned());
-        inputs.extend(args.baseline.clone().filter(|_| !args.update_baseline));
+        // The baseline is an output if it is updated, and an input otherwise.
+        let mut baseline = None;
+        if args.update_baseline {
+            baseline = args.baseline.as_deref();
+        } else if let Some(path) = &args.baseline {
+            inputs.push(path.clone());
+        }
         let mut outputs = outputs(all_args, source, inputs);
         let mut fixes = None;
         if let Some(directory) = &args.fix {
@@ -100,7 +106,6 @@ impl ToleranceFiles {
                 outputs.file_in(directory, "configs.sh", Kind::Script)?,
             ]);
         }
-        let baseline = args.baseline.as_deref().filter(|_| args.update_baseline);
         Ok(Self {
             fixes,
             junit: all_args.junit.open(&mut outputs)?,
@@ -151,8 +156,10 @@ pub fn tolerance(
     if let Some(html) = &files.html {
         reports.push((html, analyzer.page(source, &tolerance)?));
     }
-    let worst_cases =
-        rules.map(|_| what_if::run_worst_cases(&question, source, &tolerance)).transpose()?;
+    let worst_cases = match rules {
+        Some(_) => Some(what_if::run_worst_cases(&question, source, &tolerance)?),
+        None => None,
+    };
     progress.finish_and_clear();
     if let Some(markdown) = &files.markdown {
         reports.push((markdown, tolerance.to_markdown(before.as_ref())));
@@ -211,6 +218,7 @@ fn evaluate(
     let mut gate = Gate::new(&tolerance, baseline, has_errors);
     let update = new_baseline.map(|destination| (destination, gate.to_baseline()));
     if update.is_some() {
+        // The verdict uses the updated baseline, which accepts the weaknesses just found.
         gate = Gate::new(&tolerance, &gate.new, has_errors);
     }
     if all_args.json {
@@ -248,7 +256,9 @@ fn write_fixes(files: &[Destination; 2], tolerance: &ToleranceMatrix) -> Result<
     {
         if let Some(text) = text {
             destination.write(text)?;
-            written.extend(destination.file().map(|path| path.display().to_string()));
+            if let Some(path) = destination.file() {
+                written.push(path.display().to_string());
+            }
         }
     }
     terminal::print_to_stderr(&match &written[..] {
