@@ -249,7 +249,10 @@ impl LineScanner<'_> {
                 let password = after[..user].find(':').map_or(0, |colon| colon + 1);
                 let secret = self.at + password..self.at + user;
                 self.at += user;
-                return if secret.is_empty() { None } else { Some(secret) };
+                if secret.is_empty() {
+                    continue;
+                }
+                return Some(secret);
             }
             if let Some(secret) = self.password_without_scheme() {
                 self.at = secret.end;
@@ -410,6 +413,7 @@ mod tests {
             ),
             ("x required user_bob=\"b\";", "x required user_bob=\"******\";"),
             ("run --password abc now", "run --password ****** now"),
+            ("x://me:@host password=abc", "x://me:@host password=******"),
             ("AccountName=a;AccountKey=b+/==;X=1", "AccountName=a;AccountKey=******;X=1"),
             ("Server=a;Uid=b;Pwd=c;", "Server=a;Uid=b;Pwd=******;"),
             ("https://a/b?sv=1&sig=c%3D&se=2", "https://a/b?sv=1&sig=******&se=2"),
