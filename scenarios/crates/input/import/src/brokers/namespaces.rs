@@ -337,7 +337,7 @@ pub(super) fn assign_broker_ids(
         let reserved = node.setting("reserved.broker.max.id").and_then(|id| id.parse().ok());
         let id =
             next.entry(namespace).or_insert_with(|| reserved.unwrap_or(RESERVED_BROKER_MAX_ID));
-        *id += 1;
+        *id = id.saturating_add(1);
         let message =
             format!("broker.id is not set, so the cluster generates one ({id} in this simulation)");
         importer.remark(

@@ -421,7 +421,7 @@ impl<'r> ServerWorkload<'r> {
         let keeps_data = self.container.items_of("volumeMounts").iter().any(|mount| {
             let path = mount.text_at("mountPath").unwrap_or_default().trim_end_matches('/');
             claims.contains(&mount.text_at("name").unwrap_or_default())
-                && directory.is_none_or(|directory| directory.starts_with(path))
+                && directory.is_none_or(|directory| crate::compose::is_within(directory, path))
         });
         let mut template = PodTemplate::read(importer, Some(self.spec));
         template.add_labels(self.resource.at("spec.template.metadata.labels"));
