@@ -131,6 +131,8 @@ impl From<&Run> for SweptRun {
                 reason.message.clone(),
             ));
         }
+        // The summary derives its verdict from the failures.
+        assert!(run.verdict == Verdict::Pass || !failures.is_empty(), "a verdict has a reason");
         failures.sort_by_key(|failure| failure.class);
         let exemptions: BTreeSet<_> =
             run.exemptions.iter().map(|period| period.exemption).collect();

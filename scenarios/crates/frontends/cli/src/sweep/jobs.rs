@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use render::compare;
-use render::sweep::SweptRun;
+use render::sweep::{SweptFailure, SweptRun};
 use report::run::Run;
+use report::run::Verdict;
 use runner::RunObserver;
 use scenario::{ScenarioError, plan};
 
@@ -122,7 +123,20 @@ impl Sweep {
             seed.is_multiple_of(DETERMINISM_CHECK_INTERVAL) && !run.has_exceeded_memory();
         let difference =
             if is_replayed { describe_difference(&run, &run_once(&scenario, seed)) } else { None };
-        (SweptRun::from(&run), difference)
+        runner::add_cluster_errors(&mut run, &scenario.cluster);
+        let mut swept = SweptRun::from(&run);
+        // The database keeps this, so that a resumed or merged sweep cannot pass either.
+        if let Some(text) = &difference {
+            let name = "not-deterministic";
+            swept.verdict = swept.verdict.max(Verdict::Inconclusive);
+            swept.failures.push(SweptFailure::new(
+                Verdict::Inconclusive,
+                name,
+                name.to_owned(),
+                text.clone(),
+            ));
+        }
+        (swept, difference)
     }
 
     /// A hash of all inputs that determine the runs, so that a fleet never mixes two sweeps.

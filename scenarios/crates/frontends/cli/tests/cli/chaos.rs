@@ -35,6 +35,12 @@ fn healthy() -> String {
 }
 
 #[test]
+fn a_sweep_reports_the_errors_in_the_cluster_files() {
+    let cluster = "scenarios/clusters/debezium-one-id/docker-compose.yml";
+    assert_has(&rehearsal(&["sweep", cluster, "--seeds", "1..1"]).out, &["FAIL", "K10"]);
+}
+
+#[test]
 fn combined_shards_match_an_unsharded_sweep() {
     let (directory, file) = scenario(&healthy());
     let database = |name: &str| directory.path().join(name).display().to_string();
