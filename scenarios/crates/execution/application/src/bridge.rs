@@ -18,9 +18,10 @@ use process::{
 };
 use scenario::application_io::{CallAction, Dependency, HttpInput, Protocol, Server};
 
+use crate::call::{CallKind, CallSummary};
 use crate::dependencies::DependencyConnection;
 use crate::http::{self, HttpRequest, HttpResponse};
-use crate::journal::{FILES, HANG_TIME, ProcessRecord};
+use crate::journal::{HANG_TIME, ProcessRecord};
 use crate::kafka_connection::{KafkaConnection, is_kafka};
 use crate::output_lines::{parse_report, without_colours};
 use crate::schemas::Registry;
@@ -29,6 +30,8 @@ use crate::setup::{RunSetup, expand};
 use crate::wire::WireReader;
 use crate::{http_input, ids};
 
+/// The prefix of the names of file changes.
+const FILES: &str = "file";
 const LOOPBACK: &str = "127.0.0.1";
 const BOOTSTRAP_VARIABLES: [&str; 2] =
     ["KAFKA_BOOTSTRAP_SERVERS", "SPRING_KAFKA_BOOTSTRAP_SERVERS"];
@@ -188,20 +191,14 @@ impl Bridge {
             let mut journal = setup.journal.borrow_mut();
             journal.has_other_storage = true;
             let now = journal.now;
-            Some(
-                match journal.add_call(
-                    index,
-                    FILES,
-                    &format!("{FILES}: {verb} {file}"),
-                    &[],
-                    now,
-                )? {
-                    CallAction::KillBefore => FileFault::CrashBefore,
-                    CallAction::KillAfter | CallAction::LoseResponse => FileFault::CrashAfter,
-                    CallAction::Hang => FileFault::Hang(HANG_TIME),
-                    CallAction::Fail | CallAction::Deadlock | CallAction::Outage => FileFault::Fail,
-                },
-            )
+            let kind = if verb == "rename" { CallKind::FileRename } else { CallKind::FileWrite };
+            let call = CallSummary { name: format!("{FILES}: {verb} {file}"), kind };
+            Some(match journal.add_call(index, FILES, &call, &[], now)? {
+                CallAction::KillBefore => FileFault::CrashBefore,
+                CallAction::KillAfter | CallAction::LoseResponse => FileFault::CrashAfter,
+                CallAction::Hang => FileFault::Hang(HANG_TIME),
+                CallAction::Fail | CallAction::Deadlock | CallAction::Outage => FileFault::Fail,
+            })
         })
     }
 

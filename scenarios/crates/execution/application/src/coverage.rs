@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use report::application::{ApplicationReport, CallSite};
 use report::style::first_names;
 
-use crate::journal::{FILES, Journal};
+use crate::call::CallKind;
+use crate::journal::Journal;
 use crate::observation::Expected;
 use crate::results::ResultItem;
 use crate::setup::RunSetup;
 
 /// The limit on injection points at calls whose name occurs only once, as with random file names.
 const UNIQUE_CALLS_MAX: usize = 16;
-const STATEMENTS: [&str; 7] = ["SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "WITH", "CALL"];
 const NAMES_MAX: usize = 8;
 /// The limit on consecutive calls with the same name that are injection points.
 const REPETITIONS_MAX: usize = 12;
@@ -98,16 +98,12 @@ fn call_sites(
                 || is_new_path && seen_paths.len() <= REPETITIONS_MAX
                 || position < busy / 3 + repetitions
             {
-                let is_statement = match Vec::from_iter(name.split(' '))[..] {
-                    [_, command, table] => STATEMENTS.contains(&command) && !table.starts_with('/'),
-                    [_, command] => command == "SELECT",
-                    _ => false,
-                };
-                let is_file = name.starts_with(&format!("{FILES}: "));
+                let kind = &journal.calls[*index].kind;
+                let nth = position as u64 + 1;
                 // The calls for each input come before those of the initialisation.
                 sites.insert(
                     (busy < 3, *index),
-                    CallSite::new((*name).clone(), position as u64 + 1, is_file, is_statement),
+                    CallSite::new((*name).clone(), nth, kind.is_file(), kind.is_row_statement()),
                 );
             }
         }
@@ -121,21 +117,24 @@ fn unread_writes<'j>(journal: &'j Journal, commands: &[String]) -> BTreeSet<&'j 
     let words = BTreeSet::from_iter(
         commands.split(|letter: char| !letter.is_alphanumeric() && letter != '_'),
     );
-    let is_unread = |name: &&str| {
-        let Some((_, call)) = name.split_once(": ") else { return false };
-        match call.split_once(' ') {
-            Some(("INSERT" | "UPDATE" | "MERGE" | "COPY" | "CALL", table)) => {
-                !words.contains(&*table.rsplit('.').next().unwrap_or(table).to_lowercase())
+    let mut unread = BTreeSet::new();
+    for call in &journal.calls {
+        let is_unread = match &call.kind {
+            CallKind::RowChange { table } | CallKind::OtherSql { table } => {
+                table.as_ref().is_none_or(|table| {
+                    let unqualified = table.rsplit('.').next().unwrap_or(table);
+                    !words.contains(&*unqualified.to_lowercase())
+                })
             }
-            Some(("write" | "create", _)) => commands.is_empty(),
-            Some(_) => false,
-            None => commands.is_empty() && !["BEGIN", "COMMIT", "connect"].contains(&call),
+            CallKind::BareSelect | CallKind::Opaque | CallKind::FileWrite => commands.is_empty(),
+            // An HTTP call is a result itself, or is listed as an unverified sink.
+            CallKind::Control | CallKind::Select | CallKind::Http | CallKind::FileRename => false,
+        };
+        if is_unread {
+            unread.insert(call.name.as_str());
         }
-    };
-    BTreeSet::from_iter(journal.calls.iter().map(|call| call.name.as_str()))
-        .into_iter()
-        .filter(is_unread)
-        .collect()
+    }
+    unread
 }
 
 pub fn describe(
@@ -184,5 +183,30 @@ pub fn describe(
         (application.has_input() && !application.has_malformed_record, "bad input (--malformed)"),
     ] {
         gaps.extend(is_gap.then(|| text.to_owned()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use machine::Instant;
+
+    use super::*;
+    use crate::call::CallSummary;
+
+    #[test]
+    fn a_write_is_unread_unless_a_command_names_its_table() {
+        let mut journal = Journal::default();
+        journal.add_input(1);
+        for (name, table) in [
+            ("DELETE public.ledger", Some("public.ledger")),
+            ("DELETE outbox", Some("outbox")),
+            ("WITH ledger", None),
+        ] {
+            let kind = CallKind::RowChange { table: table.map(str::to_owned) };
+            let call = CallSummary { name: name.to_owned(), kind };
+            journal.add_call(0, "postgres", &call, &[], Instant::ZERO);
+        }
+        let unread = unread_writes(&journal, &["psql -c 'select * from ledger'".to_owned()]);
+        assert_eq!(unread, BTreeSet::from(["DELETE outbox", "WITH ledger"]));
     }
 }

@@ -11,13 +11,12 @@ use report::time::duration;
 use scenario::application::Application;
 use scenario::application_io::{CallAction, CallFault};
 
+use crate::call::{CallKind, CallSummary};
 use crate::client_bugs::{ClientBug, ClientBugDetector};
 use crate::http::HttpRequest;
 use crate::ids;
 use crate::results::{ResultItem, Sink};
 
-/// The prefix of the names of file changes.
-pub(crate) const FILES: &str = "file";
 /// Long enough for two auto-commits.
 pub(crate) const HANG_TIME: Duration = Duration::from_secs(12);
 const OUTAGE_TIME: Duration = Duration::from_secs(60);
@@ -111,6 +110,7 @@ pub struct Journal {
 
 pub struct CallRecord {
     pub(crate) name: String,
+    pub(crate) kind: CallKind,
     pub(crate) process: usize,
     pub at: Instant,
     pub(crate) fault: Option<CallAction>,
@@ -120,6 +120,7 @@ pub struct CallRecord {
 
 pub struct InjectedFault {
     pub(crate) fault: CallFault,
+    pub(crate) call_kind: CallKind,
     pub(crate) process: usize,
     target: String,
     pub at: Instant,
@@ -212,7 +213,7 @@ impl Journal {
         &mut self,
         process: usize,
         target: &str,
-        name: &str,
+        call: &CallSummary,
         request: &[u8],
         now: Instant,
     ) -> Option<CallAction> {
@@ -226,7 +227,7 @@ impl Journal {
             action = is_down.then_some(CallAction::Outage);
         }
         let is_due = |(fault, count): &mut (CallFault, u64)| {
-            *count += u64::from(fault.call == name);
+            *count += u64::from(fault.call == call.name);
             *count >= fault.nth
         };
         if let Some((fault, _)) = self.pending_fault.take_if(is_due) {
@@ -236,8 +237,14 @@ impl Journal {
                 CallAction::Outage => now + OUTAGE_TIME,
                 _ => now,
             };
-            self.injected =
-                Some(InjectedFault { fault, process, target: target.to_owned(), at: now, until });
+            self.injected = Some(InjectedFault {
+                fault,
+                call_kind: call.kind.clone(),
+                process,
+                target: target.to_owned(),
+                at: now,
+                until,
+            });
         }
         let ids = ids::find(request, self.last_id);
         let input = ids.first().copied().or(self.calls.last().and_then(|call| call.input));
@@ -247,7 +254,8 @@ impl Journal {
             }
         }
         self.calls.push(CallRecord {
-            name: name.to_owned(),
+            name: call.name.clone(),
+            kind: call.kind.clone(),
             process,
             at: now,
             fault: action,

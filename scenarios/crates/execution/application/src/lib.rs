@@ -19,6 +19,7 @@
 mod baseline;
 mod batches;
 mod bridge;
+mod call;
 mod client_bugs;
 mod coverage;
 mod dependencies;

@@ -5,7 +5,7 @@ use machine::{Duration, Instant};
 use report::style::{format_length, pluralize};
 use scenario::application_io::CallAction;
 
-use crate::journal::{Commit, FILES, Journal, ProcessRecord, Write, WriteState};
+use crate::journal::{Commit, Journal, ProcessRecord, Write, WriteState};
 use crate::observation::InputRecord;
 use crate::results::Sink;
 
@@ -92,7 +92,7 @@ fn from_call_fault(id: &str, commit: Option<&Commit>, journal: &Journal) -> Opti
                 "retry a failed call until it succeeds, or exit without committing the record",
             )
         }
-        _ if is_committed_by_victim && call.starts_with(FILES) => reason(
+        _ if is_committed_by_victim && injected.call_kind.is_file() => reason(
             format!("{node} was interrupted at `{call}` at {at}, and has committed record {id}"),
             "commit only after writing, and replace a file by renaming a complete copy",
         ),

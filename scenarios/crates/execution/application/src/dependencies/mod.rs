@@ -14,6 +14,7 @@ use machine::{Duration, Instant};
 use scenario::application_io::{CallAction, Dependency, Protocol, Server};
 
 use self::postgres::{PostgresCall, PostgresSession};
+use crate::call::{CallKind, CallSummary};
 use crate::http::{self, HttpRequest, HttpResponse};
 use crate::ids;
 use crate::journal::HANG_TIME;
@@ -44,10 +45,20 @@ pub struct Reaction {
 
 struct Call {
     /// `None` if the call is not an injection point.
-    name: Option<String>,
+    summary: Option<CallSummary>,
     bytes: Bytes,
     http: Option<HttpRequest>,
     fault: Option<CallAction>,
+}
+
+impl Call {
+    fn new(summary: Option<CallSummary>, bytes: Bytes) -> Self {
+        Self { summary, bytes, http: None, fault: None }
+    }
+
+    fn name(&self) -> Option<String> {
+        self.summary.as_ref().map(|summary| summary.name.clone())
+    }
 }
 
 enum State {
@@ -82,6 +93,16 @@ fn first_word(bytes: &[u8]) -> String {
     let mut words = bytes[..bytes.len().min(48)].split(|byte| !byte.is_ascii_alphabetic());
     let word = words.find(|word| word.len() >= 3 && !is_tls).unwrap_or(b"request");
     String::from_utf8_lossy(word).into_owned()
+}
+
+fn summarize_unknown_protocol(bytes: &[u8]) -> CallSummary {
+    let name = first_word(bytes);
+    let kind = match name.as_str() {
+        "BEGIN" | "COMMIT" | "connect" => CallKind::Control,
+        "SELECT" => CallKind::BareSelect,
+        _ => CallKind::Opaque,
+    };
+    CallSummary { name, kind }
 }
 
 impl DependencyConnection {
@@ -134,17 +155,21 @@ impl DependencyConnection {
     }
 
     fn next_call(&mut self, now: Instant) -> Option<Call> {
-        let call = |name, bytes| Call { name, bytes, http: None, fault: None };
         match self.dependency.protocol {
             // In some protocols, the server speaks first.
-            Protocol::Tcp if self.sent.is_empty() => {
-                self.upstream.is_none().then(|| call(Some("connect".to_owned()), Bytes::new()))
+            Protocol::Tcp if self.sent.is_empty() && self.upstream.is_none() => {
+                Some(Call::new(Some(CallSummary::control("connect")), Bytes::new()))
             }
             _ if self.sent.is_empty() => None,
-            Protocol::Tcp => Some(call(Some(first_word(&self.sent)), self.sent.split().freeze())),
+            Protocol::Tcp => {
+                let summary = summarize_unknown_protocol(&self.sent);
+                Some(Call::new(Some(summary), self.sent.split().freeze()))
+            }
             Protocol::Postgres => loop {
                 match self.postgres.next_call(&mut self.sent)? {
-                    PostgresCall::Request { name, bytes } => return Some(call(name, bytes)),
+                    PostgresCall::Request { summary, bytes } => {
+                        return Some(Call::new(summary, bytes));
+                    }
                     PostgresCall::OneWay(bytes) => self.upstream.as_mut()?.send(&bytes),
                     PostgresCall::Encryption => {
                         self.response.push(b'N');
@@ -170,7 +195,8 @@ impl DependencyConnection {
                     ids::generalize(&self.setup.secrets.mask(path.to_owned()))
                 );
                 let bytes = self.sent.split_to(request.bytes).freeze();
-                Some(Call { http: Some(request), ..call(Some(name), bytes) })
+                let summary = CallSummary { name, kind: CallKind::Http };
+                Some(Call { http: Some(request), ..Call::new(Some(summary), bytes) })
             }
         }
     }
@@ -179,12 +205,12 @@ impl DependencyConnection {
     fn start(&mut self, mut call: Call, now: Instant) -> Option<Instant> {
         let setup = self.setup.clone();
         let target = setup.name_of(&self.dependency);
-        call.name = call.name.map(|name| format!("{target}: {name}"));
-        if let Some(name) = &call.name {
+        if let Some(summary) = &mut call.summary {
+            summary.name = format!("{target}: {}", summary.name);
             let mut journal = setup.journal.borrow_mut();
             journal.has_other_storage |=
                 self.dependency.protocol != Protocol::Registry && call.http.is_none();
-            call.fault = journal.add_call(self.process, &target, name, &call.bytes, now);
+            call.fault = journal.add_call(self.process, &target, summary, &call.bytes, now);
         }
         self.state = State::Stuck;
         match call.fault {
@@ -244,7 +270,7 @@ impl DependencyConnection {
         let own_transactions = usize::from(self.postgres.is_in_transaction);
         let may_block = self.setup.open_transactions.get() > own_transactions
             || self.dependency.protocol == Protocol::Tcp;
-        match (may_block, self.setup.slow_calls.borrow().contains(&call.name)) {
+        match (may_block, self.setup.slow_calls.borrow().contains(&call.name())) {
             (true, true) => POLL_PATIENCE,
             (false, false) => PATIENCE,
             _ => SHORT_PATIENCE,
@@ -283,7 +309,7 @@ impl DependencyConnection {
         now: Instant,
     ) -> Option<Instant> {
         if !self.receive(call.http.as_ref(), patience) {
-            self.setup.slow_calls.borrow_mut().insert(call.name.clone());
+            self.setup.slow_calls.borrow_mut().insert(call.name());
             // In an unknown protocol, a request may have no response.
             if self.dependency.protocol != Protocol::Tcp {
                 self.state = State::Calling(call);
@@ -296,7 +322,7 @@ impl DependencyConnection {
 
     fn complete(&mut self, call: Call, now: Instant) -> Option<Instant> {
         let mut closes = false;
-        if let (Some(request), Some(name)) = (&call.http, &call.name) {
+        if let (Some(request), Some(CallSummary { name, .. })) = (&call.http, &call.summary) {
             // A new connection for each call is not affected by the server's idle timeout.
             self.upstream = None;
             let response = HttpResponse::parse(&self.response, &request.method, true);

@@ -5,6 +5,28 @@ use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
 
+use crate::call::{CallKind, CallSummary};
+
+/// The commands that store nothing themselves. `PING` stands for an empty query.
+const CONTROL_COMMANDS: [&str; 17] = [
+    "BEGIN",
+    "START",
+    "COMMIT",
+    "END",
+    "ROLLBACK",
+    "ABORT",
+    "SAVEPOINT",
+    "RELEASE",
+    "LOCK",
+    "SET",
+    "RESET",
+    "SHOW",
+    "DISCARD",
+    "DEALLOCATE",
+    "LISTEN",
+    "UNLISTEN",
+    "PING",
+];
 /// The codes of SSLRequest and GSSENCRequest.
 const ENCRYPTION_REQUESTS: [[u8; 4]; 2] = [[4, 210, 22, 47], [4, 210, 22, 48]];
 /// What a server sends when it shuts down, before it closes the connection.
@@ -25,7 +47,7 @@ enum ResponseEnd {
 pub struct PostgresSession {
     has_started: bool,
     /// The summary of each prepared statement, by name.
-    statements: BTreeMap<String, String>,
+    statements: BTreeMap<String, CallSummary>,
     end: ResponseEnd,
     pub is_in_transaction: bool,
 }
@@ -35,8 +57,8 @@ pub enum PostgresCall {
     Encryption,
     /// Messages that need no response, such as Terminate.
     OneWay(Bytes),
-    /// The name is `None` for a call that executes nothing.
-    Request { name: Option<String>, bytes: Bytes },
+    /// The summary is `None` for a call that executes nothing.
+    Request { summary: Option<CallSummary>, bytes: Bytes },
 }
 
 /// The type, the body and the size of the first message, if it is complete.
@@ -46,7 +68,7 @@ fn message(bytes: &[u8]) -> Option<(u8, &[u8], usize)> {
 }
 
 /// Reduces a statement to its command and first table, such as `INSERT ledger`.
-fn summarize(sql: &str) -> String {
+fn summarize(sql: &str) -> CallSummary {
     let sql = sql
         .trim_start()
         .strip_prefix("/*")
@@ -57,10 +79,37 @@ fn summarize(sql: &str) -> String {
         .flat_map(|line| line.split([' ', '\t', '(', ')', ';', ',']))
         .filter(|word| !word.is_empty());
     let command = words.next().unwrap_or("ping").to_uppercase();
+    let mut has_into = false;
     if !matches!(command.as_str(), "UPDATE" | "COPY" | "CALL") {
-        words.find(|word| word.eq_ignore_ascii_case("into") || word.eq_ignore_ascii_case("from"));
+        for word in words.by_ref() {
+            has_into = word.eq_ignore_ascii_case("into");
+            if has_into || word.eq_ignore_ascii_case("from") {
+                break;
+            }
+        }
     }
-    words.next().map_or(command.clone(), |table| format!("{command} {}", table.replace('"', "")))
+    let Some(table) = words.next() else {
+        let kind = match command.as_str() {
+            "SELECT" => CallKind::BareSelect,
+            other if CONTROL_COMMANDS.contains(&other) => CallKind::Control,
+            _ => CallKind::OtherSql { table: None },
+        };
+        return CallSummary { name: command, kind };
+    };
+    let table = table.replace('"', "");
+    let name = format!("{command} {table}");
+    let kind = match command.as_str() {
+        "SELECT" if !has_into => CallKind::Select,
+        "SELECT" | "INSERT" | "UPDATE" | "DELETE" | "MERGE" | "CALL" => {
+            CallKind::RowChange { table: Some(table) }
+        }
+        // The first table need not be the one that the statement changes.
+        "WITH" => CallKind::RowChange { table: None },
+        "COPY" => CallKind::OtherSql { table: Some(table) },
+        "DECLARE" | "FETCH" => CallKind::Control,
+        _ => CallKind::OtherSql { table: None },
+    };
+    CallSummary { name, kind }
 }
 
 pub fn shutdown_error() -> Vec<u8> {
@@ -79,12 +128,15 @@ impl PostgresSession {
             let body = sent.get(4..size)?;
             self.has_started = !ENCRYPTION_REQUESTS.iter().any(|code| code == body);
             let bytes = sent.split_to(size).freeze();
-            let startup = PostgresCall::Request { name: Some("connect".to_owned()), bytes };
-            return Some(if self.has_started { startup } else { PostgresCall::Encryption });
+            if !self.has_started {
+                return Some(PostgresCall::Encryption);
+            }
+            let summary = Some(CallSummary::control("connect"));
+            return Some(PostgresCall::Request { summary, bytes });
         }
         let mut length = 0;
         let mut results = 0;
-        let mut name = None;
+        let mut summary = None;
         self.end = loop {
             let (kind, body, size) = message(&sent[length..])?;
             length += size;
@@ -95,9 +147,9 @@ impl PostgresSession {
             };
             match kind {
                 b'P' => _ = self.statements.insert(text(0).into_owned(), summarize(&text(1))),
-                b'B' => name = self.statements.get(&*text(1)).cloned(),
-                b'Q' => name = Some(summarize(&text(0))),
-                b'c' => name = Some("end of COPY".to_owned()),
+                b'B' => summary = self.statements.get(&*text(1)).cloned(),
+                b'Q' => summary = Some(summarize(&text(0))),
+                b'c' => summary = Some(CallSummary::control("end of COPY")),
                 _ => {}
             }
             match kind {
@@ -108,7 +160,7 @@ impl PostgresSession {
                 _ => return Some(PostgresCall::OneWay(sent.split_to(length).freeze())),
             }
         };
-        Some(PostgresCall::Request { name, bytes: sent.split_to(length).freeze() })
+        Some(PostgresCall::Request { summary, bytes: sent.split_to(length).freeze() })
     }
 
     /// A query that replaces the current call, if that is possible. The server responds as if the
@@ -164,6 +216,25 @@ mod tests {
     }
 
     #[test]
+    fn a_statement_is_a_write_unless_it_is_known_not_to_be() {
+        let ledger = Some("ledger".to_owned());
+        for (sql, expected) in [
+            ("select * from ledger", CallKind::Select),
+            ("select charge(1)", CallKind::BareSelect),
+            ("rollback", CallKind::Control),
+            ("delete from ledger", CallKind::RowChange { table: ledger.clone() }),
+            ("select 1 into ledger", CallKind::RowChange { table: ledger }),
+            (
+                "with a as (select from b) insert into c table a",
+                CallKind::RowChange { table: None },
+            ),
+            ("truncate ledger", CallKind::OtherSql { table: None }),
+        ] {
+            assert_eq!(summarize(sql).kind, expected, "{sql}");
+        }
+    }
+
+    #[test]
     fn a_call_and_its_response_end_at_their_last_messages() {
         let mut session = PostgresSession { has_started: true, ..Default::default() };
         let insert = "Ps1\0/* a */ insert into \"ledger\"(id) values ($1)\0";
@@ -173,11 +244,12 @@ mod tests {
             (&["B\0s1\0", "E", "S"], Some("INSERT ledger"), &["2", "E", "ZE"]),
         ] {
             assert!(session.next_call(&mut encode(&request[..request.len() - 1])).is_none());
-            let Some(PostgresCall::Request { name, .. }) = session.next_call(&mut encode(request))
+            let Some(PostgresCall::Request { summary, .. }) =
+                session.next_call(&mut encode(request))
             else {
                 panic!("{request:?} is a complete call");
             };
-            assert_eq!(name.as_deref(), expected);
+            assert_eq!(summary.map(|summary| summary.name).as_deref(), expected);
             let mut take = |text| session.take_messages(&mut encode(&[text]), &mut Vec::new());
             assert_eq!(response.iter().position(|text| take(text)), Some(response.len() - 1));
             assert!(session.is_in_transaction);
