@@ -98,7 +98,11 @@ pub struct Span {
 
 impl Span {
     pub fn of(values: impl IntoIterator<Item = u64>) -> Option<Self> {
-        values.into_iter().map(|value| Self { min: value, max: value }).reduce(Self::union)
+        values.into_iter().map(Self::single).reduce(Self::union)
+    }
+
+    pub(crate) fn single(value: u64) -> Self {
+        Self { min: value, max: value }
     }
 
     fn union(self, other: Self) -> Self {
@@ -113,12 +117,26 @@ impl Span {
 /// Formats a range of times in ms, such as `8.1–9.0 s`.
 impl fmt::Display for Span {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [min, max] = [self.min, self.max].map(|ms| format!("{:.1}", ms as f64 / 1e3));
+        let min = format!("{:.1}", self.min as f64 / 1e3);
+        let max = format!("{:.1}", self.max as f64 / 1e3);
         if min == max { write!(f, "{min} s") } else { write!(f, "{min}–{max} s") }
     }
 }
 
 impl ComparedTime {
+    fn measures_same_as(&self, other: &Self) -> bool {
+        self.step == other.step && self.subject == other.subject && self.measure == other.measure
+    }
+
+    /// Widens the ranges to include those of another real run.
+    fn merge(&mut self, other: &Self) {
+        self.real = self.real.union(other.real);
+        self.simulated = match (self.simulated, other.simulated) {
+            (Some(first), Some(second)) => Some(first.union(second)),
+            (first, second) => first.or(second),
+        };
+    }
+
     /// The gap between the two ranges, and the real time nearest to the simulated range.
     fn gap(&self) -> Option<(u64, u64)> {
         let floor = if self.measure == Measure::Outage { OUTAGE_MIN_MS } else { 0 };
@@ -151,20 +169,13 @@ pub fn compare(real: &[&Observation], simulated: &[Observation]) -> Comparison {
     for (run, found) in real.iter().zip(&matches) {
         let closest: Vec<_> = found.closest.iter().map(|index| &simulated[*index]).collect();
         for time in compare_times(run, &closest) {
-            let is_same = |known: &&mut ComparedTime| {
-                (&known.step, &known.subject, &known.measure)
-                    == (&time.step, &time.subject, &time.measure)
-            };
-            match times.iter_mut().find(is_same) {
-                Some(known) => {
-                    known.real = known.real.union(time.real);
-                    known.simulated =
-                        known.simulated.into_iter().chain(time.simulated).reduce(Span::union);
-                }
+            match times.iter_mut().find(|earlier| earlier.measures_same_as(&time)) {
+                Some(earlier) => earlier.merge(&time),
                 None => times.push(time),
             }
         }
     }
+    // Every client has an entry for every step, even if no run has an outage there.
     times.retain(|time| {
         let longest = time.real.max.max(time.simulated.map_or(0, |span| span.max));
         time.measure != Measure::Outage || longest > 0
@@ -179,17 +190,21 @@ pub fn compare(real: &[&Observation], simulated: &[Observation]) -> Comparison {
     Comparison { agreement, matches, times }
 }
 
+/// The number of subjects that differ. A failure that the simulated run lacks counts as one more.
+fn distance(real: &Observation, simulated: &Observation) -> usize {
+    let subjects = differences(real, simulated).len();
+    if simulated.accounts_for_failures_of(real) { subjects } else { subjects + 1 }
+}
+
 fn find_match(real: &Observation, simulated: &[Observation]) -> Match {
-    let misses_failure = |run: &Observation| !run.accounts_for_failures_of(real);
-    let distance = |run| differences(real, run).len() + usize::from(misses_failure(run));
-    let distances: Vec<_> = simulated.iter().map(distance).collect();
+    let distances: Vec<_> = simulated.iter().map(|run| distance(real, run)).collect();
     let least = distances.iter().min().expect("some seeds were simulated");
     let closest: Vec<_> =
         (0..simulated.len()).filter(|index| distances[*index] == *least).collect();
     let first = &simulated[closest[0]];
     Match {
         differences: differences(real, first),
-        misses_failure: misses_failure(first),
+        misses_failure: !first.accounts_for_failures_of(real),
         is_unconfirmed: real.verdict != Verdict::Fail
             && closest.iter().all(|index| simulated[*index].verdict == Verdict::Fail),
         closest,
@@ -200,51 +215,57 @@ fn differences(real: &Observation, simulated: &Observation) -> Vec<Difference> {
     let mut real = real.facts();
     let mut simulated = simulated.facts();
     let subjects: BTreeSet<_> = real.keys().chain(simulated.keys()).copied().collect();
-    let difference = |subject: &str| {
+    let mut differences = Vec::new();
+    for subject in subjects {
         let mut real = real.remove(subject).unwrap_or_default();
         let mut simulated = simulated.remove(subject).unwrap_or_default();
+        if real == simulated {
+            continue;
+        }
         let common = real.iter().zip(&simulated).take_while(|(left, other)| left == other).count();
-        (real != simulated).then(|| Difference {
+        differences.push(Difference {
             subject: subject.to_owned(),
             real: real.split_off(common),
             simulated: simulated.split_off(common),
-        })
-    };
-    subjects.into_iter().filter_map(difference).collect()
+        });
+    }
+    differences
 }
 
 /// Pairs each time in a real run with the corresponding times in the simulated runs.
 fn compare_times(real: &Observation, simulated: &[&Observation]) -> Vec<ComparedTime> {
     let mut times = Vec::new();
-    let mut add = |step, subject: &str, measure, value, simulated| {
-        let real = Span { min: value, max: value };
-        times.push(ComparedTime { step, subject: subject.to_owned(), measure, real, simulated });
-    };
     for (index, change) in real.changes.iter().enumerate() {
         let Some(step) = real.steps.iter().rposition(|step| step.at <= change.at) else { continue };
         let so_far =
             real.changes[..=index].iter().filter(|earlier| earlier.subject == change.subject);
         let facts: Vec<_> = so_far.map(|change| change.fact.clone()).collect();
         let key = step_key(&real.steps, step);
-        let of_run = |run: &&Observation| {
-            Some(time_of(run, &change.subject, &facts)?.saturating_sub(find_step(run, &key)?.at))
-        };
-        let others = Span::of(simulated.iter().filter_map(of_run));
-        add(
-            Some(key),
-            &change.subject,
-            Measure::Until(facts),
-            change.at - real.steps[step].at,
-            others,
-        );
+        let others = Span::of(simulated.iter().filter_map(|run| {
+            let reached_at = time_of(run, &change.subject, &facts)?;
+            Some(reached_at.saturating_sub(find_step(run, &key)?.at))
+        }));
+        times.push(ComparedTime {
+            step: Some(key),
+            subject: change.subject.clone(),
+            measure: Measure::Until(facts),
+            real: Span::single(change.at - real.steps[step].at),
+            simulated: others,
+        });
     }
     let steps = (0..real.steps.len()).map(|index| Some(step_key(&real.steps, index)));
     for step in [None].into_iter().chain(steps) {
         for (index, client) in real.clients.iter().enumerate() {
-            let length =
-                |run: &Observation| unavailable_for(run, &run.clients[index], step.as_ref());
-            let others = Span::of(simulated.iter().map(|run| length(run)));
-            add(step.clone(), &client.name, Measure::Outage, length(real), others);
+            let others = simulated
+                .iter()
+                .map(|run| unavailable_for(run, &run.clients[index], step.as_ref()));
+            times.push(ComparedTime {
+                step: step.clone(),
+                subject: client.name.clone(),
+                measure: Measure::Outage,
+                real: Span::single(unavailable_for(real, client, step.as_ref())),
+                simulated: Span::of(others),
+            });
         }
     }
     times
@@ -256,13 +277,17 @@ pub(crate) fn step_key(steps: &[ObservedStep], index: usize) -> (String, usize) 
 }
 
 fn find_step<'a>(run: &'a Observation, key: &(String, usize)) -> Option<&'a ObservedStep> {
-    run.steps.iter().filter(|step| step.id == key.0).nth(key.1)
+    let (id, occurrence) = key;
+    run.steps.iter().filter(|step| step.id == *id).nth(*occurrence)
 }
 
 /// The time of the last of `facts`, if the subject's history starts with exactly these facts.
 fn time_of(run: &Observation, subject: &str, facts: &[Fact]) -> Option<u64> {
-    let own = run.changes.iter().filter(|change| change.subject == subject).take(facts.len());
-    own.clone().map(|change| &change.fact).eq(facts).then(|| own.last().map(|change| change.at))?
+    let changes = run.changes.iter().filter(|change| change.subject == subject).take(facts.len());
+    if changes.clone().map(|change| &change.fact).ne(facts) {
+        return None;
+    }
+    Some(changes.last()?.at)
 }
 
 /// The total length of a client's outages that start with `step`. An outage starts with its oldest
@@ -272,12 +297,15 @@ fn unavailable_for(
     client: &RecordAccounting,
     step: Option<&(String, usize)>,
 ) -> u64 {
-    let begins_with_step = |from: u64| {
-        let index = run.steps.iter().rposition(|step| step.at <= from + RESOLUTION_MS);
-        index.map(|index| step_key(&run.steps, index)).as_ref() == step
-    };
-    let own = client.outages.iter().filter(|outage| begins_with_step(outage.from));
-    own.map(|outage| outage.to.unwrap_or(run.end).saturating_sub(outage.from)).sum()
+    let mut total_ms = 0;
+    for outage in &client.outages {
+        let index = run.steps.iter().rposition(|step| step.at <= outage.from + RESOLUTION_MS);
+        let preceding_step = index.map(|index| step_key(&run.steps, index));
+        if preceding_step.as_ref() == step {
+            total_ms += outage.to.unwrap_or(run.end).saturating_sub(outage.from);
+        }
+    }
+    total_ms
 }
 
 #[cfg(test)]

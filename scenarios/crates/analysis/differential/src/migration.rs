@@ -30,7 +30,7 @@ pub enum MigrationFact {
     },
     /// A change of `/controller`. `format` is the `version` field in its JSON.
     Controller {
-        holder: Holder,
+        holder: NamedController,
         is_ephemeral: bool,
         format: u64,
     },
@@ -41,8 +41,8 @@ pub enum MigrationFact {
     },
     /// A change of `/migration`.
     Progress {
-        holder: Holder,
-        position: Position,
+        holder: NamedController,
+        position: CopiedEpoch,
     },
     Deleted,
     Unreadable,
@@ -51,7 +51,7 @@ pub enum MigrationFact {
 /// The node that a znode names as controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Holder {
+pub enum NamedController {
     Nobody,
     Broker,
     /// A KRaft controller, together with an epoch in which it was the leader.
@@ -63,7 +63,7 @@ pub enum Holder {
 /// that the znode names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Position {
+pub enum CopiedEpoch {
     None,
     OwnEpoch,
     OtherEpoch,
@@ -113,13 +113,18 @@ impl MigrationObserver {
         }
         for path in [CONTROLLER, CONTROLLER_EPOCH, MIGRATION] {
             let data = migration.znodes.get(path).map(|(data, _)| data.clone());
-            if self.znodes.insert(path, data.clone()).flatten() == data {
+            let previous = self.znodes.insert(path, data.clone()).flatten();
+            if previous == data {
                 continue;
             }
             let fact = self.read(path, migration).unwrap_or(MigrationFact::Unreadable);
-            if path != MIGRATION || self.progress.replace(fact.clone()).as_ref() != Some(&fact) {
-                facts.push((path, fact));
+            if path == MIGRATION {
+                if self.progress.as_ref() == Some(&fact) {
+                    continue;
+                }
+                self.progress = Some(fact.clone());
             }
+            facts.push((path, fact));
         }
         facts
     }
@@ -134,7 +139,7 @@ impl MigrationObserver {
                 let epoch = znode::kraft_epoch_from_json(data);
                 let json: serde_json::Value = serde_json::from_slice(data).ok()?;
                 MigrationFact::Controller {
-                    holder: epoch.map_or(Holder::Broker, |epoch| self.holder(id, epoch)),
+                    holder: epoch.map_or(NamedController::Broker, |epoch| self.holder(id, epoch)),
                     is_ephemeral: migration.is_controller_ephemeral,
                     format: json["version"].as_u64()?,
                 }
@@ -145,11 +150,11 @@ impl MigrationObserver {
             _ => {
                 let znode = migration.znode()?;
                 let position = if !znode.is_copied() {
-                    Position::None
+                    CopiedEpoch::None
                 } else if znode.kraft_metadata_epoch == znode.kraft_controller_epoch {
-                    Position::OwnEpoch
+                    CopiedEpoch::OwnEpoch
                 } else {
-                    Position::OtherEpoch
+                    CopiedEpoch::OtherEpoch
                 };
                 let holder = self.holder(znode.kraft_controller_id, znode.kraft_controller_epoch);
                 MigrationFact::Progress { holder, position }
@@ -157,13 +162,13 @@ impl MigrationObserver {
         })
     }
 
-    fn holder(&self, id: BrokerId, epoch: LeaderEpoch) -> Holder {
+    fn holder(&self, id: BrokerId, epoch: LeaderEpoch) -> NamedController {
         if id == BrokerId::NONE {
-            Holder::Nobody
+            NamedController::Nobody
         } else if self.kraft_leaders.get(&ControllerEpoch(epoch.0)) == Some(&id) {
-            Holder::KRaftLeader
+            NamedController::KRaftLeader
         } else {
-            Holder::Other
+            NamedController::Other
         }
     }
 }
@@ -186,9 +191,9 @@ impl fmt::Display for MigrationFact {
                 f.write_str("differs from its znode version")
             }
             Self::Progress { holder, position } => match position {
-                Position::None => write!(f, "{holder}, no offset"),
-                Position::OwnEpoch => write!(f, "{holder}, offset from its own epoch"),
-                Position::OtherEpoch => write!(f, "{holder}, offset from another epoch"),
+                CopiedEpoch::None => write!(f, "{holder}, no offset"),
+                CopiedEpoch::OwnEpoch => write!(f, "{holder}, offset from its own epoch"),
+                CopiedEpoch::OtherEpoch => write!(f, "{holder}, offset from another epoch"),
             },
             Self::Deleted => f.write_str("is deleted"),
             Self::Unreadable => f.write_str("cannot be read"),
@@ -196,7 +201,7 @@ impl fmt::Display for MigrationFact {
     }
 }
 
-impl fmt::Display for Holder {
+impl fmt::Display for NamedController {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Nobody => "no owner",

@@ -26,6 +26,7 @@ use crate::migration::{MigrationFact, MigrationObserver};
 
 /// The default of `broker.heartbeat.interval.ms`, and of ZooKeeper's `tickTime`.
 const HEARTBEAT_INTERVAL: machine::Duration = machine::Duration::from_secs(2);
+const MICROS_PER_MS: u64 = 1_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
@@ -60,7 +61,7 @@ pub struct Failure {
 impl Failure {
     /// Whether the failure violates a Kafka guarantee, as opposed to a scenario expectation.
     pub fn is_broken_guarantee(&self) -> bool {
-        !matches!(&*self.invariant, "expect" | "outage")
+        self.invariant != EXPECT.name && self.invariant != OUTAGE.name
     }
 
     /// The invariant name, or the expectation text without the observed value.
@@ -148,11 +149,16 @@ pub struct ObservedOutage {
 impl RecordAccounting {
     pub fn facts(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
-        facts.extend((self.lost > 0).then_some(Fact::LosesRecords));
-        facts.extend((self.duplicated > 0).then_some(Fact::WritesDuplicates));
+        if self.lost > 0 {
+            facts.push(Fact::LosesRecords);
+        }
+        if self.duplicated > 0 {
+            facts.push(Fact::WritesDuplicates);
+        }
         facts.extend(self.errors.iter().cloned().map(Fact::GetsError));
-        let stays = self.outages.iter().any(|outage| outage.to.is_none());
-        facts.extend(stays.then_some(Fact::StaysUnavailable));
+        if self.outages.iter().any(|outage| outage.to.is_none()) {
+            facts.push(Fact::StaysUnavailable);
+        }
         facts
     }
 }
@@ -209,9 +215,12 @@ impl Observation {
     /// internals detect a violated guarantee earlier and under a different name, so a violation of
     /// any invariant counts as an explanation.
     pub fn accounts_for_failures_of(&self, real: &Self) -> bool {
-        let has =
-            |failure: &Failure| self.failures.iter().any(|own| own.subject() == failure.subject());
-        self.breaks_guarantee() || real.failures.iter().all(has)
+        if self.breaks_guarantee() {
+            return true;
+        }
+        real.failures.iter().all(|failure| {
+            self.failures.iter().any(|simulated| simulated.subject() == failure.subject())
+        })
     }
 
     /// The failure to report first.
@@ -223,15 +232,18 @@ impl Observation {
     /// this run.
     pub fn pin_replicas(&self, plan: &mut Plan) {
         for topic in plan.topics.iter_mut().filter(|topic| topic.assignment.is_empty()) {
-            let first = |number| {
-                let name = TopicPartition::new(&*topic.name, number).to_string();
-                match &self.changes.iter().find(|change| change.subject == name)?.fact {
-                    Fact::State(state) => Some((number, state.replicas.clone())),
-                    _ => None,
-                }
-            };
-            let assignment: Option<_> = (0..topic.partitions).map(first).collect();
+            let assignment: Option<_> = (0..topic.partitions)
+                .map(|number| Some((number, self.initial_replicas(&topic.name, number)?)))
+                .collect();
             topic.assignment = assignment.unwrap_or_default();
+        }
+    }
+
+    fn initial_replicas(&self, topic: &str, partition: i32) -> Option<Vec<i32>> {
+        let name = TopicPartition::new(topic, partition).to_string();
+        match &self.changes.iter().find(|change| change.subject == name)?.fact {
+            Fact::State(state) => Some(state.replicas.clone()),
+            _ => None,
         }
     }
 }
@@ -267,13 +279,14 @@ impl Observer {
                 topics.push(topic);
             }
         }
-        let partitions = |topic: &cluster::Topic| {
-            Vec::from_iter(
-                (0..topic.partitions).map(|number| TopicPartition::new(&*topic.name, number)),
-            )
-        };
+        let mut placed = BTreeSet::new();
+        for topic in topics {
+            for number in 0..topic.partitions {
+                placed.insert(TopicPartition::new(&*topic.name, number));
+            }
+        }
         Self {
-            placed: topics.into_iter().flat_map(partitions).collect(),
+            placed,
             is_moved: plan.is_moved,
             tool_steps,
             image: MetadataImage::default(),
@@ -288,7 +301,7 @@ impl Observer {
     }
 
     pub fn on_event(&mut self, node: &str, event: &NodeEvent, history: &History) {
-        let at = history.now.as_micros() / 1_000;
+        let at = history.now.as_micros() / MICROS_PER_MS;
         match event {
             NodeEvent::KafkaClient(KafkaClientEvent::DeliveryFailed { reason, .. }) => {
                 self.errors
@@ -407,12 +420,14 @@ impl Observer {
     }
 
     pub fn finish(mut self, run: &Run) -> Observation {
-        let step = |step: &report::run::ExecutedStep| ObservedStep {
-            at: step.at.micros() / 1_000,
-            id: step.id.clone(),
-            action: step.action.clone(),
-        };
-        let steps: Vec<_> = run.steps.iter().filter(|step| step.had_effect()).map(step).collect();
+        let mut steps = Vec::new();
+        for step in run.steps.iter().filter(|step| step.had_effect()) {
+            steps.push(ObservedStep {
+                at: step.at.micros() / MICROS_PER_MS,
+                id: step.id.clone(),
+                action: step.action.clone(),
+            });
+        }
         // A real cluster starts before the run, so ignore startup events.
         let first_step_at = steps.first().map_or(u64::MAX, |step| step.at);
         self.changes.retain(|change| {
@@ -422,8 +437,11 @@ impl Observer {
         let mut failures = Vec::from_iter(violations.map(|violation| Failure {
             invariant: violation.invariant.clone(),
             message: violation.message.clone(),
-            expectation:
-                (violation.invariant == "expect").then(|| violation.reason.as_str().to_owned()),
+            expectation: if violation.invariant == EXPECT.name {
+                Some(violation.reason.as_str().to_owned())
+            } else {
+                None
+            },
             known: violation.kind.known().map(|known| known.name.clone()),
         }));
         failures.dedup_by(|failure, earlier| {
@@ -454,7 +472,7 @@ impl Observer {
                 .map(ToString::to_string)
                 .collect(),
             unmet,
-            end: run.end().micros() / 1_000,
+            end: run.end().micros() / MICROS_PER_MS,
             steps,
             changes: self.changes,
             clients,
@@ -465,8 +483,8 @@ impl Observer {
         let name = &client.operation;
         let outages = run.impact.outages.iter().filter(|outage| outage.operation == *name);
         let outages = outages.map(|outage| ObservedOutage {
-            from: outage.from.micros() / 1_000,
-            to: outage.to.map(|to| to.micros() / 1_000),
+            from: outage.from.micros() / MICROS_PER_MS,
+            to: outage.to.map(|to| to.micros() / MICROS_PER_MS),
         });
         let errors = self.errors.get(&client.id);
         RecordAccounting {
@@ -485,6 +503,10 @@ fn sorted(ids: &[BrokerId]) -> Vec<i32> {
     let mut ids: Vec<_> = ids.iter().map(|id| id.0).collect();
     ids.sort_unstable();
     ids
+}
+
+fn comma_separated(ids: &[i32]) -> String {
+    Vec::from_iter(ids.iter().map(i32::to_string)).join(",")
 }
 
 impl fmt::Display for Fact {
@@ -509,7 +531,6 @@ impl fmt::Display for Fact {
 /// Formats the state as `leader 2, epoch 1, ISR [2,3], replicas [1,2,3]`.
 impl fmt::Display for PartitionState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |ids: &[i32]| Vec::from_iter(ids.iter().map(i32::to_string)).join(",");
         match self.leader {
             ..0 => f.write_str("no leader")?,
             leader => write!(f, "leader {leader}")?,
@@ -518,11 +539,11 @@ impl fmt::Display for PartitionState {
             f,
             ", epoch {}, ISR [{}], replicas [{}]",
             self.epoch,
-            list(&self.isr),
-            list(&self.replicas)
+            comma_separated(&self.isr),
+            comma_separated(&self.replicas)
         )?;
         if !self.elr.is_empty() {
-            write!(f, ", ELR [{}]", list(&self.elr))?;
+            write!(f, ", ELR [{}]", comma_separated(&self.elr))?;
         }
         Ok(())
     }

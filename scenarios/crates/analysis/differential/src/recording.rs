@@ -44,13 +44,14 @@ impl RealRecording {
         let duration = plan.duration.as_millis();
         let may_end_early = self.run.verdict == Verdict::Fail
             || plan.expectations.recovery_goals().any(|recovery| recovery.ends_run);
-        (&self.scenario, self.seed) == (&plan.scenario, plan.seed)
-            && (self.run.end == duration || self.run.end < duration && may_end_early)
-            && self
-                .run
-                .steps
-                .iter()
-                .all(|done| plan.steps.iter().any(|step| is_of_step(done, step)))
+        let has_planned_end =
+            self.run.end == duration || (self.run.end < duration && may_end_early);
+        let has_planned_steps =
+            self.run.steps.iter().all(|done| plan.steps.iter().any(|step| is_of_step(done, step)));
+        self.scenario == plan.scenario
+            && self.seed == plan.seed
+            && has_planned_end
+            && has_planned_steps
             && clients.eq(self.run.clients.iter().map(|client| client.name.clone()))
     }
 
@@ -64,12 +65,16 @@ impl RealRecording {
     /// # Errors
     /// The number of the first invalid line, and the parse error.
     pub fn parse_all(text: &str) -> Result<Vec<Self>, String> {
-        let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
-        let parse = |(number, line)| {
-            serde_json::from_str(line)
-                .map_err(|error| format!("line {number} is not a valid recording: {error}"))
-        };
-        lines.map(parse).collect()
+        let mut recordings = Vec::new();
+        for (number, line) in (1..).zip(text.lines()) {
+            if line.trim().is_empty() {
+                continue;
+            }
+            let recording = serde_json::from_str(line)
+                .map_err(|error| format!("line {number} is not a valid recording: {error}"))?;
+            recordings.push(recording);
+        }
+        Ok(recordings)
     }
 }
 

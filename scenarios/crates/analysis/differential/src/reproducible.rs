@@ -10,7 +10,7 @@ use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::cluster_query::{GroupMetric, NodeState, ProducerMetric};
 use scenario::condition::{ClientMetric, Condition, NumericExpr, PartitionMetric, Predicate};
 use scenario::node_change::NodeChange;
-use scenario::plan::{Plan, PlannedCondition, PlannedStep, Trigger};
+use scenario::plan::{Plan, PlannedCondition, Trigger};
 use scenario::selector::Selector;
 use serde::{Deserialize, Serialize};
 
@@ -57,11 +57,9 @@ pub fn blockers(plan: &Plan, cluster: &Cluster) -> Vec<Unreproducible> {
             "real nodes are always started with valid addresses, so the errors would not occur",
         );
     }
-    let is_standalone = |server: &cluster::ZooKeeper| {
-        let peers = server.properties.iter().filter(|property| property.key.starts_with("server."));
-        peers.filter(|peer| !peer.value.starts_with("localhost")).count() < cluster.zookeepers.len()
-    };
-    if cluster.zookeepers.len() > 1 && cluster.zookeepers.iter().any(is_standalone) {
+    if cluster.zookeepers.len() > 1
+        && cluster.zookeepers.iter().any(|server| omits_peers(server, cluster))
+    {
         add(
             "ZooKeeper servers that do not list each other",
             "real servers always form a single ensemble",
@@ -70,12 +68,13 @@ pub fn blockers(plan: &Plan, cluster: &Cluster) -> Vec<Unreproducible> {
     if plan.expectations.allows_metadata_loss {
         add("metadata loss", "a real metadata log can no longer be tracked after it is reset");
     }
-    if voter_count(cluster) < cluster.all_controllers().count() {
+    let voters = cluster.all_controllers().map(voter_count).max().unwrap_or_default();
+    if voters < cluster.all_controllers().count() {
         add("non-voting controllers", "all real controllers are voters");
     }
-    let runs_on_kraft =
-        |node: &cluster::Broker| node.is_kraft() && !cluster.new_nodes.contains(&node.name);
-    if cluster.is_migrating() && cluster.kafka_nodes().any(runs_on_kraft) {
+    let mut initial_nodes =
+        cluster.kafka_nodes().filter(|node| !cluster.new_nodes.contains(&node.name));
+    if cluster.is_migrating() && initial_nodes.any(|node| node.is_kraft()) {
         add("a cluster in mid-migration", "a real migration must start in ZooKeeper mode");
     }
     if plan.application.is_some() {
@@ -95,13 +94,17 @@ pub fn blockers(plan: &Plan, cluster: &Cluster) -> Vec<Unreproducible> {
     found
 }
 
-fn voter_count(cluster: &Cluster) -> usize {
-    let count = |node: &cluster::Broker| match &node.format.initial_controllers {
+fn omits_peers(server: &cluster::ZooKeeper, cluster: &Cluster) -> bool {
+    let peers = server.properties.iter().filter(|property| property.key.starts_with("server."));
+    peers.filter(|peer| !peer.value.starts_with("localhost")).count() < cluster.zookeepers.len()
+}
+
+fn voter_count(node: &cluster::Broker) -> usize {
+    match &node.format.initial_controllers {
         kraft::raft::InitialControllers::List(voters) => voters.len(),
         kraft::raft::InitialControllers::Standalone => 1,
         _ => node.list("controller.quorum.voters").count(),
-    };
-    cluster.all_controllers().map(count).max().unwrap_or_default()
+    }
 }
 
 fn are_brokers(addresses: &[String], cluster: &Cluster) -> bool {
@@ -123,23 +126,21 @@ pub fn remove_unreproducible(
     }
     let mut never_fire: Vec<String> = Vec::new();
     // A step may refer to one that comes later in the file.
-    loop {
-        let is_unreproducible = |step: &PlannedStep| trigger_problem(&step.trigger, &never_fire);
-        let Some((step, why)) =
-            plan.steps.iter().find_map(|step| Some((step, is_unreproducible(step)?)))
-        else {
-            break;
-        };
+    while let Some((step, why)) = plan
+        .steps
+        .iter()
+        .find_map(|step| Some((step, trigger_problem(&step.trigger, &never_fire)?)))
+    {
         found.push(Unreproducible::new(format!("step `{}`", step.id), why));
         never_fire.push(step.id.clone());
         plan.steps.retain(|step| !never_fire.contains(&step.id));
     }
     for step in &mut plan.steps {
-        let selectors = [Some(&step.action.targets), step.action.peers.as_ref()];
-        let of_selectors = selectors.into_iter().flatten().find_map(selector_problem);
+        let of_targets = selector_problem(&step.action.targets);
+        let of_peers = step.action.peers.as_ref().and_then(selector_problem);
         let of_action = action_problem(&step.action.kind, cluster, version);
         let of_change = step.action.change.as_deref().and_then(change_problem);
-        let Some(why) = of_action.or(of_selectors).or(of_change) else { continue };
+        let Some(why) = of_action.or(of_targets).or(of_peers).or(of_change) else { continue };
         // The step still fires, as a no-op, so that other steps keep their times.
         if !plan.left_out.contains(&step.id) {
             let action = step.action.kind.to_string();
@@ -159,10 +160,9 @@ pub fn remove_unreproducible(
     }
     let expect = &mut plan.expectations;
     let mut keep = |stated: &PlannedCondition, is_final: bool| {
-        let problem = condition_problem(&stated.condition, is_final);
-        let what = format!("expectation `{}`", stated.text);
-        found.extend(problem.map(|why| Unreproducible::new(what, why)));
-        problem.is_none()
+        let Some(why) = condition_problem(&stated.condition, is_final) else { return true };
+        found.push(Unreproducible::new(format!("expectation `{}`", stated.text), why));
+        false
     };
     for windowed in [&mut expect.eventually, &mut expect.always, &mut expect.never] {
         windowed.retain(|(stated, _)| keep(stated, false));
@@ -176,8 +176,8 @@ pub fn remove_unreproducible(
 fn withheld_settings(cluster: &Cluster) -> Vec<Unreproducible> {
     let mut keys = BTreeSet::new();
     for node in cluster.kafka_nodes() {
-        let own = node.properties.iter().map(|property| &property.key);
-        keys.extend(own.filter(|key| apache::is_withheld(key, node)));
+        let configured = node.properties.iter().map(|property| &property.key);
+        keys.extend(configured.filter(|key| apache::is_withheld(key, node)));
     }
     let why = "only simulated settings are passed to real nodes";
     keys.into_iter().map(|key| Unreproducible::new(format!("setting `{key}`"), why)).collect()
@@ -186,7 +186,9 @@ fn withheld_settings(cluster: &Cluster) -> Vec<Unreproducible> {
 fn remove_data_and_limits(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unreproducible> {
     let mut found = Vec::new();
     if plan.topics.iter().any(|topic| !topic.sizes.is_empty()) {
-        plan.topics.iter_mut().for_each(|topic| topic.sizes.clear());
+        for topic in &mut plan.topics {
+            topic.sizes.clear();
+        }
         found.push(Unreproducible::new("the `size` of topics", "real topics start empty"));
     }
     if cluster.hardware.host_speed.take().is_some() {
@@ -216,7 +218,9 @@ fn remove_small_segments(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unreprod
     let mut settings = BTreeSet::new();
     let mut keep = |key: &str, value: &str| {
         let is_small = apache::is_small_segment_size(key, value);
-        settings.extend(is_small.then(|| format!("setting `{key}={value}`")));
+        if is_small {
+            settings.insert(format!("setting `{key}={value}`"));
+        }
         !is_small
     };
     for topic in &mut plan.topics {
@@ -232,9 +236,10 @@ fn remove_small_segments(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unreprod
 fn trigger_problem(trigger: &Trigger, never_fire: &[String]) -> Option<&'static str> {
     match trigger {
         Trigger::At(_) => None,
-        Trigger::After { step, .. } => {
-            never_fire.contains(step).then_some("it depends on an unsupported step")
+        Trigger::After { step, .. } if never_fire.contains(step) => {
+            Some("it depends on an unsupported step")
         }
+        Trigger::After { .. } => None,
         Trigger::When { condition, .. } => condition_problem(&condition.condition, false),
         Trigger::OnRequest { .. } => Some("requests from real clients are not intercepted"),
         Trigger::OnPoint { .. } => {
@@ -254,7 +259,11 @@ fn action_problem(
         ActionKind::Request { .. } => Some("requests from real clients are not intercepted"),
         Kill | Stop | Start | Restart | Pause | Resume | Wipe | AddMembers { .. } => None,
         Partition { .. } | Heal | HealAll | Isolate | Reconnect | Latency { .. } => {
-            (!CAN_BREAK_LINKS).then_some("network faults on real nodes require Linux")
+            if CAN_BREAK_LINKS {
+                None
+            } else {
+                Some("network faults on real nodes require Linux")
+            }
         }
         PowerLoss => Some(
             "a real node's page cache cannot be discarded; use `isolate` and `kill` together as \
@@ -283,7 +292,10 @@ fn change_problem(change: &NodeChange) -> Option<&'static str> {
     if change.needs_zookeeper() {
         return Some("changes to zoo.cfg are not supported");
     }
-    change.has_new_address.then_some("the address of a real node cannot be changed")
+    if change.has_new_address {
+        return Some("the address of a real node cannot be changed");
+    }
+    None
 }
 
 fn admin_problem(
@@ -330,8 +342,10 @@ fn selector_problem(selector: &Selector) -> Option<&'static str> {
 
 fn state_problem(state: NodeState) -> Option<&'static str> {
     use NodeState::*;
-    matches!(state, Frozen | Unattached | Prospective | Candidate | Resigned)
-        .then_some(INTERNAL_STATE)
+    match state {
+        Frozen | Unattached | Prospective | Candidate | Resigned => Some(INTERNAL_STATE),
+        _ => None,
+    }
 }
 
 fn predicate_problem(predicate: &Predicate) -> Option<&'static str> {
@@ -371,7 +385,11 @@ fn number_problem(number: &NumericExpr, is_final: bool) -> Option<&'static str> 
         Size(selector) => selector_problem(selector),
         Count(selector, predicate) => selector_problem(selector).or(predicate_problem(predicate)),
         Lost(_) | ClientTotal(ClientMetric::Duplicated, _) => {
-            (!is_final).then_some("real logs are only read at the end, for `finally`")
+            if is_final {
+                None
+            } else {
+                Some("real logs are only read at the end, for `finally`")
+            }
         }
         ClientTotal(ClientMetric::Producer(ProducerMetric::Reprocessed), _) => {
             Some("evaluating it requires observing every transaction marker")

@@ -13,6 +13,8 @@ use crate::recording::RealRecording;
 
 /// The maximum number of rows shown per step, and of differences shown. `--json` is not limited.
 const ROWS_MAX: usize = 12;
+/// The maximum number of unread partitions that a remark names.
+const NAMES_MAX: usize = 3;
 
 /// The load per core caused by cluster startup alone on a two-core machine. The report mentions any
 /// higher load.
@@ -109,6 +111,7 @@ fn headline(
 
 /// Describes the worst verdict, using the first run that has it.
 pub fn verdict(runs: &[&Observation]) -> String {
+    // Reversed, because `max_by_key` returns the last of several maxima.
     let worst = runs.iter().rev().max_by_key(|run| (run.breaks_guarantee(), run.verdict));
     let worst = worst.expect("there is a run");
     let Some(failure) = worst.main_failure() else {
@@ -131,10 +134,16 @@ pub fn verdict(runs: &[&Observation]) -> String {
     format!("FAIL{share}, {}: {}{known}", failure.invariant, failure.message)
 }
 
+fn next_event(facts: &[Fact]) -> String {
+    facts.first().map_or("no further event".to_owned(), Fact::to_string)
+}
+
 fn difference_row(difference: &Difference) -> Vec<String> {
-    let next =
-        |facts: &[Fact]| facts.first().map_or("no further event".to_owned(), Fact::to_string);
-    vec![subject_label(&difference.subject), next(&difference.real), next(&difference.simulated)]
+    vec![
+        subject_label(&difference.subject),
+        next_event(&difference.real),
+        next_event(&difference.simulated),
+    ]
 }
 
 /// Shortens `step step-3` to `step-3` for display. Recordings store the full form.
@@ -145,76 +154,92 @@ fn subject_label(subject: &str) -> String {
 /// Describes in one line where a real run first differs from its closest seed.
 pub fn first_difference(found: &Match) -> Option<String> {
     let Some(difference) = found.differences.first() else {
-        return found
-            .misses_failure
-            .then(|| "the real run has a failure that no simulated run reproduces".to_owned());
+        if !found.misses_failure {
+            return None;
+        }
+        return Some("the real run has a failure that no simulated run reproduces".to_owned());
     };
-    let [subject, real, simulated] = &difference_row(difference)[..] else { return None };
+    let subject = subject_label(&difference.subject);
+    let real = next_event(&difference.real);
+    let simulated = next_event(&difference.simulated);
     Some(format!("{subject} (real: {real}; simulated: {simulated})"))
+}
+
+fn format_span(span: Span, measure: &Measure) -> String {
+    match measure {
+        Measure::Outage if span.max == 0 => "none".to_owned(),
+        _ => span.to_string(),
+    }
 }
 
 /// Formats one compared time as a table row: the subject, what is measured, the real time and the
 /// simulated time.
 pub fn time_cells(time: &ComparedTime) -> [String; 4] {
-    let span = |span: Span| match time.measure {
-        Measure::Outage if span.max == 0 => "none".to_owned(),
-        _ => span.to_string(),
-    };
     let what = match &time.measure {
         Measure::Until(facts) => {
             facts.last().expect("a timed measure has at least one fact").to_string()
         }
         Measure::Outage => "outage".to_owned(),
     };
-    let simulated = time.simulated.map_or("never".to_owned(), span);
-    [subject_label(&time.subject), what, span(time.real), simulated]
+    let simulated =
+        time.simulated.map_or("never".to_owned(), |span| format_span(span, &time.measure));
+    [subject_label(&time.subject), what, format_span(time.real, &time.measure), simulated]
 }
 
 fn time_rows(real: &Observation, comparison: &Comparison) -> Vec<Vec<String>> {
+    let mut rows = rows_of_step(None, comparison);
+    for (index, step) in real.steps.iter().enumerate() {
+        rows.push(vec![format!("> at {}", Span::single(step.at)), step.action.clone()]);
+        rows.extend(rows_of_step(Some(step_key(&real.steps, index)), comparison));
+    }
+    rows
+}
+
+/// `step` is `None` for the time before the first step.
+fn rows_of_step(step: Option<(String, usize)>, comparison: &Comparison) -> Vec<Vec<String>> {
     let mut rows = Vec::new();
-    for index in [None].into_iter().chain((0..real.steps.len()).map(Some)) {
-        let key = index.map(|index| step_key(&real.steps, index));
-        if let Some(step) = index.map(|index| &real.steps[index]) {
-            let at = Span { min: step.at, max: step.at };
-            rows.push(vec![format!("> at {at}"), step.action.clone()]);
-        }
-        let mut times: Vec<_> = comparison.times.iter().filter(|time| time.step == key).collect();
-        let more = times.len().saturating_sub(ROWS_MAX);
-        if more > 0 {
-            times.sort_by_key(|time| (time.measure != Measure::Outage, time.agrees()));
-        }
-        for time in times.into_iter().take(ROWS_MAX) {
-            let mark = if time.agrees() { "" } else { "differs" };
-            rows.push(time_cells(time).into_iter().chain([mark.to_owned()]).collect());
-        }
-        if more > 0 {
-            rows.push(vec![String::new(), format!("and {more} more")]);
-        }
+    let mut times: Vec<_> = comparison.times.iter().filter(|time| time.step == step).collect();
+    let more = times.len().saturating_sub(ROWS_MAX);
+    if more > 0 {
+        // Not all rows fit, so prefer outages, and then times that differ.
+        times.sort_by_key(|time| (time.measure != Measure::Outage, time.agrees()));
+    }
+    for time in times.into_iter().take(ROWS_MAX) {
+        let mark = if time.agrees() { "" } else { "differs" };
+        rows.push(time_cells(time).into_iter().chain([mark.to_owned()]).collect());
+    }
+    if more > 0 {
+        rows.push(vec![String::new(), format!("and {more} more")]);
     }
     rows
 }
 
 fn record_rows(real: &Observation, simulated: &[&Observation]) -> Vec<Vec<String>> {
-    type Count = fn(&RecordAccounting) -> u64;
-    let counts: [(&str, Count); 4] = [
-        ("acknowledged", |client| client.acknowledged),
-        ("lost", |client| client.lost),
-        ("duplicated", |client| client.duplicated),
-        ("read", |client| client.read),
+    struct Row {
+        label: &'static str,
+        count: fn(&RecordAccounting) -> u64,
+        /// Whether the row is shown for a client with acknowledged records even if it is zero.
+        shows_zero: bool,
+    }
+    let kinds = [
+        Row { label: "acknowledged", count: |client| client.acknowledged, shows_zero: false },
+        Row { label: "lost", count: |client| client.lost, shows_zero: true },
+        Row { label: "duplicated", count: |client| client.duplicated, shows_zero: false },
+        Row { label: "read", count: |client| client.read, shows_zero: false },
     ];
     let mut rows = Vec::new();
     for (index, client) in real.clients.iter().enumerate() {
-        for (what, count) in counts {
+        for &Row { label, count, shows_zero } in &kinds {
             let span = Span::of(simulated.iter().map(|run| count(&run.clients[index])));
             let Span { min, max } = span.expect("there is a closest seed");
-            let is_of_interest = what == "lost" && client.acknowledged > 0;
+            let is_of_interest = shows_zero && client.acknowledged > 0;
             if count(client) > 0 || max > 0 || is_of_interest {
                 let to =
                     if min == max { String::new() } else { format!("–{}", group_digits(max)) };
                 let real = group_digits(count(client));
                 rows.push(vec![
                     client.name.clone(),
-                    what.to_owned(),
+                    label.to_owned(),
                     real,
                     group_digits(min) + &to,
                 ]);
@@ -240,27 +265,28 @@ fn remarks(real: &RealRecording) -> Vec<String> {
         )
     };
     let mut remarks = vec![method];
-    let unmet = real.run.unmet.iter();
-    remarks.extend(unmet.map(|message| {
-        format!("Expectation not met (written for another Kafka version or mode): {message}.")
-    }));
-    if let Some(load) = real.load.filter(|load| *load > BUSY_LOAD) {
+    for message in &real.run.unmet {
+        remarks.push(format!(
+            "Expectation not met (written for another Kafka version or mode): {message}."
+        ));
+    }
+    if let Some(load) = real.load
+        && load > BUSY_LOAD
+    {
         remarks.push(format!(
             "The machine was under heavy load ({load} processes per core), which may have caused \
              delays or timeouts on the real nodes."
         ));
     }
     if !real.unread.is_empty() {
-        let names = first_names(&real.unread, 3);
+        let names = first_names(&real.unread, NAMES_MAX);
         remarks.push(format!(
             "It is unknown whether {names} lost records, because reading the records back at the \
              end of the run failed."
         ));
     }
-    remarks.extend(
-        real.left_out
-            .iter()
-            .map(|part| format!("Skipped in both the real and simulated runs: {part}.")),
-    );
+    for part in &real.left_out {
+        remarks.push(format!("Skipped in both the real and simulated runs: {part}."));
+    }
     remarks
 }

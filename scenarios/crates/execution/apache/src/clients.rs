@@ -4,7 +4,7 @@ use std::str::{FromStr, Split};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kafka_client::cluster_contents::{ClusterContents, FetchedBatch, KeyedRecord, Visibility};
+use kafka_client::cluster_contents::{ClusterContents, FetchedBatch, Visibility};
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_client::{ClientConfig, ClientKind, ConsumerConfig, GroupProtocol, ProducerConfig};
 use kafka_wire::Api;
@@ -16,10 +16,13 @@ use machine::{Duration, SortedMap};
 /// The source code of the class `Clients`.
 pub const SOURCE: &str = include_str!("java/Clients.java");
 
+/// The first version of EndTxn with transaction version 2 (KIP-890).
+pub(crate) const END_TXN_WITH_VERSION_2: i16 = 5;
+
 /// Builds the line that starts a client: tab-separated `key=value` pairs. Keys prefixed with
 /// `producer.` or `consumer.` are Kafka client settings.
 pub fn start_line(client: &ClientConfig, bootstrap: &str) -> String {
-    let mut settings = Settings(Vec::new());
+    let mut settings = StartLine(Vec::new());
     settings.set("id", &client.id);
     settings.set("bootstrap", bootstrap);
     match &client.kind {
@@ -34,7 +37,7 @@ pub fn start_line(client: &ClientConfig, bootstrap: &str) -> String {
 pub fn unsupported(client: &ClientConfig) -> Vec<String> {
     let (producer, _) = parts_of(client);
     let version = producer.and_then(|producer| producer.transactions.as_ref()?.version);
-    let has_version_2 = client.release.has_api(Api::EndTxn, 5);
+    let has_version_2 = client.release.has_api(Api::EndTxn, END_TXN_WITH_VERSION_2);
     let options = [
         (client.start_delay > Duration::ZERO, "a start delay"),
         (!client.injected_bugs.is_empty(), "injected bugs"),
@@ -55,9 +58,9 @@ pub fn parts_of(client: &ClientConfig) -> (Option<&ProducerConfig>, Option<&Cons
     }
 }
 
-struct Settings(Vec<String>);
+struct StartLine(Vec<String>);
 
-impl Settings {
+impl StartLine {
     fn set(&mut self, key: &str, value: impl ToString) {
         self.0.push(format!("{key}={}", value.to_string()));
     }
@@ -110,9 +113,9 @@ impl Settings {
 
     fn add_consumer(&mut self, config: &ConsumerConfig, id: &str) {
         self.set("input", &config.topic);
-        let list =
-            |numbers: &Vec<i32>| Vec::from_iter(numbers.iter().map(i32::to_string)).join(",");
-        self.set_if_some("partitions", config.partitions.as_ref().map(list));
+        if let Some(partitions) = &config.partitions {
+            self.set("partitions", Vec::from_iter(partitions.iter().map(i32::to_string)).join(","));
+        }
         let reset = if config.from_beginning { "earliest" } else { "latest" };
         self.set("consumer.auto.offset.reset", reset);
         let isolation = if config.read_committed { "read_committed" } else { "read_uncommitted" };
@@ -157,8 +160,8 @@ impl Settings {
 pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEvent>> {
     use KafkaClientEvent::*;
     let (producer, consumer) = parts_of(client);
-    let group = || Some(consumer?.group.as_ref()?.id.clone());
-    let mut fields = Fields(line.split('\t'));
+    let group = consumer.and_then(|consumer| consumer.group.as_ref());
+    let mut fields = LineFields(line.split('\t'));
     let event = match fields.0.next()? {
         "ready" => return Some(Vec::new()),
         "blocked" => SendBlocked,
@@ -205,16 +208,22 @@ pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEv
         },
         "assigned" => {
             let generation = fields.next()?;
-            PartitionsAssigned { group: group()?, generation, partitions: fields.partitions()? }
+            PartitionsAssigned {
+                group: group?.id.clone(),
+                generation,
+                partitions: fields.partitions()?,
+            }
         }
-        "revoked" => PartitionsRevoked { group: group()?, partitions: fields.partitions()? },
+        "revoked" => {
+            PartitionsRevoked { group: group?.id.clone(), partitions: fields.partitions()? }
+        }
         "busy" => {
             let busy_for = Duration::from_micros(fields.next()?);
             FetchesDeferred { partitions: fields.partitions()?, busy_for }
         }
-        "replaced" => ConsumerFailed { group: group()?, code: ErrorCode(fields.next()?) },
+        "replaced" => ConsumerFailed { group: group?.id.clone(), code: ErrorCode(fields.next()?) },
         "committed" => OffsetFetched {
-            group: group()?,
+            group: group?.id.clone(),
             partition: fields.next()?,
             offset: Offset(fields.next()?),
         },
@@ -248,9 +257,9 @@ pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEv
     Some(vec![event])
 }
 
-struct Fields<'a>(Split<'a, char>);
+struct LineFields<'a>(Split<'a, char>);
 
-impl Fields<'_> {
+impl LineFields<'_> {
     fn next<T: FromStr>(&mut self) -> Option<T> {
         self.0.next()?.parse().ok()
     }
@@ -291,22 +300,22 @@ fn split(batch: &FetchedBatch) -> Vec<FetchedBatch> {
     if batch.visibility == Visibility::Marker || !batch.is_valid || records.is_empty() {
         return vec![batch.clone()];
     }
-    let single = |(offset, record): (Offset, _)| {
+    let mut singles = Vec::with_capacity(records.len());
+    for (offset, record) in records {
         let (bytes, crc) = batch_of(record);
-        let is_here = |record: &&KeyedRecord| record.offset == offset;
-        let keyed_records = batch.keyed_records.iter().filter(is_here).cloned().collect();
-        FetchedBatch {
+        let keyed_records = batch.keyed_records.iter().filter(|keyed| keyed.offset == offset);
+        singles.push(FetchedBatch {
             base: offset,
             last: offset,
             crc,
             records: 1,
             size: bytes.len(),
             payload: None,
-            keyed_records,
+            keyed_records: keyed_records.cloned().collect(),
             ..*batch
-        }
-    };
-    records.into_iter().map(single).collect()
+        });
+    }
+    singles
 }
 
 /// Builds a single-record batch and returns it with its checksum. Real clients do not expose their

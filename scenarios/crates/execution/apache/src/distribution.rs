@@ -55,6 +55,7 @@ impl FromStr for ExactVersion {
 
 /// The SLF4J backend used for all releases, which otherwise ship with different backends or none.
 const LOGGER: &str = "slf4j-simple";
+const SLF4J_VERSION: &str = "1.7.36";
 const OTHER_LOGGERS: [&str; 4] = ["slf4j-log4j12", "slf4j-reload4j", "log4j-slf4j", "logback-"];
 
 /// JVM options for short-lived processes on a shared machine. They reduce startup time and memory
@@ -71,6 +72,9 @@ const PRODUCTION_JVM_OPTIONS: [&str; 5] = [
     "-XX:MaxGCPauseMillis=20",
     "-XX:InitiatingHeapOccupancyPercent=35",
 ];
+
+/// How much of Maven's error is quoted.
+const MAVEN_ERROR_CHARS_MAX: usize = 400;
 
 const INSTALL_JAVA: &str = "install JDK 17 or later, such as Debian's `default-jdk-headless` or \
     Homebrew's `openjdk`, or set JAVA_HOME. Nothing else in rehearsal needs Java";
@@ -157,7 +161,8 @@ impl Distribution {
     pub fn zookeeper_version(&self) -> Option<&str> {
         self.classpath.iter().find_map(|jar| {
             let version = jar.file_stem()?.to_str()?.strip_prefix("zookeeper-")?;
-            version.starts_with(char::is_numeric).then_some(version)
+            // Skips other artifacts, such as `zookeeper-jute`.
+            if version.starts_with(char::is_numeric) { Some(version) } else { None }
         })
     }
 
@@ -246,8 +251,8 @@ fn jars_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 fn jdk_program(name: &str) -> PathBuf {
-    match env::var_os("JAVA_HOME").filter(|home| !home.is_empty()) {
-        Some(home) => Path::new(&home).join("bin").join(name),
+    match path_from_env("JAVA_HOME") {
+        Some(home) => home.join("bin").join(name),
         None => name.into(),
     }
 }
@@ -279,19 +284,31 @@ fn check_java(kafka: ExactVersion, sandbox: &Sandbox) -> Result<Jdk, LaunchError
             format!("Kafka {kafka} needs Java {needed} or later, but found Java {version}");
         return Err(LaunchError::new(message, INSTALL_JAVA));
     }
-    let property =
-        |key| text.lines().find_map(|line| line.trim().strip_prefix(key)).unwrap_or_default();
     Ok(Jdk {
         version: version.to_owned(),
-        build: property("java.runtime.version = ").to_owned(),
-        home: property("java.home = ").into(),
+        build: java_property(&text, "java.runtime.version = ").to_owned(),
+        home: java_property(&text, "java.home = ").into(),
     })
 }
 
+/// The value after `prefix` in the output of `-XshowSettings`, or an empty string.
+fn java_property<'a>(settings: &'a str, prefix: &str) -> &'a str {
+    settings.lines().find_map(|line| line.trim().strip_prefix(prefix)).unwrap_or_default()
+}
+
+/// An empty variable counts as unset.
+fn path_from_env(name: &str) -> Option<PathBuf> {
+    env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from)
+}
+
 fn cache_dir() -> Result<PathBuf, LaunchError> {
-    let variable = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let of_user = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));
-    let Some(dir) = variable("REHEARSAL_CACHE").or(of_user.map(|dir| dir.join("rehearsal"))) else {
+    let dir = if let Some(dir) = path_from_env("REHEARSAL_CACHE") {
+        dir
+    } else if let Some(caches) = path_from_env("XDG_CACHE_HOME") {
+        caches.join("rehearsal")
+    } else if let Some(home) = path_from_env("HOME") {
+        home.join(".cache").join("rehearsal")
+    } else {
         return Err(LaunchError::new(
             "cannot determine the cache directory",
             "set REHEARSAL_CACHE",
@@ -316,23 +333,25 @@ fn create_atomically(
     fill(partial.path())?;
     match fs::rename(partial.path(), dir) {
         Err(error) if !dir.exists() => Err(unwritable(error)),
+        // If the rename failed, another process has created the directory first.
         _ => Ok(()),
     }
 }
 
+fn pom_dependency(group: &str, artifact: &str, version: impl fmt::Display) -> String {
+    format!(
+        "<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId>\
+         <version>{version}</version></dependency>"
+    )
+}
+
 fn download(version: ExactVersion, target: &Path, sandbox: &Sandbox) -> Result<(), LaunchError> {
-    let dependency = |group: &str, artifact: &str, version: &dyn fmt::Display| {
-        format!(
-            "<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId>\
-             <version>{version}</version></dependency>"
-        )
-    };
     let dependencies = [
-        dependency("org.apache.kafka", &format!("kafka_{}", version.scala()), &version),
-        dependency("org.apache.kafka", "kafka-clients", &version),
-        dependency("org.apache.kafka", "kafka-tools", &version),
-        dependency("org.slf4j", "slf4j-api", &"1.7.36"),
-        dependency("org.slf4j", LOGGER, &"1.7.36"),
+        pom_dependency("org.apache.kafka", &format!("kafka_{}", version.scala()), version),
+        pom_dependency("org.apache.kafka", "kafka-clients", version),
+        pom_dependency("org.apache.kafka", "kafka-tools", version),
+        pom_dependency("org.slf4j", "slf4j-api", SLF4J_VERSION),
+        pom_dependency("org.slf4j", LOGGER, SLF4J_VERSION),
     ];
     let pom = format!(
         "<project><modelVersion>4.0.0</modelVersion><groupId>rehearsal</groupId>\
@@ -356,7 +375,7 @@ fn download(version: ExactVersion, target: &Path, sandbox: &Sandbox) -> Result<(
     }
     let text = String::from_utf8_lossy(&output.stdout);
     let error = text.lines().find_map(|line| line.split_once("[ERROR] ")).unwrap_or_default().1;
-    let error: String = error.chars().take(400).collect();
+    let error: String = error.chars().take(MAVEN_ERROR_CHARS_MAX).collect();
     let message = format!("Maven could not download Kafka {version}: {error}");
     Err(LaunchError::new(message, "see kafka.apache.org/downloads for available releases"))
 }

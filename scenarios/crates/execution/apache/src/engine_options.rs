@@ -34,6 +34,10 @@ fn exact(version: KafkaVersion) -> Option<ExactVersion> {
     Some(ExactVersion([version.major, version.minor, version.patch?]))
 }
 
+fn model_of(version: KafkaVersion, cluster: &Cluster) -> Option<&'static KafkaRelease> {
+    kafka_model(&version.to_string(), cluster.is_kraft())
+}
+
 impl EngineOptions {
     /// Takes the options that are not set from a scenario, which may be a saved run.
     ///
@@ -44,16 +48,18 @@ impl EngineOptions {
         scenario: &Scenario,
         cluster: &Cluster,
     ) -> Result<Self, LaunchError> {
-        let (saved, stated) = (scenario.apache.as_ref(), &scenario.source.kafka_versions);
-        let model = |version: KafkaVersion| kafka_model(&version.to_string(), cluster.is_kraft());
+        let saved = scenario.apache.as_ref();
+        let stated = &scenario.source.kafka_versions;
         let candidates = [
             stated.requested,
             saved.and_then(|saved| saved.kafka.parse().ok()),
             stated.of_cluster,
             cluster.brokers.first().and_then(|broker| broker.stated_version),
         ];
-        let is_initial = |version: &KafkaVersion| model(*version) == Some(initial_release(cluster));
-        let initial = candidates.into_iter().flatten().find(is_initial);
+        let initial = candidates
+            .into_iter()
+            .flatten()
+            .find(|version| model_of(*version, cluster) == Some(initial_release(cluster)));
         self.version = self.version.or(initial.and_then(exact));
         self.is_cold_start |= saved.is_some_and(|saved| saved.is_cold_start);
 
@@ -61,12 +67,16 @@ impl EngineOptions {
             let help = "pass them with `--jars`, or remove `patched` from the [apache] table";
             return Err(LaunchError::new("this run was saved with patched jars", help));
         }
-        let is_too_old = |version: &ExactVersion| *version < ExactVersion::OLDEST_KRAFT;
-        if let Some(version) = self.version.filter(is_too_old).filter(|_| cluster.is_kraft()) {
+        if cluster.is_kraft()
+            && let Some(version) = self.version
+            && version < ExactVersion::OLDEST_KRAFT
+        {
             let message = format!("the Apache engine cannot run Kafka {version} in KRaft mode");
             return Err(LaunchError::new(message, "use `--kafka-version 3.9-kraft` or later"));
         }
-        for (named, release) in stated.of_steps.iter().filter_map(|to| exact(*to).zip(model(*to))) {
+        for &version in &stated.of_steps {
+            let Some(named) = exact(version) else { continue };
+            let Some(release) = model_of(version, cluster) else { continue };
             let (actual, _) = self.code_of(release, cluster);
             if named != actual {
                 let message = format!("a step names Kafka {named}, but would start Kafka {actual}");

@@ -27,6 +27,9 @@ const PORTS_PER_NODE: u16 = 3;
 /// could otherwise take the port of a node that is down.
 const PORTS: std::ops::Range<u16> = 10_000..32_000;
 
+/// The smallest segment size that Kafka 4 accepts.
+const SEGMENT_BYTES_MIN: u64 = 1 << 20;
+
 const CLUSTER_ID: &str = "cmVoZWFyc2FsLWthZmthAA";
 
 /// The prefixes of config keys for addresses, directories and security, which are replaced.
@@ -48,6 +51,7 @@ const REPLACED_KEYS: [&str; 14] = [
 ];
 
 fn is_replaced(key: &str) -> bool {
+    // A prefix that ends with `=` matches only the whole key.
     let line = format!("{key}=");
     REPLACED_KEYS.iter().any(|start| line.starts_with(start))
 }
@@ -60,7 +64,7 @@ pub fn is_withheld(key: &str, node: &Broker) -> bool {
 
 /// Whether this config sets a segment size that Kafka 4 rejects (KIP-1030).
 pub fn is_small_segment_size(key: &str, value: &str) -> bool {
-    key.ends_with("segment.bytes") && value.parse().is_ok_and(|size: u64| size < 1 << 20)
+    key.ends_with("segment.bytes") && value.parse().is_ok_and(|size: u64| size < SEGMENT_BYTES_MIN)
 }
 
 /// The `zoo.cfg` keys that are kept.
@@ -78,7 +82,7 @@ const ZOOKEEPER_KEYS: [&str; 10] = [
 ];
 
 #[derive(Clone, Debug)]
-pub enum Role {
+pub enum NodeProgram {
     ZooKeeper(Box<ZooKeeper>),
     Kafka(Box<Broker>),
     /// A node that only makes outgoing connections.
@@ -90,7 +94,7 @@ pub struct Node {
     pub name: String,
     /// The node number, starting at 1.
     pub number: u8,
-    pub role: Role,
+    pub role: NodeProgram,
     pub dir: PathBuf,
     first_port: u16,
 }
@@ -147,11 +151,11 @@ impl Node {
     }
 
     pub fn kafka(&self) -> Option<&Broker> {
-        if let Role::Kafka(broker) = &self.role { Some(broker) } else { None }
+        if let NodeProgram::Kafka(broker) = &self.role { Some(broker) } else { None }
     }
 
     pub fn is_server(&self) -> bool {
-        !matches!(self.role, Role::Client)
+        !matches!(self.role, NodeProgram::Client)
     }
 }
 
@@ -166,10 +170,10 @@ pub struct SecureListener {
 
 impl SecureListener {
     fn add_to(&self, settings: &mut BTreeMap<String, String>, node: &Node) {
-        let mut append =
-            |key: &str, entry: String| settings.entry(key.to_owned()).or_default().push_str(&entry);
-        append("listeners", format!(",SECURE://{}", node.secure_address()));
-        append("listener.security.protocol.map", format!(",SECURE:{}", self.protocol));
+        let listeners = settings.entry("listeners".to_owned()).or_default();
+        *listeners += &format!(",SECURE://{}", node.secure_address());
+        let protocols = settings.entry("listener.security.protocol.map".to_owned()).or_default();
+        *protocols += &format!(",SECURE:{}", self.protocol);
         for (key, value) in &self.settings {
             settings.insert(format!("listener.name.secure.{key}"), value.clone());
         }
@@ -190,13 +194,13 @@ impl Layout {
     pub fn new(cluster: &Cluster, clients: &[String], dir: &Path) -> io::Result<Self> {
         let mut roles = Vec::new();
         for server in &cluster.zookeepers {
-            roles.push((server.name.clone(), Role::ZooKeeper(Box::new(server.clone()))));
+            roles.push((server.name.clone(), NodeProgram::ZooKeeper(Box::new(server.clone()))));
         }
         for node in cluster.kafka_nodes() {
-            roles.push((node.name.clone(), Role::Kafka(Box::new(node.clone()))));
+            roles.push((node.name.clone(), NodeProgram::Kafka(Box::new(node.clone()))));
         }
         let clients = clients.iter().map(String::as_str).chain([TOOLS]);
-        roles.extend(clients.map(|name| (name.to_owned(), Role::Client)));
+        roles.extend(clients.map(|name| (name.to_owned(), NodeProgram::Client)));
         if roles.len() > NODES_MAX {
             let count = roles.len();
             return Err(io::Error::other(format!(
@@ -205,18 +209,17 @@ impl Layout {
         }
         let reservation = reserve_ports()?;
         let base = reservation.local_addr()?.port();
-        let node = |(number, (name, role)): (u8, (String, Role))| Node {
-            dir: dir.join(name.replace(|symbol: char| !symbol.is_alphanumeric(), "-")),
-            first_port: base + u16::from(number) * PORTS_PER_NODE,
-            name,
-            number,
-            role,
-        };
-        Ok(Self {
-            nodes: (1..).zip(roles).map(node).collect(),
-            cluster_id: CLUSTER_ID.to_owned(),
-            _reservation: reservation,
-        })
+        let mut nodes = Vec::new();
+        for (number, (name, role)) in (1_u8..).zip(roles) {
+            nodes.push(Node {
+                dir: dir.join(name.replace(|symbol: char| !symbol.is_alphanumeric(), "-")),
+                first_port: base + u16::from(number) * PORTS_PER_NODE,
+                name,
+                number,
+                role,
+            });
+        }
+        Ok(Self { nodes, cluster_id: CLUSTER_ID.to_owned(), _reservation: reservation })
     }
 
     /// # Panics
@@ -231,12 +234,13 @@ impl Layout {
     }
 
     fn zookeepers(&self) -> impl Iterator<Item = (usize, &Node)> {
-        (1..).zip(self.nodes.iter().filter(|node| matches!(node.role, Role::ZooKeeper(_))))
+        (1..).zip(self.nodes.iter().filter(|node| matches!(node.role, NodeProgram::ZooKeeper(_))))
     }
 
     fn controllers(&self) -> impl Iterator<Item = (i32, &Node)> {
         self.nodes.iter().filter_map(|node| {
-            Some((node.kafka().filter(|kafka| kafka.is_controller())?.id()?, node))
+            let controller = node.kafka().filter(|kafka| kafka.is_controller())?;
+            Some((controller.id()?, node))
         })
     }
 
@@ -269,9 +273,9 @@ impl Layout {
     /// The content of `zoo.cfg` or `server.properties`.
     pub fn settings(&self, node: &Node, secure: Option<&SecureListener>) -> String {
         let mut settings = match &node.role {
-            Role::ZooKeeper(server) => self.zookeeper_settings(node, server),
-            Role::Kafka(kafka) => self.kafka_settings(node, kafka),
-            Role::Client => BTreeMap::new(),
+            NodeProgram::ZooKeeper(server) => self.zookeeper_settings(node, server),
+            NodeProgram::Kafka(kafka) => self.kafka_settings(node, kafka),
+            NodeProgram::Client => BTreeMap::new(),
         };
         if let (Some(listener), Some(kafka)) = (secure, node.kafka())
             && kafka.is_broker()
@@ -371,7 +375,7 @@ impl Layout {
             InitialControllers::Standalone if !is_replaced => arguments.push("--standalone".into()),
             InitialControllers::List(voters) if !is_replaced => {
                 let entries = self.controllers().filter_map(|(id, node)| {
-                    let (_, _, directory_id) = voters.iter().find(|voter| voter.0.0 == id)?;
+                    let (_, _, directory_id) = voters.iter().find(|(voter, ..)| voter.0 == id)?;
                     Some(format!("{id}@{}:{directory_id}", node.controller_address()))
                 });
                 arguments.push("--initial-controllers".to_owned());
@@ -392,10 +396,10 @@ fn reserve_ports() -> io::Result<TcpListener> {
     let size = (NODES_MAX as u16 + 1) * PORTS_PER_NODE;
     let blocks: Vec<u16> = (PORTS.start..PORTS.end - size).step_by(size.into()).collect();
     let start = RandomState::new().hash_one(0) as usize % blocks.len();
-    let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
     for base in blocks[start..].iter().chain(&blocks[..start]) {
-        if let Ok(reservation) = bind(*base)
-            && (base + 1..base + size).all(|port| bind(port).is_ok())
+        if let Ok(reservation) = TcpListener::bind((Ipv4Addr::LOCALHOST, *base))
+            && (base + 1..base + size)
+                .all(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok())
         {
             return Ok(reservation);
         }

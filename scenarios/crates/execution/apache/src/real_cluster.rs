@@ -15,7 +15,7 @@ use process::os::{self, Signal};
 
 use crate::distribution::Distribution;
 use crate::error::LaunchError;
-use crate::layout::{Layout, Node, Role, SecureListener, TOOLS};
+use crate::layout::{Layout, Node, NodeProgram, SecureListener, TOOLS};
 use crate::observe::log_line::LastError;
 use crate::process::{Process, ProcessOutput};
 use crate::relay::{LinkState, Relays};
@@ -62,13 +62,18 @@ pub enum EventKind {
     },
 }
 
+struct NodeProcess {
+    incarnation: u64,
+    process: Process,
+}
+
 pub struct RealCluster {
     distribution: Distribution,
     layout: Layout,
     secure_listener: Option<SecureListener>,
     relays: Option<Relays>,
-    /// Each node's incarnation number and process, keyed by node name.
-    processes: BTreeMap<String, (u64, Process)>,
+    /// Keyed by node name.
+    processes: BTreeMap<String, NodeProcess>,
     next_incarnation: u64,
     sender: Sender<ClusterEvent>,
     events: Receiver<ClusterEvent>,
@@ -124,9 +129,9 @@ impl RealCluster {
             this.format(node, false)?;
         }
         // Start ZooKeeper first, because a broker gives up if ZooKeeper is slow to start.
-        let is_zookeeper = |node: &Node| matches!(node.role, Role::ZooKeeper(_));
-        for group in servers.chunk_by(|previous, next| is_zookeeper(previous) == is_zookeeper(next))
-        {
+        let (zookeepers, kafka_nodes): (Vec<_>, Vec<_>) =
+            servers.iter().partition(|node| matches!(node.role, NodeProgram::ZooKeeper(_)));
+        for group in [&zookeepers, &kafka_nodes] {
             for node in group {
                 this.start_server(&node.name)?;
             }
@@ -193,7 +198,7 @@ impl RealCluster {
 
     /// The node's process id, or `None` if it is not running.
     pub fn process_id(&self, name: &str) -> Option<u32> {
-        self.processes.get(name).map(|(_, process)| process.id())
+        self.processes.get(name).map(|running| running.process.id())
     }
 
     // -- processes
@@ -201,7 +206,8 @@ impl RealCluster {
     /// Replaces the config of a broker or controller, effective from its next start.
     pub fn reconfigure(&mut self, kafka: &Broker) -> std::io::Result<()> {
         let node = self.layout.nodes.iter_mut().find(|node| node.name == kafka.name);
-        node.expect("the node belongs to this cluster").role = Role::Kafka(Box::new(kafka.clone()));
+        node.expect("the node belongs to this cluster").role =
+            NodeProgram::Kafka(Box::new(kafka.clone()));
         let node = self.layout.node(&kafka.name);
         fs::write(node.settings_file(), self.layout.settings(node, self.secure_listener.as_ref()))
     }
@@ -274,13 +280,13 @@ impl RealCluster {
                 let _ = sender.send(ClusterEvent { at: Instant::now(), source, kind, incarnation });
             }
         })?;
-        self.processes.insert(name.to_owned(), (incarnation, process));
+        self.processes.insert(name.to_owned(), NodeProcess { incarnation, process });
         Ok(())
     }
 
     /// Writes a line to a program's stdin.
     pub fn send_line(&mut self, name: &str, line: &str) {
-        if let Some((_, process)) = self.processes.get_mut(name) {
+        if let Some(NodeProcess { process, .. }) = self.processes.get_mut(name) {
             process.send_line(line);
         }
     }
@@ -294,7 +300,7 @@ impl RealCluster {
 
     /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self, name: &str) {
-        if let Some((_, process)) = self.processes.remove(name) {
+        if let Some(NodeProcess { process, .. }) = self.processes.remove(name) {
             process.kill();
         }
     }
@@ -315,7 +321,7 @@ impl RealCluster {
     }
 
     fn signal(&self, name: &str, signal: Signal) {
-        if let Some((_, process)) = self.processes.get(name) {
+        if let Some(NodeProcess { process, .. }) = self.processes.get(name) {
             process.signal(signal);
         }
     }
@@ -387,7 +393,7 @@ impl RealCluster {
 
     /// Whether the event comes from a process that has not been killed.
     fn is_current(&self, event: &ClusterEvent) -> bool {
-        self.processes.values().any(|(incarnation, _)| *incarnation == event.incarnation)
+        self.processes.values().any(|running| running.incarnation == event.incarnation)
     }
 
     /// Waits for a matching event without consuming it. [`Self::next_event`] still returns that
@@ -433,7 +439,9 @@ impl RealCluster {
     pub fn last_error(&self, name: &str) -> String {
         let log = fs::read(self.layout.node(name).log_file()).unwrap_or_default();
         let mut last_error = LastError::default();
-        String::from_utf8_lossy(&log).lines().for_each(|line| last_error.add(line));
+        for line in String::from_utf8_lossy(&log).lines() {
+            last_error.add(line);
+        }
         last_error.to_string()
     }
 }

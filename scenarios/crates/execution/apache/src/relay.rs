@@ -21,6 +21,10 @@ use tokio::time::{Instant, sleep, sleep_until};
 /// Only Linux provides all of 127.0.0.0/8 as loopback and supports socket filters.
 pub const CAN_BREAK_LINKS: bool = cfg!(target_os = "linux");
 
+/// Each direction of a connection queues up to this many reads of this size.
+const CHUNKS_IN_FLIGHT_MAX: usize = 64;
+const CHUNK_BYTES: usize = 64 << 10;
+
 /// The state of a one-way link between two nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkState {
@@ -138,12 +142,13 @@ async fn relay_both_ways(
 ) -> io::Result<()> {
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
-    let sockets = [SockRef::from(&*client).try_clone()?, SockRef::from(&*server).try_clone()?];
+    let client_socket = SockRef::from(&*client).try_clone()?;
+    let server_socket = SockRef::from(&*server).try_clone()?;
     let mut changes = watcher.clone();
     let apply_cuts = async move {
         loop {
-            set_dropping(&sockets[0], changes.forward().is_cut);
-            set_dropping(&sockets[1], changes.backward().is_cut);
+            set_dropping(&client_socket, changes.forward().is_cut);
+            set_dropping(&server_socket, changes.backward().is_cut);
             changes.changed().await;
         }
     };
@@ -163,9 +168,9 @@ async fn copy(
     mut to: WriteHalf<'_>,
     latency: impl Fn() -> Duration,
 ) -> io::Result<()> {
-    let (sender, mut in_flight) = mpsc::channel(64);
+    let (sender, mut in_flight) = mpsc::channel(CHUNKS_IN_FLIGHT_MAX);
     let read = async {
-        let mut buffer = vec![0; 64 << 10];
+        let mut buffer = vec![0; CHUNK_BYTES];
         loop {
             let result = from.read(&mut buffer).await.map(|count| buffer[..count].to_vec());
             let is_last = !result.as_ref().is_ok_and(|bytes| !bytes.is_empty());

@@ -48,7 +48,7 @@ pub struct Baseline {
 }
 
 /// A result that is not as in the baseline.
-pub struct Change {
+pub struct ChangedResult {
     pub sink: Sink,
     /// `None` for an aggregate.
     pub id: Option<String>,
@@ -61,7 +61,7 @@ pub struct Change {
 pub struct Differences {
     pub missing: BTreeMap<Sink, Vec<String>>,
     pub duplicated: BTreeMap<Sink, Vec<String>>,
-    pub changed: Vec<Change>,
+    pub changed: Vec<ChangedResult>,
     /// Describes results without an id, in sinks that have none without faults.
     pub strays: Vec<String>,
     /// A failed HTTP request that has published a record without storing its row.
@@ -79,7 +79,9 @@ fn of_sink<'a>(items: &'a [ResultItem], sink: &Sink) -> Vec<&'a ResultItem> {
 fn by_input<'a>(items: &[&'a ResultItem]) -> BTreeMap<&'a String, Vec<&'a ResultItem>> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for item in items {
-        item.ids.iter().for_each(|id| groups.entry(id).or_default().push(*item));
+        for id in &item.ids {
+            groups.entry(id).or_default().push(*item);
+        }
     }
     groups
 }
@@ -88,9 +90,9 @@ fn total(counts: &Multiset) -> usize {
     counts.values().sum()
 }
 
-/// The first element that `own` has more often than `other`.
-fn first_surplus<'a>(own: &'a Multiset, other: &Multiset) -> Option<&'a Fields> {
-    own.iter().find(|(fields, count)| other.get(*fields) < Some(count)).map(|(fields, _)| fields)
+/// The first element that `counts` has more often than `other`.
+fn first_surplus<'a>(counts: &'a Multiset, other: &Multiset) -> Option<&'a Fields> {
+    counts.iter().find(|(fields, count)| other.get(*fields) < Some(count)).map(|(fields, _)| fields)
 }
 
 fn sum(counts: &Multiset, name: &str) -> f64 {
@@ -139,14 +141,17 @@ impl Traced {
 
     /// Whether a result is the expected one of another input, and has `id` only in a part that is
     /// not compared, such as a correlation header.
-    fn belongs_to_other_input(&self, item: &ResultItem, id: &String) -> bool {
+    fn belongs_to_other_input(&self, item: &ResultItem, id: &str) -> bool {
         if item.ids.len() == 1 {
             return false;
         }
         let found = self.compared.apply(&[item]);
-        let is_expected_of =
-            |id| self.by_input.get(id).is_some_and(|own| first_surplus(&found, own).is_none());
-        !is_expected_of(id) && item.ids.iter().any(is_expected_of)
+        !self.expects(id, &found) && item.ids.iter().any(|other| self.expects(other, &found))
+    }
+
+    /// Whether all of `results` are among those of the input in the baseline.
+    fn expects(&self, id: &str, results: &Multiset) -> bool {
+        self.by_input.get(id).is_some_and(|expected| first_surplus(results, expected).is_none())
     }
 
     fn compare(&self, sink: &Sink, items: &[&ResultItem], differences: &mut Differences) {
@@ -184,7 +189,7 @@ impl Traced {
                     describe(other)
                 );
                 let id = Some(id.clone());
-                differences.changed.push(Change {
+                differences.changed.push(ChangedResult {
                     sink: sink.clone(),
                     id,
                     description,
@@ -197,17 +202,26 @@ impl Traced {
     }
 }
 
-fn change_of(sink: &Sink, id: &str, expected: &Fields, found: &Fields) -> Change {
-    let without_equal = |own: &Fields, other: &Fields| {
-        let mut rest = own.clone();
-        rest.retain(|name, value| other.get(name) != Some(value));
-        rest
-    };
-    let old = without_equal(expected, found);
-    let new = without_equal(found, expected);
-    let number = |fields: &Fields, name| fields.get(name)?.parse::<f64>().ok();
-    let has_grown = |name| number(&old, name).is_some_and(|old| number(&new, name) > Some(old));
-    Change {
+/// The `fields` that `other` lacks, or has with another value.
+fn differing_fields(fields: &Fields, other: &Fields) -> Fields {
+    let mut rest = fields.clone();
+    rest.retain(|name, value| other.get(name) != Some(value));
+    rest
+}
+
+fn number_in(fields: &Fields, name: &str) -> Option<f64> {
+    fields.get(name)?.parse().ok()
+}
+
+fn change_of(sink: &Sink, id: &str, expected: &Fields, found: &Fields) -> ChangedResult {
+    let old = differing_fields(expected, found);
+    let new = differing_fields(found, expected);
+    let has_only_grown =
+        old.keys().all(|name| match (number_in(&old, name), number_in(&new, name)) {
+            (Some(before), Some(after)) => after > before,
+            _ => false,
+        });
+    ChangedResult {
         sink: sink.clone(),
         id: Some(id.to_owned()),
         description: format!(
@@ -215,7 +229,7 @@ fn change_of(sink: &Sink, id: &str, expected: &Fields, found: &Fields) -> Change
             describe(&new),
             describe(&old)
         ),
-        may_be_duplicate: old.keys().all(has_grown),
+        may_be_duplicate: has_only_grown,
     }
 }
 
@@ -284,7 +298,7 @@ impl Aggregate {
             || total(&found) < total(expected)
             || lacking.is_some() && other.is_none();
         let sink = sink.clone();
-        differences.changed.push(Change {
+        differences.changed.push(ChangedResult {
             sink,
             id: None,
             description,
@@ -309,7 +323,7 @@ impl Baseline {
             let [mut first, second] = runs.map(|items| of_sink(items, sink));
             if let Some(traced) = Traced::learn([&first, &second], middle, application) {
                 first.retain(|item| !item.ids.is_empty());
-                if traced.by_input.values().any(|own| own.len() < total(own)) {
+                if traced.by_input.values().any(|results| results.len() < total(results)) {
                     baseline.not_verified.push(format!(
                         "which of an input's results in {sink} are present (they look alike)"
                     ));
@@ -349,9 +363,9 @@ impl Baseline {
     }
 
     fn untraced<'a>(&self, items: &'a [ResultItem], sink: &Sink) -> Vec<&'a ResultItem> {
-        let mut own = of_sink(items, sink);
-        own.retain(|item| item.ids.is_empty() || !self.traced.contains_key(sink));
-        own
+        let mut untraced = of_sink(items, sink);
+        untraced.retain(|item| item.ids.is_empty() || !self.traced.contains_key(sink));
+        untraced
     }
 
     fn describe(&mut self, sink: &Sink, how: &str, items: &[&ResultItem], compared: &Projection) {
@@ -434,9 +448,10 @@ impl Baseline {
     }
 
     pub fn compares_exactly(&self, sink: &Sink, field: &str) -> bool {
-        let traced = self.traced.get(sink).map(|own| &own.compared);
-        let compared = traced.or(self.aggregates.get(sink).map(|own| &own.compared));
-        compared.is_some_and(|compared| compared.is_exact(field))
+        if let Some(traced) = self.traced.get(sink) {
+            return traced.compared.is_exact(field);
+        }
+        self.aggregates.get(sink).is_some_and(|aggregate| aggregate.compared.is_exact(field))
     }
 
     pub fn expects_result_of(&self, id: &str) -> bool {
@@ -452,12 +467,14 @@ impl Baseline {
             aggregate.compare(sink, &self.untraced(items, sink), &mut differences);
         }
         for ResultItem { sink, ids, .. } in items {
-            let is_expected = |id: &String| match self.traced.get(sink) {
-                Some(traced) => traced.by_input.contains_key(id),
-                None => self.aggregates.contains_key(sink),
-            };
-            for id in ids.iter().filter(|id| !is_expected(id)) {
-                differences.unexpected.entry(sink.clone()).or_default().insert(id.clone());
+            for id in ids {
+                let is_expected = match self.traced.get(sink) {
+                    Some(traced) => traced.by_input.contains_key(id),
+                    None => self.aggregates.contains_key(sink),
+                };
+                if !is_expected {
+                    differences.unexpected.entry(sink.clone()).or_default().insert(id.clone());
+                }
             }
         }
         differences
@@ -621,7 +638,7 @@ mod tests {
         let with_loss = || Ok::<_, ()>(events[14..].to_vec());
         let baseline = Baseline::learn(&Application::new(""), &names, [&events; 2], with_loss);
         let changed = baseline.expect("no run fails").compare(&events[1..]).changed;
-        assert!(matches!(changed[..], [Change { may_be_duplicate: false, .. }]));
+        assert!(matches!(changed[..], [ChangedResult { may_be_duplicate: false, .. }]));
     }
 
     proptest! {

@@ -48,6 +48,7 @@ const HTTP_INPUT_INTERVAL: Duration = Duration::from_millis(250);
 /// The socket of an input request is this number plus the request's id.
 const FIRST_INPUT_SOCKET: u64 = 1 << 32;
 const TLS_HANDSHAKE: u8 = 0x16;
+/// The code that a shell reports after SIGKILL: 128 + 9.
 const KILLED_EXIT_CODE: i32 = 137;
 
 type Cx<'a> = Context<'a, NodeEvent>;
@@ -105,12 +106,14 @@ impl Bridge {
         let index = setup.journal.borrow().processes.len();
         let record = ProcessRecord { node: node.to_owned(), ..ProcessRecord::default() };
         setup.journal.borrow_mut().processes.push(record);
+        let first_report_delay =
+            if index == 0 { setup.application.first_effect_takes } else { None };
         Self {
             process: None,
             starts_at: None,
             killed_at: None,
             reader: WireReader::new(setup.application.clone(), index),
-            first_report_delay: setup.application.first_effect_takes.filter(|_| index == 0),
+            first_report_delay,
             setup,
             instance,
             index,
@@ -128,11 +131,15 @@ impl Bridge {
     /// process must be paused explicitly.
     pub fn pause(&self) {
         self.setup.journal.borrow_mut().processes[self.index].was_paused = true;
-        self.process.iter().for_each(CachedProcess::pause);
+        if let Some(process) = &self.process {
+            process.pause();
+        }
     }
 
     pub fn resume(&self) {
-        self.process.iter().for_each(CachedProcess::resume);
+        if let Some(process) = &self.process {
+            process.resume();
+        }
     }
 
     fn start(&mut self, cx: &mut Cx<'_>) -> Result<CachedProcess, Box<dyn std::error::Error>> {
@@ -151,7 +158,8 @@ impl Bridge {
             ("REHEARSAL_PROCESS", (self.index + 1).to_string()),
             ("REHEARSAL_URL", format!("http://{}", addresses[brokers])),
         ];
-        if setup.resources().dependencies.iter().all(|own| own.protocol != Protocol::Registry) {
+        let dependencies = &setup.resources().dependencies;
+        if dependencies.iter().all(|dependency| dependency.protocol != Protocol::Registry) {
             variables.push(("SCHEMA_REGISTRY_URL", registry.clone()));
         }
         let names =
@@ -249,7 +257,8 @@ impl Bridge {
         match effect {
             Effect::Connected { socket, address } => {
                 let mut dependencies = setup.resources().dependencies.iter();
-                if let Some(dependency) = dependencies.find(|known| known.address == address) {
+                if let Some(dependency) = dependencies.find(|declared| declared.address == address)
+                {
                     return self.connect_to_dependency(socket, dependency.clone(), &[]);
                 }
                 let is_own = self.port_index(&address).is_some();
@@ -269,10 +278,12 @@ impl Bridge {
             }
             Effect::Listening { port } => {
                 setup.journal.borrow_mut().listening_since.entry(port).or_insert(self.now);
-                let input =
-                    setup.application.http_input.as_ref().and_then(|text| text.parse().ok());
-                let input = input.filter(|input: &HttpInput| input.port == port);
-                self.http_input = input.or(self.http_input.take());
+                if let Some(text) = &setup.application.http_input
+                    && let Ok(input) = text.parse::<HttpInput>()
+                    && input.port == port
+                {
+                    self.http_input = Some(input);
+                }
             }
             Effect::DroppedDatagram { port } => {
                 setup.journal.borrow_mut().dropped_udp_ports.insert(port);
@@ -303,7 +314,7 @@ impl Bridge {
 
     fn port_index(&self, address: &str) -> Option<usize> {
         let port: u16 = address.rsplit_once(':')?.1.parse().ok()?;
-        self.ports.iter().position(|own| *own == port)
+        self.ports.iter().position(|assigned| *assigned == port)
     }
 
     fn connect_to_dependency(&mut self, socket: Socket, dependency: Dependency, sent: &[u8]) {
@@ -318,6 +329,7 @@ impl Bridge {
                 Ok(plaintext) => bytes = plaintext,
                 Err(error) => return self.refuse(socket, &format!(" (TLS: {error})")),
             }
+            // Flushes the session's handshake messages.
             self.send(socket, Vec::new());
         }
         match self.peers.get_mut(&socket) {
@@ -362,11 +374,14 @@ impl Bridge {
         }
         match (is_kafka(&sent), HttpRequest::parse(&sent)) {
             (Some(true), _) => {
-                let broker = port_index.filter(|index| *index < brokers).unwrap_or_else(|| {
-                    setup.journal.borrow_mut().redirected.insert(address.clone());
-                    self.redirections += 1;
-                    self.redirections % brokers
-                });
+                let broker = match port_index {
+                    Some(index) if index < brokers => index,
+                    _ => {
+                        setup.journal.borrow_mut().redirected.insert(address.clone());
+                        self.redirections += 1;
+                        self.redirections % brokers
+                    }
+                };
                 let host = if has_tls { host } else { LOOPBACK };
                 let conn = cx.connect(&setup.brokers[broker]);
                 let mut connection = KafkaConnection::new(conn, host.to_owned(), &setup);
@@ -487,6 +502,7 @@ impl Bridge {
         match input {
             Input::Opened { .. } => {
                 connection.is_open = true;
+                // Forwards the requests that have waited for the connection.
                 self.receive(socket, Bytes::new(), cx);
             }
             Input::Received { bytes, .. } => {
@@ -513,9 +529,12 @@ impl Bridge {
             return;
         }
         self.send_http_input();
-        let effects = self.process.as_mut().map(|process| process.run(cx.now(), cx.wall_time()));
-        if let Some(effects) = effects.filter(|effects| !effects.is_empty()) {
-            effects.into_iter().for_each(|effect| self.apply(effect, cx));
+        let Some(process) = &mut self.process else { return };
+        let effects = process.run(cx.now(), cx.wall_time());
+        if !effects.is_empty() {
+            for effect in effects {
+                self.apply(effect, cx);
+            }
             self.poll_peers();
         }
     }
@@ -562,7 +581,7 @@ impl Machine for Bridge {
             self.run_process(cx);
         }
         let journal = setup.journal.borrow();
-        if let Some(injected) = journal.injected.as_ref().filter(|_| !had_fault) {
+        if !had_fault && let Some(injected) = &journal.injected {
             cx.emit(NodeEvent::Guest(format!("fault: {}", injected.fault)));
         }
         if let Some(problem) = &journal.problem {

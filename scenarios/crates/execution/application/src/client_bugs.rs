@@ -69,8 +69,10 @@ impl ClientBugDetector {
             None
         } else if self.owes_offset_fetch {
             Some(&OFFSET_FETCH)
+        } else if self.owes_txn_offset_commit && self.has_seen_broker_leave {
+            Some(&SEND_OFFSETS)
         } else {
-            (self.owes_txn_offset_commit && self.has_seen_broker_leave).then_some(&SEND_OFFSETS)
+            None
         }
     }
 }

@@ -20,23 +20,26 @@ const REPETITIONS_MAX: usize = 12;
 
 fn list(names: impl IntoIterator<Item = impl ToString>) -> Option<String> {
     let names = Vec::from_iter(names.into_iter().map(|name| name.to_string()));
-    (!names.is_empty()).then(|| first_names(&names, NAMES_MAX))
+    if names.is_empty() { None } else { Some(first_names(&names, NAMES_MAX)) }
 }
 
 /// Describes what the application needed from its environment and did not get.
 pub fn obstacle(journal: &Journal) -> Option<String> {
     let refused =
         journal.refused.iter().filter(|(address, _)| !journal.redirected.contains(*address));
-    let refused = list(refused.map(|(address, detail)| format!("{address}{detail}"))).map(|names| {
-        format!(
+    let mut obstacles = Vec::new();
+    if let Some(names) = list(refused.map(|(address, detail)| format!("{address}{detail}"))) {
+        obstacles.push(format!(
             "connections to {names} were refused. To redirect one to a disposable local server, \
              use --dependency with postgres://, http:// or tcp:// and ADDRESS=localhost:PORT"
-        )
-    });
-    let rejected = list(&journal.rejected_apis).map(|names| {
-        format!("the broker rejected {names}. Change the client's version, or use --kafka-version")
-    });
-    refused.into_iter().chain(rejected).reduce(|first, second| format!("{first}; {second}"))
+        ));
+    }
+    if let Some(names) = list(&journal.rejected_apis) {
+        obstacles.push(format!(
+            "the broker rejected {names}. Change the client's version, or use --kafka-version"
+        ));
+    }
+    if obstacles.is_empty() { None } else { Some(obstacles.join("; ")) }
 }
 
 /// Selects calls from about a third into the run. Calls with the same name are distinct sites if
@@ -57,7 +60,9 @@ fn call_sites(
         journal.calls.iter().map(|call| &call.name).filter(|name| by_name[name].len() == 1);
     let omitted: BTreeSet<_> = unique.skip(UNIQUE_CALLS_MAX).collect();
     by_name.retain(|name, _| !omitted.contains(name));
-    gaps.extend(list(omitted).map(|names| format!("faults in {names}")));
+    if let Some(names) = list(omitted) {
+        gaps.push(format!("faults in {names}"));
+    }
     // Inputs with different numbers of results in each sink have taken different code paths.
     let mut paths = BTreeMap::<u64, BTreeMap<_, usize>>::new();
     for result in results {
@@ -77,6 +82,7 @@ fn call_sites(
             .filter(|index| journal.calls[**index].at <= journal.last_progress_at)
             .count();
         let busy = busy.max(1);
+        // The number of these calls per input, rounded.
         let repetitions = ((busy + inputs / 2) / inputs.max(1)).clamp(1, REPETITIONS_MAX);
         let mut seen_paths = BTreeMap::new();
         let mut successors = BTreeSet::new();
@@ -84,8 +90,10 @@ fn call_sites(
         for (position, index) in indexes.iter().enumerate().take(busy).skip(busy / 3) {
             let predecessor = index.checked_sub(1).map(|index| &journal.calls[index].name);
             let successor = journal.calls.get(index + 1).map(|call| &call.name);
-            let is_new_context = predecessors.insert(predecessor)
-                | successor.is_some_and(|name| successors.insert(name));
+            let is_new_predecessor = predecessors.insert(predecessor);
+            let is_new_successor = successor.is_some_and(|name| successors.insert(name));
+            let is_new_context = (is_new_predecessor || is_new_successor)
+                && predecessors.len().max(successors.len()) <= REPETITIONS_MAX;
             // A call without any id is assumed to be made once for each input.
             let input = journal.calls[*index].input;
             let sample = input.map_or(position, |id| id as usize) % samples;
@@ -93,16 +101,15 @@ fn call_sites(
             let results = path.and_then(|path| path.values().copied().max()).unwrap_or(1);
             let calls = seen_paths.entry((sample, path)).or_insert(0);
             *calls += 1;
-            let is_new_path = *calls <= results.min(REPETITIONS_MAX);
-            if is_new_context && predecessors.len().max(successors.len()) <= REPETITIONS_MAX
-                || is_new_path && seen_paths.len() <= REPETITIONS_MAX
-                || position < busy / 3 + repetitions
-            {
+            let is_new_path =
+                *calls <= results.min(REPETITIONS_MAX) && seen_paths.len() <= REPETITIONS_MAX;
+            if is_new_context || is_new_path || position < busy / 3 + repetitions {
                 let kind = &journal.calls[*index].kind;
                 let nth = position as u64 + 1;
                 // The calls for each input come before those of the initialisation.
+                let is_initialisation = busy < 3;
                 sites.insert(
-                    (busy < 3, *index),
+                    (is_initialisation, *index),
                     CallSite::new((*name).clone(), nth, kind.is_file(), kind.is_row_statement()),
                 );
             }
@@ -152,24 +159,31 @@ pub fn describe(
             gaps.clone_from(&baseline.not_verified);
         }
         None => {
-            report
-                .verified
-                .extend(application.output.iter().map(|topic| format!("the ids in {topic}")));
+            if let Some(topic) = &application.output {
+                report.verified.push(format!("the ids in {topic}"));
+            }
             gaps.push("record values".to_owned());
         }
     }
     report.calls =
         call_sites(&journal, results, report.records as usize, application.samples.len(), gaps);
     let refused = journal.refused.keys().filter(|address| !journal.redirected.contains(*address));
-    gaps.extend(list(refused).map(|names| format!("all use of {names} (refused)")));
-    gaps.extend(list(&journal.unverified_sinks));
-    let unread = list(unread_writes(&journal, &application.results));
-    gaps.extend(unread.map(|names| format!("the effects of {names}, unless --results reads them")));
+    if let Some(names) = list(refused) {
+        gaps.push(format!("all use of {names} (refused)"));
+    }
+    if let Some(names) = list(&journal.unverified_sinks) {
+        gaps.push(names);
+    }
+    if let Some(names) = list(unread_writes(&journal, &application.results)) {
+        gaps.push(format!("the effects of {names}, unless --results reads them"));
+    }
     let idle = journal.other_inputs.iter().filter(|topic| !setup.is_result_topic(topic));
-    gaps.extend(list(idle).map(|names| format!("input from {names}")));
-    gaps.extend(
-        list(&journal.dropped_udp_ports).map(|ports| format!("UDP to port {ports} (dropped)")),
-    );
+    if let Some(names) = list(idle) {
+        gaps.push(format!("input from {names}"));
+    }
+    if let Some(ports) = list(&journal.dropped_udp_ports) {
+        gaps.push(format!("UDP to port {ports} (dropped)"));
+    }
     let has_topic = application.input.is_some();
     for (is_gap, text) in [
         (application.is_in_order && !application.results.is_empty(), "the order of rows"),
@@ -182,7 +196,9 @@ pub fn describe(
         (has_topic && !application.has_tombstones, "tombstones (--tombstones)"),
         (application.has_input() && !application.has_malformed_record, "bad input (--malformed)"),
     ] {
-        gaps.extend(is_gap.then(|| text.to_owned()));
+        if is_gap {
+            gaps.push(text.to_owned());
+        }
     }
 }
 

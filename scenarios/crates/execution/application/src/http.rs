@@ -5,6 +5,8 @@ use std::io::Read;
 use httparse::{EMPTY_HEADER, Header, Status};
 
 const HEADERS_MAX: usize = 128;
+const CRLF_BYTES: usize = 2;
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// The stream is not HTTP/1.
 #[derive(Debug)]
@@ -32,9 +34,12 @@ fn header(headers: &[Header<'_>], name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(found.value).into_owned())
 }
 
-fn closes(headers: &[Header<'_>], version: Option<u8>) -> bool {
-    header(headers, "connection")
-        .map_or(version == Some(0), |value| value.eq_ignore_ascii_case("close"))
+fn closes(headers: &[Header<'_>], minor_version: Option<u8>) -> bool {
+    match header(headers, "connection") {
+        Some(value) => value.eq_ignore_ascii_case("close"),
+        // HTTP/1.0 closes the connection by default.
+        None => minor_version == Some(0),
+    }
 }
 
 /// Returns a complete body and its encoded size.
@@ -52,11 +57,13 @@ fn read_body(headers: &[Header<'_>], rest: &[u8]) -> Option<(Vec<u8>, usize)> {
         };
         end += prefix;
         if size == 0 {
-            let trailers = rest[end - 2..].windows(4).position(|part| part == b"\r\n\r\n")?;
-            return Some((body, end + trailers + 2));
+            // Starts at the last chunk's line break, in case there are no trailers.
+            let trailers =
+                rest[end - CRLF_BYTES..].windows(4).position(|part| part == b"\r\n\r\n")?;
+            return Some((body, end + trailers + CRLF_BYTES));
         }
         body.extend(rest[end..].get(..size as usize)?);
-        end += size as usize + 2;
+        end += size as usize + CRLF_BYTES;
     }
 }
 
@@ -68,12 +75,12 @@ impl HttpRequest {
         let Status::Complete(head) = request.parse(bytes).map_err(|_| NotHttp)? else {
             return Ok(None);
         };
-        let key = |name| header(request.headers, name);
         Ok(read_body(request.headers, &bytes[head..]).map(|(body, size)| Self {
             method: request.method.unwrap_or_default().to_owned(),
             path: request.path.unwrap_or_default().to_owned(),
             body,
-            idempotency_key: key("idempotency-key").or(key("x-idempotency-key")),
+            idempotency_key: header(request.headers, "idempotency-key")
+                .or(header(request.headers, "x-idempotency-key")),
             closes: closes(request.headers, request.version),
             bytes: head + size,
         }))
@@ -82,7 +89,7 @@ impl HttpRequest {
     /// The body without gzip compression.
     pub fn decoded_body(&self) -> Vec<u8> {
         let mut decoded = Vec::new();
-        let is_gzip = self.body.starts_with(&[0x1f, 0x8b])
+        let is_gzip = self.body.starts_with(&GZIP_MAGIC)
             && flate2::read::GzDecoder::new(&self.body[..]).read_to_end(&mut decoded).is_ok();
         if is_gzip { decoded } else { self.body.clone() }
     }
@@ -97,15 +104,20 @@ impl HttpResponse {
         let status = response.code?;
         let rest = &bytes[head..];
         let closes = closes(response.headers, response.version);
-        let has = |name| header(response.headers, name).is_some();
         if status < 200 {
+            // An interim response, such as 100 Continue, precedes the final one.
             Self::parse(rest, method, is_closed)
         } else if method == "HEAD" || matches!(status, 204 | 304) {
             Some(Self { status, body: Vec::new(), closes })
-        } else if has("content-length") || has("transfer-encoding") {
+        } else if header(response.headers, "content-length").is_some()
+            || header(response.headers, "transfer-encoding").is_some()
+        {
             read_body(response.headers, rest).map(|(body, _)| Self { status, body, closes })
+        } else if is_closed {
+            // A body without a length ends with the connection.
+            Some(Self { status, body: rest.to_vec(), closes: true })
         } else {
-            is_closed.then(|| Self { status, body: rest.to_vec(), closes: true })
+            None
         }
     }
 

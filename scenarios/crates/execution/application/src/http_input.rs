@@ -31,11 +31,16 @@ impl HttpLoad {
     /// When a process with this many open requests receives the next one.
     pub(crate) fn next_at(&self, in_flight: usize) -> Option<Instant> {
         let has_room = in_flight < IN_FLIGHT_MAX || self.first_final_id.is_some();
-        (has_room && !self.queue.is_empty()).then(|| self.last_sent_at + self.interval)
+        if !has_room || self.queue.is_empty() {
+            return None;
+        }
+        Some(self.last_sent_at + self.interval)
     }
 
     pub(crate) fn take(&mut self, in_flight: usize, now: Instant) -> Option<u64> {
-        self.next_at(in_flight).filter(|at| *at <= now)?;
+        if self.next_at(in_flight)? > now {
+            return None;
+        }
         let id = self.queue.pop_front()?;
         self.last_sent_at = now;
         self.sent.insert(id);
@@ -45,6 +50,7 @@ impl HttpLoad {
 
     /// `response` is `None` if the connection was closed without one.
     pub(crate) fn finish(&mut self, id: u64, response: Option<HttpResponse>) {
+        assert!(self.in_flight > 0, "request {id} finished without being in flight");
         self.in_flight -= 1;
         let Some(response) = response else { return };
         if !response.is_success() {
@@ -66,7 +72,7 @@ impl HttpLoad {
 
 pub(crate) fn encode(input: &HttpInput, source: &InputSource, id: u64) -> Result<Vec<u8>, String> {
     let InputMessage { value, mut headers, .. } = source.message(id)?;
-    let body = value.filter(|_| input.method != "GET").unwrap_or_default();
+    let body = if input.method == "GET" { Vec::new() } else { value.unwrap_or_default() };
     for (name, value) in [
         ("Host", format!("localhost:{}", input.port)),
         ("Content-Type", "application/json".to_owned()),

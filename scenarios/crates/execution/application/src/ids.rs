@@ -16,8 +16,9 @@ const DIGITS: usize = 7;
 
 /// Returns the bytes as a string, unless they look like a binary format.
 pub fn as_text(bytes: &[u8]) -> Option<&str> {
-    let is_printable = |byte: &u8| *byte >= b' ' || b"\t\n\r".contains(byte);
-    str::from_utf8(bytes).ok().filter(|_| bytes.iter().all(is_printable))
+    let text = str::from_utf8(bytes).ok()?;
+    let is_printable = bytes.iter().all(|byte| *byte >= b' ' || b"\t\n\r".contains(byte));
+    if is_printable { Some(text) } else { None }
 }
 
 /// Finds the ids up to `last`. In binary data, an id may also be a varint (Protobuf), a zigzag
@@ -39,14 +40,22 @@ pub fn find(bytes: &[u8], last: u64) -> BTreeSet<u64> {
             }
         }
     }
-    for &[a, b, c, d] in bytes.array_windows().take_while(|_| is_binary) {
+    if !is_binary {
+        return ids;
+    }
+    for &[a, b, c, d] in bytes.array_windows() {
         if a == 0 || d == 0 {
+            // An id fits in three bytes, so the highest byte of a fixed-size integer is zero.
             add(u32::from_be_bytes([a, b, c, d]).into());
             add(u32::from_le_bytes([a, b, c, d]).into());
         } else if a & b & c >= 0x80 && d < 0x80 {
+            // As a varint, an id has four bytes, of which the first three have a continuation bit.
             let varint = [d, c, b, a].iter().fold(0, |sum, byte| sum << 7 | u64::from(byte & 0x7f));
             add(varint);
-            add(if varint % 2 == 0 { varint / 2 } else { 0 });
+            // Zigzag encoding doubles a positive number.
+            if varint % 2 == 0 {
+                add(varint / 2);
+            }
         }
     }
     ids
@@ -80,23 +89,32 @@ pub fn display(bytes: &[u8]) -> String {
     if matches!(bytes.len(), 4 | 8) && bytes[0] == 0 {
         return bytes.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)).to_string();
     }
-    as_text(bytes).map_or_else(|| bytes.escape_ascii().to_string(), |text| text.trim().to_owned())
+    match as_text(bytes) {
+        Some(text) => text.trim().to_owned(),
+        None => bytes.escape_ascii().to_string(),
+    }
 }
 
 /// Replaces each word that looks like an id with `#`, so that the names of similar calls are equal.
 /// A word such as `v2` is kept.
 pub fn generalize(name: &str) -> String {
-    let words = name.split_inclusive(['/', '.', ' ']).map(|part| {
-        let word = part.trim_end_matches(['/', '.', ' ']);
-        let digits = word.matches(|letter: char| letter.is_ascii_digit()).count();
-        if digits == 0
-            || digits == 1 && word.split(['-', '_']).all(|piece| piece.parse::<u8>().is_err())
-        {
-            return part.to_owned();
-        }
-        format!("#{}", &part[word.len()..])
-    });
-    words.collect()
+    const SEPARATORS: [char; 3] = ['/', '.', ' '];
+    let mut general = String::new();
+    for part in name.split_inclusive(SEPARATORS) {
+        let word = part.trim_end_matches(SEPARATORS);
+        general += if looks_like_id(word) { "#" } else { word };
+        general += &part[word.len()..];
+    }
+    general
+}
+
+fn looks_like_id(word: &str) -> bool {
+    match word.bytes().filter(u8::is_ascii_digit).count() {
+        0 => false,
+        // A single digit counts only if it stands alone, as in `order-7`.
+        1 => word.split(['-', '_']).any(|piece| piece.parse::<u8>().is_ok()),
+        _ => true,
+    }
 }
 
 #[cfg(test)]

@@ -81,7 +81,8 @@ impl InputSource {
             let schema = Schema::load(file).map_err(|error| error.to_string())?;
             let topic = application.input.as_deref().unwrap_or_default();
             let id = id.unwrap_or_else(|| registry.register(&format!("{topic}-{part}"), &schema));
-            Ok(Some(Encoding { schema, id: (!application.is_unframed).then_some(id) }))
+            let id = if application.is_unframed { None } else { Some(id) };
+            Ok(Some(Encoding { schema, id }))
         };
         let source = Self {
             value_encoding: load(&application.schema, "value", application.schema_id)?,
@@ -113,8 +114,13 @@ impl InputSource {
 
     /// Describes an input that need not have a result.
     pub(crate) fn irregularity(&self, id: u64) -> Option<&'static str> {
-        let malformed = self.is_malformed(id).then_some("malformed");
-        malformed.or(self.is_tombstone(id).then_some("a tombstone"))
+        if self.is_malformed(id) {
+            Some("malformed")
+        } else if self.is_tombstone(id) {
+            Some("a tombstone")
+        } else {
+            None
+        }
     }
 
     /// Whether the baseline includes the input. It omits those that must not affect other results.
@@ -157,23 +163,34 @@ impl InputSource {
         Ok(bytes)
     }
 
+    fn encode(
+        &self,
+        template: &str,
+        encoding: Option<&Encoding>,
+        id: u64,
+    ) -> Result<Vec<u8>, String> {
+        let bytes = self.fill(template, id)?;
+        let Some(Encoding { schema, id }) = encoding else { return Ok(bytes) };
+        schema.encode(&bytes, *id).map_err(|error| error.to_string())
+    }
+
     pub(crate) fn message(&self, id: u64) -> Result<InputMessage, String> {
         let sample = self.sample(id);
-        let encode = |template: &str, encoding: &Option<Encoding>| {
-            let bytes = self.fill(template, id)?;
-            let Some(Encoding { schema, id }) = encoding else { return Ok(bytes) };
-            schema.encode(&bytes, *id).map_err(|error| error.to_string())
+        let regular_value = self.encode(&sample.value, self.value_encoding.as_ref(), id)?;
+        let value = if self.is_malformed(id) {
+            Some(MALFORMED_VALUE.to_vec())
+        } else if self.is_tombstone(id) {
+            None
+        } else {
+            Some(regular_value)
         };
-        let mut value = Some(encode(&sample.value, &self.value_encoding)?);
-        if self.irregularity(id).is_some() {
-            value = self.is_malformed(id).then(|| MALFORMED_VALUE.to_vec());
-        }
         let mut headers = Vec::new();
         for (name, value) in sample.headers.iter().filter_map(|header| header.split_once('=')) {
             headers.push((name.to_owned(), self.fill(value, id)?));
         }
         headers.push((ID_HEADER.to_owned(), id.to_string().into()));
-        let key = encode(sample.key.as_deref().unwrap_or("{key}"), &self.key_encoding)?;
+        let key_template = sample.key.as_deref().unwrap_or("{key}");
+        let key = self.encode(key_template, self.key_encoding.as_ref(), id)?;
         Ok(InputMessage { key, value, headers })
     }
 }

@@ -51,8 +51,8 @@ pub struct Journal {
 
     /// The calls and file changes since the application started working.
     pub calls: Vec<CallRecord>,
-    /// The fault to inject. The number counts the matching calls.
-    pending_fault: Option<(CallFault, u64)>,
+    /// The fault to inject.
+    pending_fault: Option<PendingFault>,
     pub injected: Option<InjectedFault>,
     /// The index of the last call that contained each input id.
     pub(crate) last_calls: BTreeMap<String, usize>,
@@ -116,6 +116,12 @@ pub struct CallRecord {
     pub(crate) fault: Option<CallAction>,
     /// The input that this call, or the last one with an id, refers to.
     pub(crate) input: Option<u64>,
+}
+
+struct PendingFault {
+    fault: CallFault,
+    /// The number of calls so far with the name in `fault`.
+    matching_calls: u64,
 }
 
 pub struct InjectedFault {
@@ -200,7 +206,8 @@ impl ProcessRecord {
 
 impl Journal {
     pub(crate) fn new(fault: Option<CallFault>) -> Self {
-        Self { pending_fault: fault.map(|fault| (fault, 0)), ..Self::default() }
+        let pending_fault = fault.map(|fault| PendingFault { fault, matching_calls: 0 });
+        Self { pending_fault, ..Self::default() }
     }
 
     /// Called before an input is sent.
@@ -222,15 +229,21 @@ impl Journal {
             return None;
         }
         let mut action = None;
-        if let Some(InjectedFault { fault, target: failed, until, .. }) = &self.injected {
-            let is_down = fault.action == CallAction::Outage && failed == target && now < *until;
-            action = is_down.then_some(CallAction::Outage);
+        if let Some(injected) = &self.injected
+            && injected.fault.action == CallAction::Outage
+            && injected.target == target
+            && now < injected.until
+        {
+            action = Some(CallAction::Outage);
         }
-        let is_due = |(fault, count): &mut (CallFault, u64)| {
-            *count += u64::from(fault.call == call.name);
-            *count >= fault.nth
-        };
-        if let Some((fault, _)) = self.pending_fault.take_if(is_due) {
+        if let Some(pending) = &mut self.pending_fault
+            && pending.fault.call == call.name
+        {
+            pending.matching_calls += 1;
+        }
+        let due = self.pending_fault.take_if(|pending| pending.matching_calls >= pending.fault.nth);
+        if let Some(PendingFault { fault, .. }) = due {
+            assert!(self.injected.is_none(), "a run has at most one call fault");
             action = Some(fault.action);
             let until = match fault.action {
                 CallAction::Hang => now + HANG_TIME,
@@ -342,7 +355,9 @@ impl Journal {
     pub(crate) fn complete(&mut self, result: ResultItem, now: Instant) {
         self.last_result_at = Some(now);
         for id in &result.ids {
-            self.completed_results += u64::from(!self.is_completed(id));
+            if !self.is_completed(id) {
+                self.completed_results += 1;
+            }
             let record = self.result_mut(id);
             record.completed_at.get_or_insert(now);
             if record.sinks.insert(result.sink.clone()) {
@@ -366,10 +381,10 @@ impl Journal {
             }
             _ => return false,
         };
-        let known = self.result_mut(id).claims.entry(process).or_insert(claim);
+        let recorded = self.result_mut(id).claims.entry(process).or_insert(claim);
         // The delivery callback can run before the `accepted` line that follows `send`.
         if claim != Claim::Accepted {
-            *known = claim;
+            *recorded = claim;
         }
         true
     }

@@ -80,19 +80,26 @@ fn find_unprocessed(
     let with_result: BTreeSet<_> = results.iter().flat_map(|result| &result.ids).collect();
     let mut unprocessed = BTreeSet::new();
     for partition in BTreeSet::from_iter(inputs.iter().map(|input| input.partition)) {
-        let own = Vec::from_iter(inputs.iter().filter(|input| input.partition == partition));
-        let mut gaps = own.split(|input| with_result.contains(&input.id));
+        let in_partition =
+            Vec::from_iter(inputs.iter().filter(|input| input.partition == partition));
+        let mut gaps = in_partition.split(|input| with_result.contains(&input.id));
         let tail = gaps.next_back().unwrap_or_default();
         let committed = journal.highest_commits.get(&partition);
         let longest = gaps.map(<[_]>::len).max();
         // Without any id in the results, only the commits show how far the consumer has come.
-        let is_unusual = longest.map_or(committed.is_some(), |longest| tail.len() > 2 * longest);
-        let is_unprocessed = |input: &&&InputRecord| {
-            journal.fetched_until.get(&partition) <= Some(&input.offset)
-                || is_unusual && committed < Some(&input.offset)
-                || longest == Some(0) && committed == Some(&input.offset)
+        let is_unusual = match longest {
+            Some(longest) => tail.len() > 2 * longest,
+            None => committed.is_some(),
         };
-        unprocessed.extend(tail.iter().filter(is_unprocessed).map(|input| input.id.clone()));
+        for input in tail {
+            let offset = Some(&input.offset);
+            let was_fetched = journal.fetched_until.get(&partition) > offset;
+            // The committed offset is that of the next record to process.
+            let has_stopped_here = longest == Some(0) && committed == offset;
+            if !was_fetched || has_stopped_here || (is_unusual && committed < offset) {
+                unprocessed.insert(input.id.clone());
+            }
+        }
     }
     unprocessed
 }
@@ -120,8 +127,12 @@ impl Observation {
             ));
         }
         results.retain(|row| row.ids.is_empty() || !initial.contains(&row.fields));
-        let outside_kafka = |result: &&ResultItem| !matches!(result.sink, Sink::Topic(_));
-        results.extend(journal.acknowledged.iter().filter(outside_kafka).cloned());
+        // An acknowledged record may have been lost, so results in topics are read from the logs.
+        for result in &journal.acknowledged {
+            if !matches!(result.sink, Sink::Topic(_)) {
+                results.push(result.clone());
+            }
+        }
         for (name, log) in logs.iter().filter(|(name, _)| setup.is_result_topic(&name.topic)) {
             for batch in
                 log.batches.iter().filter(|batch| batch.visibility == Visibility::Committed)
@@ -224,28 +235,25 @@ impl Expected {
         let Differences { missing, changed, unexpected, matched, phantom, .. } = &mut differences;
         let load = setup.http_load.borrow();
         let is_owed = |id: &String| {
-            let is_dead = |(sink, ids): (&Sink, &BTreeSet<_>)| {
-                sink.is_dead_letters(application) && ids.contains(id)
-            };
+            if sinks_with(unexpected, id).any(|sink| sink.is_dead_letters(application)) {
+                return false;
+            }
             // A failed request that is stored like a successful one must have its other results
             // too.
-            let is_stored = |(sink, ids): (&Sink, &BTreeSet<_>)| {
-                matches!(sink, Sink::Rows(_)) && ids.contains(id)
-            };
-            !unexpected.iter().any(is_dead)
-                && (application.http_input.is_none()
-                    || id.parse().is_ok_and(|id| load.accepted.contains(&id))
-                    || matched.iter().any(is_stored))
+            application.http_input.is_none()
+                || id.parse().is_ok_and(|id| load.accepted.contains(&id))
+                || sinks_with(matched, id).any(|sink| matches!(sink, Sink::Rows(_)))
         };
         if application.http_input.is_some() {
-            let is_published = |id: &String| {
-                matched.iter().any(|(sink, ids)| matches!(sink, Sink::Topic(_)) && ids.contains(id))
-            };
             let rows = missing.iter().filter(|(sink, _)| matches!(sink, Sink::Rows(_)));
-            *phantom =
-                rows.flat_map(|(_, ids)| ids).find(|id| !is_owed(id) && is_published(id)).cloned();
+            let mut not_stored = rows.flat_map(|(_, ids)| ids).filter(|id| !is_owed(id));
+            *phantom = not_stored
+                .find(|id| sinks_with(matched, id).any(|sink| matches!(sink, Sink::Topic(_))))
+                .cloned();
         }
-        missing.values_mut().for_each(|ids| ids.retain(is_owed));
+        for ids in missing.values_mut() {
+            ids.retain(is_owed);
+        }
         missing.retain(|_, ids| !ids.is_empty());
         changed.retain(|change| change.id.as_ref().is_none_or(is_owed));
         differences
@@ -264,6 +272,13 @@ impl Expected {
             && changed.is_empty()
             && self.unprocessed.is_empty()
     }
+}
+
+fn sinks_with<'a>(
+    ids_by_sink: &'a BTreeMap<Sink, BTreeSet<String>>,
+    id: &'a str,
+) -> impl Iterator<Item = &'a Sink> {
+    ids_by_sink.iter().filter(move |(_, ids)| ids.contains(id)).map(|(sink, _)| sink)
 }
 
 fn payload_of(batch: &FetchedBatch) -> &Bytes {

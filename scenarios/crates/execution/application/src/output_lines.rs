@@ -3,10 +3,14 @@
 /// Removes ANSI control sequences, such as colours.
 pub fn without_colours(line: &str) -> String {
     let mut parts = line.split("\x1b[");
-    let first = parts.next().unwrap_or_default();
-    let is_final = |letter: char| letter.is_ascii_alphabetic();
-    let rest = parts.map(|part| part.split_once(is_final).unwrap_or_default().1);
-    [first].into_iter().chain(rest).collect()
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        // A sequence ends with its first letter.
+        if let Some((_, text)) = part.split_once(|letter: char| letter.is_ascii_alphabetic()) {
+            plain += text;
+        }
+    }
+    plain
 }
 
 /// The keyword and the id of a `rehearsal: KEYWORD ID` report. A logger may have added text around
@@ -16,7 +20,10 @@ pub fn parse_report(line: &str) -> Option<(&str, &str)> {
     let id = rest.split([' ', '"']).next()?;
     let is_id = id.ends_with(|letter: char| letter.is_alphanumeric() || letter == '=')
         && !id.contains(['{', '%', '$', '\'', '`']);
-    (is_id && keyword.chars().all(char::is_alphabetic)).then_some((keyword, id))
+    if !is_id || !keyword.chars().all(char::is_alphabetic) {
+        return None;
+    }
+    Some((keyword, id))
 }
 
 #[cfg(test)]

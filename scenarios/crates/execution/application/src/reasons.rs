@@ -11,6 +11,8 @@ use crate::results::Sink;
 
 /// How long a producer is given to retry a failed write: several times `retry.backoff.max.ms`.
 const RETRY_TIME_MAX: Duration = Duration::from_secs(5);
+/// How long an application may take to exit after it has closed its consumer.
+const EXIT_TIME_MAX: Duration = Duration::from_secs(1);
 
 pub struct Reason {
     pub text: String,
@@ -68,26 +70,29 @@ pub fn was_skipped(input: &InputRecord, journal: &Journal) -> bool {
 }
 
 fn writes_to<'j>(sink: Option<&Sink>, id: &str, journal: &'j Journal) -> Vec<&'j Write> {
-    let is_selected = |write: &&Write| sink.is_none_or(|sink| sink.to_string() == *write.topic);
-    journal.writes_of(id).iter().filter(is_selected).collect()
+    let writes = journal.writes_of(id).iter();
+    match sink {
+        Some(sink) => writes.filter(|write| sink.to_string() == *write.topic).collect(),
+        None => writes.collect(),
+    }
 }
 
 /// Explains a loss by the fault that was injected into a call. `commit` is the first one that was
 /// past the lost record.
-fn from_call_fault(id: &str, commit: Option<&Commit>, journal: &Journal) -> Option<Reason> {
+fn from_call_fault(id: &str, commit: &Commit, journal: &Journal) -> Option<Reason> {
     let injected = journal.injected.as_ref()?;
     let node = &journal.processes[injected.process].node;
     let call = &injected.fault.call;
     let at = time(injected.at);
-    let is_committed_by_victim = commit?.process == injected.process;
+    let is_committed_by_victim = commit.process == injected.process;
     Some(match injected.fault.action {
         CallAction::Fail | CallAction::Deadlock | CallAction::Outage | CallAction::LoseResponse
-            if is_committed_by_victim && commit?.sent_at >= injected.at =>
+            if is_committed_by_victim && commit.sent_at >= injected.at =>
         {
             reason(
                 format!(
                     "`{call}` failed at {at}, but {node} committed past record {id} at {}",
-                    time(commit?.sent_at)
+                    time(commit.sent_at)
                 ),
                 "retry a failed call until it succeeds, or exit without committing the record",
             )
@@ -115,14 +120,15 @@ pub fn lost_request(id: &str, sink: Option<&Sink>, is_accepted: bool, journal: &
             "store all results in one transaction, and publish events from an outbox table",
         );
     }
-    from_writes(id, sink, journal).unwrap_or_else(|| {
-        reason(
-            format!(
-                "the service responded to request {id} with success, but its result was not stored"
-            ),
-            "respond only after the result is acknowledged, and with an error if that fails",
-        )
-    })
+    if let Some(reason) = from_writes(id, sink, journal) {
+        return reason;
+    }
+    reason(
+        format!(
+            "the service responded to request {id} with success, but its result was not stored"
+        ),
+        "respond only after the result is acknowledged, and with an error if that fails",
+    )
 }
 
 /// Explains why a result was lost, based on the attempts to write it.
@@ -206,14 +212,14 @@ pub fn lost_result(
         let text = format!("{node} started consuming at the log end, past record {id}");
         return reason(text, "resume from committed offsets, with auto.offset.reset=earliest");
     }
-    if let Some(reason) = from_call_fault(id, commit, journal) {
-        return reason;
-    }
     let Some(commit) = commit else {
         let text =
             format!("the application moved past record {id} without producing a result for it");
         return Reason { text, mitigation: None };
     };
+    if let Some(reason) = from_call_fault(id, commit, journal) {
+        return reason;
+    }
     let process = &journal.processes[commit.process];
     let writes = writes_to(sink, id, journal);
     let has_tried = writes.iter().any(|write| write.process == commit.process);
@@ -297,22 +303,26 @@ pub fn lost_record(id: &str, process: usize, journal: &Journal) -> Reason {
             "start the application with `exec`, and flush the producer on SIGTERM",
         );
     }
-    from_writes(id, None, journal).unwrap_or_else(|| {
-        let process = &journal.processes[process];
-        let node = &process.node;
-        reason(
-            format!(
-                "{node} reported record {id} as sent, but no broker had acknowledged it{}",
-                exit_description(process)
-            ),
-            "flush the producer before exiting, and treat a record as sent only after it is \
-             acknowledged",
-        )
-    })
+    if let Some(reason) = from_writes(id, None, journal) {
+        return reason;
+    }
+    let process = &journal.processes[process];
+    let node = &process.node;
+    reason(
+        format!(
+            "{node} reported record {id} as sent, but no broker had acknowledged it{}",
+            exit_description(process)
+        ),
+        "flush the producer before exiting, and treat a record as sent only after it is \
+         acknowledged",
+    )
 }
 
 /// Finds a failed write that the same process retried without idempotence.
 fn retry(id: &str, journal: &Journal) -> Option<Reason> {
+    if journal.client.is_idempotent {
+        return None;
+    }
     let mut pairs = journal.writes_of(id).windows(2);
     let failed =
         &pairs.rfind(|pair| has_failed(&pair[0]) && pair[0].process == pair[1].process)?[0];
@@ -322,7 +332,7 @@ fn retry(id: &str, journal: &Journal) -> Option<Reason> {
         time(failed.at),
         response_to(failed)
     );
-    (!journal.client.is_idempotent).then(|| reason(text, "enable.idempotence=true"))
+    Some(reason(text, "enable.idempotence=true"))
 }
 
 /// Whether the application's transactions commit the offset of a partition's last record, instead
@@ -350,12 +360,13 @@ pub fn duplicate(
             "store the id or offset atomically with the side effect, and skip duplicates",
         );
     };
-    let node = |write: &Write| &journal.processes[write.process].node;
+    let first_node = &journal.processes[first.process].node;
+    let last_node = &journal.processes[last.process].node;
     let text = format!(
         "{} wrote record {id} at {}, and {} wrote it again at {}",
-        node(first),
+        first_node,
         time(first.at),
-        node(last),
+        last_node,
         time(last.at)
     );
     let is_transactional = journal.client.transactional_id.is_some();
@@ -367,7 +378,7 @@ pub fn duplicate(
         let text =
             format!("{text}. The application commits the offset of the last processed record");
         reason(text, "commit that offset plus one")
-    } else if journal.has_unfenced_commit && node(first) != node(last) {
+    } else if journal.has_unfenced_commit && first_node != last_node {
         let text = format!(
             "{text}. Transactional offset commits have no group generation, so a zombie is not \
              fenced"
@@ -385,26 +396,32 @@ pub fn duplicate(
     }
 }
 
+/// The first attempt to write a result, if another write to its partition succeeded in between
+/// that attempt and the successful one.
+fn overtaken_write<'j>(id: &str, journal: &'j Journal) -> Option<&'j Write> {
+    let writes = journal.writes_of(id);
+    let first = writes.first()?;
+    let successful = writes.iter().find(|write| !has_failed(write))?;
+    for other in journal.results.values().flat_map(|result| &result.writes) {
+        if other.partition == first.partition
+            && !has_failed(other)
+            && (first.at..successful.at).contains(&other.at)
+        {
+            return Some(first);
+        }
+    }
+    None
+}
+
 pub fn late_result(id: &str, journal: &Journal) -> Reason {
-    retry(id, journal).unwrap_or_else(|| {
-        let writes = journal.writes_of(id);
-        let succeeded_at = writes.iter().find(|write| !has_failed(write)).map(|write| write.at);
-        let was_overtaken = |first: &&Write| {
-            journal.results.values().flat_map(|result| &result.writes).any(|other| {
-                other.partition == first.partition
-                    && !has_failed(other)
-                    && first.at <= other.at
-                    && Some(other.at) < succeeded_at
-            })
-        };
-        let text = match writes.first().filter(was_overtaken) {
-            Some(write) => {
-                format!("record {id} {}, and later records overtook it", response_to(write))
-            }
-            None => format!("the application finished record {id} after a later one"),
-        };
-        Reason { text, mitigation: None }
-    })
+    if let Some(reason) = retry(id, journal) {
+        return reason;
+    }
+    let text = match overtaken_write(id, journal) {
+        Some(write) => format!("record {id} {}, and later records overtook it", response_to(write)),
+        None => format!("the application finished record {id} after a later one"),
+    };
+    Reason { text, mitigation: None }
 }
 
 pub fn aborted_input(journal: &Journal) -> Reason {
@@ -418,17 +435,17 @@ pub fn aborted_input(journal: &Journal) -> Reason {
     reason(text, "isolation.level=read_committed")
 }
 
+fn has_outlived_membership(process: &ProcessRecord) -> bool {
+    let Some(left_at) = process.left_group_at else { return false };
+    // An application that closes its consumer also leaves the group, but then exits.
+    !process.was_paused && process.exit.is_none_or(|(at, _)| at > left_at + EXIT_TIME_MAX)
+}
+
 pub fn no_progress(journal: &Journal) -> Reason {
     if let Some(bug) = journal.client_bug() {
         return reason(bug.description.to_owned(), bug.mitigation);
     }
-    // An application that closes its consumer also leaves the group, but then exits.
-    let has_stayed = |process: &&ProcessRecord| {
-        let Some(left_at) = process.left_group_at else { return false };
-        !process.was_paused
-            && process.exit.is_none_or(|(at, _)| at > left_at + Duration::from_secs(1))
-    };
-    if let Some(process) = journal.processes.iter().find(has_stayed)
+    if let Some(process) = journal.processes.iter().find(|process| has_outlived_membership(process))
         && let Some(interval) = journal.client.max_poll_interval_ms
         && journal.last_result_at > process.left_group_at
     {
@@ -450,8 +467,8 @@ pub fn no_progress(journal: &Journal) -> Reason {
         }
         _ => format!("{node} is running but makes no progress"),
     };
-    if let Some(injected) =
-        journal.injected.as_ref().filter(|own| own.process + 1 == journal.processes.len())
+    if let Some(injected) = &journal.injected
+        && injected.process + 1 == journal.processes.len()
     {
         text += &format!(" after `{}` failed", injected.fault.call);
         return reason(text, "reconnect and retry after a failed call, or exit with an error");

@@ -11,6 +11,9 @@ use serde_json::Value;
 use crate::http::HttpRequest;
 use crate::ids;
 
+/// The number of a result's fields that a message shows.
+const DESCRIBED_FIELDS_MAX: usize = 6;
+
 /// A place where the application's results appear.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sink {
@@ -52,19 +55,24 @@ impl Sink {
     /// frameworks hold intermediate state.
     pub fn is_verified(&self, application: &Application) -> bool {
         let name = self.to_string();
-        let is_internal =
-            |kind| name.ends_with(&format!("-{kind}")) || name.starts_with(&format!("{kind}__"));
         match self {
             _ if application.ignore.contains(&name) => false,
             Self::Topic(_) if application.has_results_in(&name) => true,
             Self::Topic(_) => {
                 application.has_input()
                     && !application.is_input(&name)
-                    && !["changelog", "repartition"].into_iter().any(is_internal)
+                    && !is_framework_topic(&name)
             }
             Self::Http(_) | Self::Rows(_) | Self::Reports => true,
         }
     }
+}
+
+fn is_framework_topic(name: &str) -> bool {
+    name.ends_with("-changelog")
+        || name.ends_with("-repartition")
+        || name.starts_with("changelog__")
+        || name.starts_with("repartition__")
 }
 
 /// Field values by name, such as `key`, `value.total` or `column2`.
@@ -85,11 +93,15 @@ pub struct ResultItem {
 
 fn add_json(fields: &mut Fields, name: String, value: Value) {
     match value {
-        Value::Object(entries) => entries
-            .into_iter()
-            .for_each(|(key, item)| add_json(fields, format!("{name}.{key}"), item)),
+        Value::Object(entries) => {
+            for (key, item) in entries {
+                add_json(fields, format!("{name}.{key}"), item);
+            }
+        }
         Value::Array(items) => {
-            (0..).zip(items).for_each(|(n, item)| add_json(fields, format!("{name}.{n}"), item))
+            for (index, item) in items.into_iter().enumerate() {
+                add_json(fields, format!("{name}.{index}"), item);
+            }
         }
         Value::String(text) => add_field(fields, name, text.as_bytes()),
         other => _ = fields.insert(name, other.to_string()),
@@ -98,9 +110,10 @@ fn add_json(fields: &mut Fields, name: String, value: Value) {
 
 fn add_field(fields: &mut Fields, name: String, bytes: &[u8]) {
     let is_structured = matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'['));
-    match is_structured.then(|| serde_json::from_slice(bytes)) {
-        Some(Ok(value)) => add_json(fields, name, value),
-        _ => _ = fields.insert(name, ids::display(bytes)),
+    if is_structured && let Ok(value) = serde_json::from_slice(bytes) {
+        add_json(fields, name, value);
+    } else {
+        fields.insert(name, ids::display(bytes));
     }
 }
 
@@ -125,14 +138,19 @@ impl ResultItem {
         let mut items = Vec::new();
         let mut add = |_, record: &Record, raw: &[u8]| {
             let mut fields = Fields::new();
-            for (name, bytes) in [("key", &record.key), ("value", &record.value)] {
-                bytes.iter().for_each(|bytes| add_field(&mut fields, name.to_owned(), bytes));
+            if let Some(key) = &record.key {
+                add_field(&mut fields, "key".to_owned(), key);
+            }
+            if let Some(value) = &record.value {
+                add_field(&mut fields, "value".to_owned(), value);
             }
             let location = application.id_location.as_ref();
             let ids = if !application.has_input() {
                 let id = ids::locate(record, raw, location.unwrap_or(&IdLocation::Key));
                 id.iter().map(|id| ids::display(id)).collect()
-            } else if let Some(location) = location.filter(|_| application.has_results_in(topic)) {
+            } else if let Some(location) = location
+                && application.has_results_in(topic)
+            {
                 find_ids(ids::locate(record, raw, location), last_id)
             } else {
                 let headers = record_batch::headers(raw).unwrap_or_default();
@@ -180,6 +198,7 @@ pub fn describe(fields: &Fields) -> String {
     if fields.is_empty() {
         return "no such field".to_owned();
     }
-    let parts = fields.iter().take(6).map(|(name, value)| format!("{name}={value:.60}"));
+    let parts =
+        fields.iter().take(DESCRIBED_FIELDS_MAX).map(|(name, value)| format!("{name}={value:.60}"));
     format!("`{}`", Vec::from_iter(parts).join(", "))
 }

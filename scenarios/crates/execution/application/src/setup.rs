@@ -36,14 +36,25 @@ fn take_turn() -> Rc<Turn> {
     thread_local! {
         static HELD: RefCell<Weak<Turn>> = const { RefCell::new(Weak::new()) };
     }
-    let lock = || Rc::new(OUTSIDE_STATE.lock().unwrap_or_else(PoisonError::into_inner));
-    let turn = HELD.with_borrow(Weak::upgrade).unwrap_or_else(lock);
+    // A thread that already has the turn shares it, because locking again would deadlock.
+    if let Some(turn) = HELD.with_borrow(Weak::upgrade) {
+        return turn;
+    }
+    let turn = Rc::new(OUTSIDE_STATE.lock().unwrap_or_else(PoisonError::into_inner));
     HELD.set(Rc::downgrade(&turn));
     turn
 }
 
 pub(crate) fn expand(word: &str) -> Result<String, String> {
     expand_variables(word).map_err(|name| format!("the environment variable {name} is not set"))
+}
+
+fn short_name(dependency: &Dependency) -> String {
+    match dependency.protocol {
+        Protocol::Postgres => "postgres".to_owned(),
+        Protocol::Registry => "registry".to_owned(),
+        _ => dependency.address.split(':').next().unwrap_or_default().to_owned(),
+    }
 }
 
 /// The parts of the setup that can fail.
@@ -83,7 +94,7 @@ impl RunSetup {
         release: &'static KafkaRelease,
     ) -> Self {
         let mut setup = Self {
-            _turn: application.has_outside_state().then(take_turn),
+            _turn: if application.has_outside_state() { Some(take_turn()) } else { None },
             journal: Journal::new(application.call_fault.clone()).into(),
             http_load: RefCell::default(),
             process_cache: RefCell::default(),
@@ -115,9 +126,9 @@ impl RunSetup {
         }
         let mut env = Vec::new();
         for entry in &application.env {
-            env.extend(
-                expand(entry)?.split_once('=').map(|(name, value)| (name.into(), value.into())),
-            );
+            if let Some((name, value)) = expand(entry)?.split_once('=') {
+                env.push((name.to_owned(), value.to_owned()));
+            }
         }
         let source = Arc::new(InputSource::new(application, self.registry.get_mut())?);
         let security = security::of(application, release, &directory)?;
@@ -145,13 +156,8 @@ impl RunSetup {
     /// The prefix of a dependency's call names. If possible it omits the port, which may change
     /// before a saved run is replayed.
     pub(crate) fn name_of(&self, dependency: &Dependency) -> String {
-        let short = |dependency: &Dependency| match dependency.protocol {
-            Protocol::Postgres => "postgres".to_owned(),
-            Protocol::Registry => "registry".to_owned(),
-            _ => dependency.address.split(':').next().unwrap_or_default().to_owned(),
-        };
-        let name = short(dependency);
-        let equal = self.resources().dependencies.iter().filter(|other| short(other) == name);
+        let name = short_name(dependency);
+        let equal = self.resources().dependencies.iter().filter(|other| short_name(other) == name);
         if equal.count() > 1 { dependency.address.clone() } else { name }
     }
 
@@ -162,7 +168,7 @@ impl RunSetup {
 
     /// Whether the topic holds the application's input or results.
     pub fn uses_topic(&self, topic: &str) -> bool {
-        self.application.topics().any(|own| own == topic) || self.is_result_topic(topic)
+        self.application.topics().any(|declared| declared == topic) || self.is_result_topic(topic)
     }
 
     /// Prepares inputs that are about to be sent. Returns `None` if one cannot be encoded.
@@ -185,10 +191,11 @@ impl RunSetup {
         } else {
             PathBuf::from(RUN_DIRECTORY)
         };
-        let path = |name| directory.join(name).display().to_string();
-        let mut variables = vec![("REHEARSAL_STATE".to_owned(), path(STATE_DIRECTORY))];
+        let state = directory.join(STATE_DIRECTORY).display().to_string();
+        let mut variables = vec![("REHEARSAL_STATE".to_owned(), state)];
         if real.join(CA_FILE).exists() {
-            variables.push(("REHEARSAL_CA".to_owned(), path(CA_FILE)));
+            let ca = directory.join(CA_FILE).display().to_string();
+            variables.push(("REHEARSAL_CA".to_owned(), ca));
         }
         variables.extend(self.resources().env.iter().cloned());
         variables

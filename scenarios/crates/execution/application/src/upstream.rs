@@ -8,6 +8,7 @@ use bytes::BytesMut;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(100);
+const READ_BUFFER_BYTES: usize = 16 * 1024;
 
 pub struct Upstream {
     stream: TcpStream,
@@ -24,7 +25,10 @@ fn open_stream(address: &str) -> io::Result<TcpStream> {
     }
     let mut result = Err(ErrorKind::NotFound.into());
     for address in address.to_socket_addrs()? {
-        result = result.or_else(|_| TcpStream::connect_timeout(&address, TIMEOUT));
+        result = TcpStream::connect_timeout(&address, TIMEOUT);
+        if result.is_ok() {
+            break;
+        }
     }
     let stream = result?;
     stream.set_nodelay(true)?;
@@ -46,21 +50,23 @@ impl Upstream {
 
     /// Waits up to `patience` of real time, and returns whether more bytes have arrived.
     pub fn read(&mut self, patience: Duration) -> bool {
-        let mut buffer = [0; 16 * 1024];
-        let mut attempt = || {
-            self.stream.set_nonblocking(patience.is_zero())?;
-            if !patience.is_zero() {
-                self.stream.set_read_timeout(Some(patience))?;
-            }
-            self.stream.read(&mut buffer)
-        };
-        match attempt().map_err(|error| error.kind()) {
+        let mut buffer = [0; READ_BUFFER_BYTES];
+        match self.read_into(&mut buffer, patience).map_err(|error| error.kind()) {
             Ok(length @ 1..) => self.received.extend_from_slice(&buffer[..length]),
             Err(ErrorKind::Interrupted) => return self.read(patience),
             Err(ErrorKind::WouldBlock | ErrorKind::TimedOut) => return false,
             Ok(0) | Err(_) => self.is_closed = true,
         }
         !self.is_closed
+    }
+
+    fn read_into(&mut self, buffer: &mut [u8], patience: Duration) -> io::Result<usize> {
+        // The standard library rejects a read timeout of zero.
+        self.stream.set_nonblocking(patience.is_zero())?;
+        if !patience.is_zero() {
+            self.stream.set_read_timeout(Some(patience))?;
+        }
+        self.stream.read(buffer)
     }
 
     /// Waits until the server has closed its side too, and has therefore released its locks.

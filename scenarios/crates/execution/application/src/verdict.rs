@@ -7,7 +7,7 @@ use report::application::ApplicationReport;
 use report::style::{first_names, format_length, group_digits, pluralize};
 use scenario::application::Application;
 
-use crate::baseline::{Change, Differences};
+use crate::baseline::{ChangedResult, Differences};
 use crate::coverage;
 use crate::journal::{Claim, Journal, WriteState};
 use crate::observation::{Expected, InputRecord, Observation};
@@ -127,7 +127,9 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
     match (ending.observation, ending.expected) {
         (Err(why), _) => checker.output_verdict.inconclusive.push(why.clone()),
         (Ok(observation), Some(expected)) => checker.compare_with_baseline(observation, expected),
-        (Ok(observation), None) => checker.compare_with_claims(&Results::of(&observation.results)),
+        (Ok(observation), None) => {
+            checker.compare_with_claims(&ResultIds::of(&observation.results))
+        }
     }
     let mut verdict = checker.output_verdict;
     if let Ok(observation) = ending.observation {
@@ -157,13 +159,13 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
 }
 
 /// The ids in some results.
-struct Results {
+struct ResultIds {
     /// The sequence of ids in each partition.
     sequences: Vec<Vec<String>>,
     counts: BTreeMap<String, usize>,
 }
 
-impl Results {
+impl ResultIds {
     fn of<'a>(items: impl IntoIterator<Item = &'a ResultItem>) -> Self {
         let mut sequences = BTreeMap::<_, Vec<_>>::new();
         for ResultItem { sink, partition, ids, .. } in items {
@@ -180,6 +182,11 @@ impl Results {
         self.counts.get(id).copied().unwrap_or(0)
     }
 
+    fn is_in_one_partition(&self, id: &String) -> bool {
+        self.count(id) == 1
+            || self.sequences.iter().filter(|sequence| sequence.contains(id)).count() == 1
+    }
+
     fn total(&self) -> u64 {
         self.counts.values().sum::<usize>() as u64
     }
@@ -187,6 +194,13 @@ impl Results {
 
 fn ids_of(inputs: &[&InputRecord]) -> Vec<String> {
     inputs.iter().map(|input| input.id.clone()).collect()
+}
+
+/// Where a record comes from. Only records with the same source have an order.
+struct SourcePosition {
+    /// An input partition, or the index of the process that sent the record.
+    source: i64,
+    position: i64,
 }
 
 struct ResultChecker<'a> {
@@ -282,11 +296,15 @@ impl ResultChecker<'_> {
         let Self { application, journal, .. } = *self;
         let Observation { inputs, results: items, .. } = observation;
         let baseline = &expected.baseline;
-        let results = Results::of(items);
+        let results = ResultIds::of(items);
         let mut sinks = BTreeMap::<_, Vec<_>>::new();
-        items.iter().for_each(|item| sinks.entry(&item.sink).or_default().push(item));
+        for item in items {
+            sinks.entry(&item.sink).or_default().push(item);
+        }
         let counts = Vec::from_iter(
-            sinks.iter().map(|(sink, own)| format!("{} in {sink}", group_digits(own.len() as u64))),
+            sinks
+                .iter()
+                .map(|(sink, items)| format!("{} in {sink}", group_digits(items.len() as u64))),
         );
         let counts =
             if counts.is_empty() { "nothing".to_owned() } else { first_names(&counts, IDS_MAX) };
@@ -308,24 +326,28 @@ impl ResultChecker<'_> {
             self.stall("it accepted no further request".to_owned());
         }
         self.check_changes(&differences, observation, expected);
-        let places = inputs
-            .iter()
-            .map(|input| (input.id.as_str(), (input.partition.into(), input.offset.0)));
-        let places: BTreeMap<_, _> = places.collect();
-        for (sink, own) in sinks {
-            let own = Results::of(own);
+        let mut places = BTreeMap::new();
+        for input in inputs {
+            let place = SourcePosition { source: input.partition.into(), position: input.offset.0 };
+            places.insert(input.id.as_str(), place);
+        }
+        for (sink, items) in sinks {
+            let in_sink = ResultIds::of(items);
             let mut duplicated = differences.duplicated.get(sink).cloned().unwrap_or_default();
             if baseline.is_traced(sink) && application.has_one_result_per_input {
-                duplicated.extend(own.counts.keys().filter(|id| own.count(id) > 1).cloned());
+                duplicated
+                    .extend(in_sink.counts.keys().filter(|id| in_sink.count(id) > 1).cloned());
                 duplicated.sort();
                 duplicated.dedup();
             }
-            if !journal.idempotent_sinks.contains(sink) || !baseline.compares_exactly(sink, "path")
-            {
+            // Repeating a PUT or DELETE is harmless, provided that it addresses the same resource.
+            let may_repeat =
+                journal.idempotent_sinks.contains(sink) && baseline.compares_exactly(sink, "path");
+            if !may_repeat {
                 self.check_duplicates(duplicated, Some(sink), inputs);
             }
             if baseline.is_traced(sink) && !matches!(sink, Sink::Rows(_)) {
-                self.check_order(&places, &own);
+                self.check_order(&places, &in_sink);
             }
         }
         self.check_aborted(&observation.aborted, &results);
@@ -334,12 +356,12 @@ impl ResultChecker<'_> {
                 self.check_unexpected(sink, ids, inputs, expected);
             }
         }
-        self.output_verdict.inconclusive.extend(differences.phantom.map(|id| {
-            format!(
+        if let Some(id) = differences.phantom {
+            self.output_verdict.inconclusive.push(format!(
                 "request {id} failed and was not stored, but its record was published. Unless that \
                  is intended, publish from an outbox table"
-            )
-        }));
+            ));
+        }
         // An error report for a malformed input may have no id.
         if !application.has_malformed_record && !application.has_tombstones {
             self.output_verdict.inconclusive.extend(differences.strays);
@@ -387,7 +409,7 @@ impl ResultChecker<'_> {
         &mut self,
         observation: &Observation,
         expected: &Expected,
-        results: &Results,
+        results: &ResultIds,
     ) {
         let Expected { baseline, unprocessed, .. } = expected;
         let mut ids = Vec::from_iter(observation.inputs.iter().map(|input| input.id.clone()));
@@ -397,12 +419,14 @@ impl ResultChecker<'_> {
         let mut is_required = self.application.has_one_result_per_input;
         if baseline.has_aggregates() && results.counts.is_empty() {
             let found = observation.results.len();
-            if std::mem::take(&mut is_required) && found < regular {
+            if is_required && found < regular {
                 let text =
                     "`one-result-per-input` is set, and the results contain no ids".to_owned();
                 let message = format!("{regular} inputs produced only {found} results");
                 self.fail(&LOST, message, Reason { text, mitigation: None });
             }
+            // Without ids, the results can only be counted.
+            is_required = false;
         } else if !ids.is_empty()
             && !is_required
             && !baseline.has_aggregates()
@@ -418,11 +442,25 @@ impl ResultChecker<'_> {
         }
         ids.retain(|id| results.count(id) == 0);
         is_required &= !baseline.verified.is_empty();
-        let was_acknowledged = |id: &String| self.journal.is_completed(id);
         let missing = ids
             .into_iter()
-            .filter(|id| is_required || unprocessed.contains(id) || was_acknowledged(id));
+            .filter(|id| is_required || unprocessed.contains(id) || self.journal.is_completed(id));
         self.check_missing(None, &missing.collect(), observation, expected);
+    }
+
+    /// The reason why a change may not be the application's fault, if there is one.
+    fn doubt_about(&self, change: &ChangedResult, has_other_inputs: bool) -> Option<String> {
+        if let Some(blocker) = &self.ending.blocker {
+            Some(format!("However, {blocker}"))
+        } else if has_other_inputs {
+            Some("That may be correct, because some inputs were rejected".to_owned())
+        } else if change.may_be_duplicate && !self.application.is_exactly_once {
+            let why = "Processing an input twice could explain that, but so could a bug. Use \
+                 --guarantee exactly-once to require equal values, or --ignore FIELD";
+            Some(why.to_owned())
+        } else {
+            None
+        }
     }
 
     fn check_changes(
@@ -436,25 +474,16 @@ impl ResultChecker<'_> {
             differences.unexpected.keys().any(|sink| sink.is_dead_letters(application))
                 || application.http_input.is_some()
                     && observation.inputs.len() != expected.accepted_inputs;
-        let doubt = |change: &Change| {
-            if let Some(blocker) = &self.ending.blocker {
-                Some(format!("However, {blocker}"))
-            } else if has_other_inputs {
-                Some("That may be correct, because some inputs were rejected".to_owned())
-            } else if change.may_be_duplicate && !application.is_exactly_once {
-                let why = "Processing an input twice could explain that, but so could a bug. Use \
-                     --guarantee exactly-once to require equal values, or --ignore FIELD";
-                Some(why.to_owned())
-            } else {
-                None
-            }
-        };
-        let Some(change) = differences.changed.iter().min_by_key(|change| doubt(change).is_some())
-        else {
+        // A change that is certainly a failure takes precedence.
+        let certain = differences
+            .changed
+            .iter()
+            .find(|change| self.doubt_about(change, has_other_inputs).is_none());
+        let Some(change) = certain.or(differences.changed.first()) else {
             return;
         };
-        let Change { sink, id, description, may_be_duplicate } = change;
-        if let Some(doubt) = doubt(change) {
+        let ChangedResult { sink, id, description, may_be_duplicate } = change;
+        if let Some(doubt) = self.doubt_about(change, has_other_inputs) {
             return self.output_verdict.inconclusive.push(format!("{description}. {doubt}"));
         }
         if self.journal.client_bug().is_some()
@@ -528,7 +557,7 @@ impl ResultChecker<'_> {
         }
     }
 
-    fn check_aborted(&mut self, aborted: &[InputRecord], results: &Results) {
+    fn check_aborted(&mut self, aborted: &[InputRecord], results: &ResultIds) {
         let journal = self.journal;
         let processed: Vec<_> =
             aborted.iter().filter(|input| results.count(&input.id) > 0).collect();
@@ -572,13 +601,14 @@ impl ResultChecker<'_> {
             ids.contains(&input.id) || expected.baseline.expects_result_of(&input.id)
         });
         let last_ids: BTreeMap<_, _> = owed.map(|input| (input.partition, &input.id)).collect();
-        let present = Results::of(&observation.results);
+        let present = ResultIds::of(&observation.results);
         let missing = inputs.iter().filter(|input| ids.contains(&input.id));
         let (lost, waiting): (Vec<_>, Vec<_>) = missing.partition(|input| {
             let last = last_ids[&input.partition];
+            let has_later_result = !ids.contains(last) && present.count(last) > 0;
             reasons::first_commit_past(input, journal).is_some()
                 || reasons::was_skipped(input, journal)
-                || !ids.contains(last) && present.count(last) > 0
+                || has_later_result
         });
         if !lost.is_empty() {
             let reason = reasons::lost_result(&lost, sink, topic, journal);
@@ -600,17 +630,7 @@ impl ResultChecker<'_> {
             .find_map(|input| Some((input, self.irregularity(&input.id)?)))
         {
             what += &format!(", after record {}, which is {kind}", input.id);
-        } else if sink.is_none()
-            && !self.application.has_one_result_per_input
-            && (self.ending.is_faulted && self.output_verdict.report.crashes == 0
-                || journal
-                    .processes
-                    .iter()
-                    .all(|own| own.got_sigterm && own.left_group_at.is_none()))
-            && waiting
-                .iter()
-                .all(|own| journal.fetched_until.get(&own.partition) > Some(&own.offset))
-        {
+        } else if sink.is_none() && self.may_have_filtered(&waiting) {
             return self.output_verdict.inconclusive.push(format!(
                 "{what} and were not committed, even without faults. Either the application is \
                  stuck, or it filters out all of the later samples"
@@ -618,6 +638,20 @@ impl ResultChecker<'_> {
         }
         self.stall(what);
         self.output_verdict.report.failed_records.insert(RECOVERS.name, ids_of(&waiting));
+    }
+
+    /// Whether the application may have dropped the inputs on purpose, instead of being stuck.
+    fn may_have_filtered(&self, inputs: &[&InputRecord]) -> bool {
+        if self.application.has_one_result_per_input {
+            return false;
+        }
+        let Journal { processes, fetched_until, .. } = self.journal;
+        let has_survived_faults = self.ending.is_faulted && self.output_verdict.report.crashes == 0;
+        let has_run_until_sigterm =
+            processes.iter().all(|process| process.got_sigterm && process.left_group_at.is_none());
+        let has_fetched_all =
+            inputs.iter().all(|input| fetched_until.get(&input.partition) > Some(&input.offset));
+        (has_survived_faults || has_run_until_sigterm) && has_fetched_all
     }
 
     fn stall(&mut self, what: String) {
@@ -654,8 +688,8 @@ impl ResultChecker<'_> {
         }
     }
 
-    /// `places` maps each id to its source (partition or process) and its position in that source.
-    fn check_order(&mut self, places: &BTreeMap<&str, (i64, i64)>, results: &Results) {
+    /// `places` is keyed by id.
+    fn check_order(&mut self, places: &BTreeMap<&str, SourcePosition>, results: &ResultIds) {
         if !self.application.is_in_order {
             return;
         }
@@ -663,13 +697,15 @@ impl ResultChecker<'_> {
         let mut seen = BTreeSet::new();
         for sequence in &results.sequences {
             let mut highest = BTreeMap::new();
-            // If duplicates are in different partitions, there is no way to tell which came first.
-            let is_only_here = |id: &String| {
-                results.count(id) == 1
-                    || results.sequences.iter().filter(|other| other.contains(id)).count() == 1
-            };
-            for id in sequence.iter().filter(|id| is_only_here(id) && seen.insert(*id)) {
-                let Some((source, position)) = places.get(id.as_str()) else { continue };
+            for id in sequence {
+                // If duplicates are in different partitions, there is no way to tell which came
+                // first.
+                if !results.is_in_one_partition(id) || !seen.insert(id) {
+                    continue;
+                }
+                let Some(SourcePosition { source, position }) = places.get(id.as_str()) else {
+                    continue;
+                };
                 if highest.get(source) > Some(position) {
                     late.push(id.clone());
                 } else {
@@ -685,13 +721,19 @@ impl ResultChecker<'_> {
 
     fn check_commits(&mut self, topic: &str, inputs: &[InputRecord]) {
         let journal = self.journal;
-        let early_commit = |input: &InputRecord| {
-            let completed_at = journal.results.get(&input.id)?.completed_at?;
-            reasons::first_commit_past(input, journal)
-                .filter(|commit| commit.sent_at < completed_at)
-        };
-        let Some(commit) = inputs.iter().find_map(early_commit) else { return };
-        let at_risk: Vec<_> = inputs.iter().filter(|input| early_commit(input).is_some()).collect();
+        let mut first_early_commit = None;
+        let mut at_risk = Vec::new();
+        for input in inputs {
+            if let Some(result) = journal.results.get(&input.id)
+                && let Some(completed_at) = result.completed_at
+                && let Some(commit) = reasons::first_commit_past(input, journal)
+                && commit.sent_at < completed_at
+            {
+                first_early_commit.get_or_insert(commit);
+                at_risk.push(input);
+            }
+        }
+        let Some(commit) = first_early_commit else { return };
         let reason = reasons::early_commit(commit, &at_risk, topic, journal);
         if self.application.allows_at_risk || journal.has_other_storage {
             self.note(format!(
@@ -712,25 +754,17 @@ impl ResultChecker<'_> {
     /// Verifies an application without an input topic against its own reports. A process that sends
     /// the very first id again has restarted its numbering, so its records are distinct from those
     /// of earlier processes.
-    fn compare_with_claims(&mut self, results: &Results) {
+    fn compare_with_claims(&mut self, results: &ResultIds) {
         let Self { application, journal, .. } = *self;
         let topic =
             application.output.as_deref().expect("the application has an input or an output");
-        let senders = |id: &String| -> BTreeSet<usize> {
-            let result = &journal.results[id];
-            result
-                .writes
-                .iter()
-                .map(|write| write.process)
-                .chain(result.claims.keys().copied())
-                .collect()
-        };
-        let starters = journal.ids_in_order.first().map(senders).unwrap_or_default();
+        let starters =
+            journal.ids_in_order.first().map(|id| self.senders_of(id)).unwrap_or_default();
         let mut lost = Vec::new();
         let mut duplicated = Vec::new();
         let mut places = BTreeMap::new();
         for (position, id) in (0..).zip(&journal.ids_in_order) {
-            let senders = senders(id);
+            let senders = self.senders_of(id);
             let records = senders.intersection(&starters).count().max(1);
             self.output_verdict.report.records += records as u64;
             let claimants: Vec<_> =
@@ -741,7 +775,7 @@ impl ResultChecker<'_> {
                 duplicated.push(id.clone());
             }
             if let [only] = Vec::from_iter(senders)[..] {
-                places.insert(id.as_str(), (only as i64, position));
+                places.insert(id.as_str(), SourcePosition { source: only as i64, position });
             }
         }
         let records = self.output_verdict.report.records;
@@ -775,8 +809,9 @@ impl ResultChecker<'_> {
             self.output_verdict.inconclusive.push(why.to_owned());
         } else if self.ending.has_stalled {
             self.stall("no further records were acknowledged".to_owned());
-        } else if let Some(expected) =
-            application.sends.filter(|sends| has_finished && records < *sends)
+        } else if let Some(expected) = application.sends
+            && has_finished
+            && records < expected
         {
             self.stall(format!(
                 "it exited after {records} of {expected} records. The others were not produced, or \
@@ -794,6 +829,13 @@ impl ResultChecker<'_> {
                 application.name
             ));
         }
+    }
+
+    /// The processes that have written or reported a record.
+    fn senders_of(&self, id: &str) -> BTreeSet<usize> {
+        let result = &self.journal.results[id];
+        let writers = result.writes.iter().map(|write| write.process);
+        writers.chain(result.claims.keys().copied()).collect()
     }
 
     fn has_claimed(&self, process: usize, id: &str) -> bool {

@@ -15,6 +15,8 @@ use crate::results::{ResultItem, Sink, describe};
 
 /// The ListOffsets timestamp that requests the log end offset.
 const LATEST: i64 = -1;
+const READ_COMMITTED: i8 = 1;
+const ACKS_ALL: i16 = -1;
 /// The time without progress after which the application counts as idle.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
 
@@ -24,8 +26,18 @@ pub struct WireReader {
     topics: TopicNames,
     /// The writes in each open transaction, keyed by transactional id.
     open_transactions: BTreeMap<String, Vec<SentRecord>>,
-    /// The first id in each idempotent batch, by topic, partition, producer id, epoch and sequence.
-    sequences: BTreeMap<(String, i32, i64, i16, i32), Vec<String>>,
+    /// The ids in the first record of each idempotent batch.
+    sequences: BTreeMap<BatchIdentity, Vec<String>>,
+}
+
+/// What a broker compares to recognise a retried batch.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct BatchIdentity {
+    topic: String,
+    partition: i32,
+    producer_id: i64,
+    producer_epoch: i16,
+    base_sequence: i32,
 }
 
 /// A request that is awaiting its response.
@@ -44,6 +56,7 @@ struct SentRecord {
 
 impl SentRecord {
     fn set_state(&self, state: WriteState, journal: &mut Journal, now: Instant) {
+        assert_eq!(self.attempts.len(), self.result.ids.len(), "each id has one attempt");
         for (id, attempt) in self.result.ids.iter().zip(&self.attempts) {
             journal.result_mut(id).writes[*attempt].state = state;
         }
@@ -100,7 +113,7 @@ impl WireReader {
             Request::Fetch(body) => {
                 for fetched in &body.partitions {
                     if self.is_input(&fetched.topic, fetched.topic_id) {
-                        client.reads_committed = Some(body.isolation_level == 1);
+                        client.reads_committed = Some(body.isolation_level == READ_COMMITTED);
                         journal.first_fetches.entry(fetched.partition).or_insert(now);
                         journal
                             .last_fetches
@@ -122,6 +135,7 @@ impl WireReader {
                 client.session_timeout_ms = Some(body.session_timeout_ms);
                 client.max_poll_interval_ms = Some(body.rebalance_timeout_ms);
             }
+            // A member joins with epoch 0, and leaves with a negative epoch (KIP-848).
             Request::ConsumerGroupHeartbeat(body) if body.member_epoch == 0 => {
                 client.group = Some(body.group_id.as_str().to_owned());
                 client.max_poll_interval_ms = Some(body.rebalance_timeout_ms);
@@ -172,7 +186,7 @@ impl WireReader {
         journal: &mut Journal,
         now: Instant,
     ) -> Vec<SentRecord> {
-        let mut keys = Vec::new();
+        let mut records = Vec::new();
         let application = &self.application;
         let mut topics = BTreeSet::new();
         for data in &request.partitions {
@@ -190,18 +204,19 @@ impl WireReader {
                 let results =
                     ResultItem::of_batch(&batch, topic, partition, application, journal.last_id);
                 let mut reused_sequence = None;
-                if let Some(first) = results.first().filter(|_| header.producer_id >= 0) {
-                    let sequence = header.base_sequence;
-                    let key = (
-                        topic.to_owned(),
+                if header.producer_id >= 0
+                    && let Some(first) = results.first()
+                {
+                    let identity = BatchIdentity {
+                        topic: topic.to_owned(),
                         partition,
-                        header.producer_id,
-                        header.producer_epoch,
-                        sequence,
-                    );
-                    let is_reused =
-                        *self.sequences.entry(key).or_insert(first.ids.clone()) != first.ids;
-                    reused_sequence = is_reused.then_some(sequence);
+                        producer_id: header.producer_id,
+                        producer_epoch: header.producer_epoch,
+                        base_sequence: header.base_sequence,
+                    };
+                    if *self.sequences.entry(identity).or_insert(first.ids.clone()) != first.ids {
+                        reused_sequence = Some(header.base_sequence);
+                    }
                 }
                 for result in results {
                     if result.ids.is_empty() && !application.has_input() {
@@ -211,8 +226,10 @@ impl WireReader {
                             describe(&result.fields)
                         ));
                     }
-                    let attempts = result.ids.iter().map(|id| {
+                    let mut attempts = Vec::with_capacity(result.ids.len());
+                    for id in &result.ids {
                         let writes = &mut journal.result_mut(id).writes;
+                        attempts.push(writes.len());
                         writes.push(Write {
                             process: self.process,
                             at: now,
@@ -222,23 +239,27 @@ impl WireReader {
                             reused_sequence,
                             state: WriteState::Unanswered,
                         });
-                        writes.len() - 1
-                    });
-                    keys.push(SentRecord { attempts: attempts.collect(), result });
+                    }
+                    records.push(SentRecord { attempts, result });
                 }
             }
         }
         for topic in topics {
             *journal.client.output_requests.entry(topic.to_owned()).or_default() += 1;
-            journal.client.acks =
-                journal.client.acks.filter(|acks| *acks != -1).or(Some(request.acks));
+            // The profile shows acks=all only if every producer uses it.
+            if matches!(journal.client.acks, None | Some(ACKS_ALL)) {
+                journal.client.acks = Some(request.acks);
+            }
             journal.client.transactional_id =
                 request.transactional_id.as_deref().map(str::to_owned);
         }
         if request.acks == 0 {
-            keys.iter().for_each(|key| key.set_state(WriteState::Acknowledged, journal, now));
+            // There will be no response, so the producer considers the records delivered.
+            for record in &records {
+                record.set_state(WriteState::Acknowledged, journal, now);
+            }
         }
-        keys
+        records
     }
 
     pub fn response(
@@ -264,22 +285,23 @@ impl WireReader {
                 let state =
                     if request.committed { WriteState::Acknowledged } else { WriteState::Aborted };
                 let writes = self.open_transactions.remove(request.transactional_id.as_str());
-                writes.iter().flatten().for_each(|key| key.set_state(state, journal, now));
+                for record in writes.unwrap_or_default() {
+                    record.set_state(state, journal, now);
+                }
             }
             (_, Response::Fetch(body)) => {
                 for data in &body.partitions {
-                    if self.is_input(&data.topic, data.topic_id) {
-                        let batches =
-                            record_batch::split_batches(&data.records).unwrap_or_default();
-                        for (header, _) in batches {
-                            let batch = (data.partition, header.base_offset);
-                            journal.readers.entry(batch).or_default().push(self.process);
-                            if journal.fetched_until.get(&data.partition)
-                                < Some(&header.next_offset())
-                            {
-                                journal.fetched_until.insert(data.partition, header.next_offset());
-                                journal.last_progress_at = now;
-                            }
+                    if !self.is_input(&data.topic, data.topic_id) {
+                        continue;
+                    }
+                    let batches = record_batch::split_batches(&data.records).unwrap_or_default();
+                    for (header, _) in batches {
+                        let batch = (data.partition, header.base_offset);
+                        journal.readers.entry(batch).or_default().push(self.process);
+                        if journal.fetched_until.get(&data.partition) < Some(&header.next_offset())
+                        {
+                            journal.fetched_until.insert(data.partition, header.next_offset());
+                            journal.last_progress_at = now;
                         }
                     }
                 }
@@ -296,21 +318,21 @@ impl WireReader {
         journal: &mut Journal,
         now: Instant,
     ) {
-        for key in writes {
-            let topic = key.result.sink.to_string();
+        for record in writes {
+            let topic = record.result.sink.to_string();
             let result = response.partitions.iter().find(|entry| {
-                entry.partition == key.result.partition
+                entry.partition == record.result.partition
                     && self.topics.resolve(&entry.topic, entry.topic_id) == topic
             });
             let Some(result) = result else { continue };
             if result.error_code != error::NONE {
                 journal.processes[self.process].last_error = Some(("Produce", result.error_code));
-                key.set_state(WriteState::Refused(result.error_code), journal, now);
+                record.set_state(WriteState::Refused(result.error_code), journal, now);
             } else if let Some(id) = &request.transactional_id {
-                key.set_state(WriteState::InTransaction, journal, now);
-                self.open_transactions.entry(id.to_string()).or_default().push(key);
+                record.set_state(WriteState::InTransaction, journal, now);
+                self.open_transactions.entry(id.to_string()).or_default().push(record);
             } else {
-                key.set_state(WriteState::Acknowledged, journal, now);
+                record.set_state(WriteState::Acknowledged, journal, now);
             }
         }
     }

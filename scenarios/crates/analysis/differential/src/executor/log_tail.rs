@@ -10,9 +10,16 @@ use kraft::raft::EncodedBatch;
 
 pub struct LogTail {
     dir: PathBuf,
-    /// The last batch that was read: the base offset of its segment, its position, and its bytes.
-    last: Option<(Offset, u64, Bytes)>,
+    last: Option<LastBatch>,
     end: Option<Offset>,
+}
+
+/// The last batch that was read.
+struct LastBatch {
+    /// The base offset of its segment.
+    segment: Offset,
+    position: u64,
+    bytes: Bytes,
 }
 
 impl LogTail {
@@ -36,7 +43,7 @@ impl LogTail {
             self.last = None;
             self.end = None;
         }
-        let current = self.last.as_ref().map(|(segment, ..)| *segment);
+        let current = self.last.as_ref().map(|last| last.segment);
         for segment in segments.into_iter().filter(|segment| Some(*segment) >= current) {
             let (mut position, mut bytes) = match rest.take() {
                 Some(rest) => rest,
@@ -44,7 +51,7 @@ impl LogTail {
             };
             self.end = self.end.max(Some(segment));
             while let Some(batch) = EncodedBatch::split_from(&mut bytes) {
-                self.last = Some((segment, position, batch.bytes.clone()));
+                self.last = Some(LastBatch { segment, position, bytes: batch.bytes.clone() });
                 self.end = Some(batch.header.next_offset());
                 position += batch.bytes.len() as u64;
                 batches.push(batch);
@@ -55,19 +62,25 @@ impl LogTail {
 
     /// The position and bytes after the last batch read; `None` if that batch no longer exists.
     fn rest_of_last_segment(&self) -> Option<(u64, Bytes)> {
-        let (segment, position, batch) = self.last.as_ref()?;
-        let bytes = self.read(*segment, *position);
-        bytes
-            .starts_with(batch)
-            .then(|| (position + batch.len() as u64, bytes.slice(batch.len()..)))
+        let last = self.last.as_ref()?;
+        let bytes = self.read(last.segment, last.position);
+        if !bytes.starts_with(&last.bytes) {
+            return None;
+        }
+        Some((last.position + last.bytes.len() as u64, bytes.slice(last.bytes.len()..)))
     }
 
     /// The base offsets of the segments, in ascending order.
     fn segments(&self) -> Vec<Offset> {
-        let entries = fs::read_dir(&self.dir).into_iter().flatten().flatten();
-        let base =
-            |entry: fs::DirEntry| entry.file_name().to_str()?.strip_suffix(".log")?.parse().ok();
-        let mut segments: Vec<_> = entries.filter_map(base).map(Offset).collect();
+        let Ok(entries) = fs::read_dir(&self.dir) else { return Vec::new() };
+        let mut segments = Vec::new();
+        for entry in entries.flatten() {
+            if let Some(stem) = entry.file_name().to_string_lossy().strip_suffix(".log")
+                && let Ok(base) = stem.parse()
+            {
+                segments.push(Offset(base));
+            }
+        }
         segments.sort_unstable();
         segments
     }

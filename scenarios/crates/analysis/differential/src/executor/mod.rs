@@ -52,6 +52,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const LATENESS_MAX: Duration = Duration::from_secs(1);
 /// The maximum number of attempts to read back the logs if a leader does not respond.
 const READ_BACK_ATTEMPTS: u32 = 3;
+const READ_BACK_BACKOFF: Duration = Duration::from_secs(2);
 const CATCH_UP_TIME: Duration = Duration::from_secs(5);
 /// The exit code of a JVM after SIGTERM.
 const TERMINATED: i32 = 143;
@@ -251,12 +252,15 @@ impl Executor<'_> {
             self.plan.cluster_nodes().chain(self.plan.clients.iter().map(|client| &client.id));
         let mut nodes: Vec<_> = names.map(|name| (name.as_str(), deployment.nodes[name])).collect();
         // Steps cannot select a tool, so all tools share the same links.
-        nodes.extend(deployment.step_admins.first().map(|(_, node)| (TOOLS, *node)));
+        if let Some((_, tool)) = deployment.step_admins.first() {
+            nodes.push((TOOLS, *tool));
+        }
         for (from_name, from) in &nodes {
             for (to_name, to) in &nodes {
-                let hosts = (world.host_of(*from), world.host_of(*to));
-                let is_cut = !world.reachable(hosts.0, hosts.1);
-                let latency = self.latencies.get(&hosts).copied().unwrap_or_default();
+                let from = world.host_of(*from);
+                let to = world.host_of(*to);
+                let is_cut = !world.reachable(from, to);
+                let latency = self.latencies.get(&(from, to)).copied().unwrap_or_default();
                 self.real.set_link(from_name, to_name, LinkState { is_cut, latency });
             }
         }
@@ -325,16 +329,19 @@ impl Executor<'_> {
 
     /// Maps the scenario's addresses to a real `bootstrap.servers` list.
     fn real_addresses(&self, addresses: &[String]) -> String {
-        let real = |address: &String| {
-            self.cluster.kafka_nodes().find_map(|node| {
-                if node.is_broker() && node.client_address() == *address {
-                    return Some(self.real.client_address(&node.name));
-                }
-                let is_controller = node.controller_address().as_ref() == Some(address);
-                is_controller.then(|| self.real.controller_address(&node.name))
-            })
-        };
-        Vec::from_iter(addresses.iter().filter_map(real)).join(",")
+        Vec::from_iter(addresses.iter().filter_map(|address| self.real_address(address))).join(",")
+    }
+
+    fn real_address(&self, address: &str) -> Option<String> {
+        for node in self.cluster.kafka_nodes() {
+            if node.is_broker() && node.client_address() == address {
+                return Some(self.real.client_address(&node.name));
+            }
+            if node.controller_address().as_deref() == Some(address) {
+                return Some(self.real.controller_address(&node.name));
+            }
+        }
+        None
     }
 
     fn poll_servers(&mut self) {
@@ -344,6 +351,7 @@ impl Executor<'_> {
         for (name, event) in modes.chain(events) {
             let deployment = self.run.deployment();
             let node = deployment.nodes[&name];
+            // A mode or an election state may be read after its process has been killed.
             let is_about_process =
                 matches!(event, RealEvent::ModeChanged(_) | RealEvent::ElectionStateChanged { .. });
             if !is_about_process || deployment.world.machine(node).is_some() {
@@ -441,7 +449,7 @@ impl Executor<'_> {
                 break (Arc::new(contents), unread);
             }
             attempt += 1;
-            self.wait(Duration::from_secs(2));
+            self.wait(READ_BACK_BACKOFF);
         };
         self.report_retries(&contents);
         self.run.report(node, &NodeEvent::Real(RealEvent::LogsRead(contents.clone())));
@@ -466,8 +474,8 @@ impl Executor<'_> {
                 ));
             }
         }
-        let has_records = |name: &&TopicPartition| self.sent.keys().any(|(to, _)| to == *name);
-        if let Some(name) = unread.iter().find(has_records) {
+        let with_records = unread.iter().find(|name| self.sent.keys().any(|(to, _)| to == *name));
+        if let Some(name) = with_records {
             self.inconclusive_reasons.insert(format!(
                 "{name} could not be read back, so it is unknown whether records were lost"
             ));
@@ -478,9 +486,11 @@ impl Executor<'_> {
     /// Waits after the run has ended, discarding any events.
     fn wait(&mut self, time: Duration) {
         let until = Instant::now() + time;
-        while self.real.next_event(until.saturating_duration_since(Instant::now())).is_some()
-            && Instant::now() < until
-        {}
+        while self.real.next_event(until.saturating_duration_since(Instant::now())).is_some() {
+            if Instant::now() >= until {
+                break;
+            }
+        }
     }
 
     /// Discards every log that was not read from the broker that leads the partition at the end of
@@ -516,15 +526,19 @@ impl Executor<'_> {
     fn report_retries(&mut self, contents: &ClusterContents) {
         for (partition, log) in &contents.logs {
             let mut seen = BTreeSet::new();
-            for copy in log.batches.iter().filter(|batch| !seen.insert(batch.crc)) {
+            for copy in &log.batches {
+                let is_first = seen.insert(copy.crc);
+                if is_first {
+                    continue;
+                }
                 let Some(&(node, batch)) = self.sent.get(&(partition.clone(), copy.crc)) else {
                     continue;
                 };
                 let client = self.plan.clients.iter().find(|client| client.id == self.name(node));
                 let producer = client.and_then(|client| client.work.producer());
-                if producer.and_then(|work| work.properties.number(&scenario::client::RETRIES))
-                    != Some(0)
-                {
+                let retries =
+                    producer.and_then(|work| work.properties.number(&scenario::client::RETRIES));
+                if retries != Some(0) {
                     let reason = RequestFailure::Disconnected;
                     let retry =
                         KafkaClientEvent::Retrying { partition: partition.clone(), batch, reason };

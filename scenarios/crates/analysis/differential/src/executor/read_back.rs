@@ -12,6 +12,8 @@ use kafka_client::event::KafkaClientEvent;
 
 use super::own_tool::OwnTool;
 
+const TIMEOUT: Duration = Duration::from_secs(120);
+
 /// Reads all logs, returning each record as a separate batch. This client bypasses network
 /// partitions.
 pub fn read_back(
@@ -28,7 +30,7 @@ pub fn read_back(
         config.bootstrap.push(address);
     }
     let mut tool = OwnTool::client(config, &addresses, real.scratch_dir())?;
-    tool.wait(Duration::from_secs(120));
+    tool.wait(TIMEOUT);
     let read = tool.events().find_map(|event| match event {
         KafkaClientEvent::ReadBack(contents) => Some(ClusterContents::clone(&contents)),
         _ => None,

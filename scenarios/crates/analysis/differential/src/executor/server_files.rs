@@ -21,6 +21,9 @@ use zookeeper::txn::TxnLogEntry;
 
 use super::log_tail::LogTail;
 
+/// File modification times come from a coarse clock.
+const MTIME_LAG_MAX: Duration = Duration::from_millis(30);
+
 /// Events, each with the name of its node.
 type Events = Vec<(String, RealEvent)>;
 
@@ -58,12 +61,11 @@ struct ZkServer {
 
 impl ServerFiles {
     pub fn new(cluster: &Cluster, real: &RealCluster) -> Self {
-        let id = |node: &cluster::Broker| BrokerId(node.id().unwrap_or_default());
         let voters = cluster.all_controllers().map(|node| {
             let dir = real.data_dir(&node.name).join(format!("{METADATA_TOPIC}-0"));
             Voter {
                 name: node.name.clone(),
-                id: id(node),
+                id: id_of(node),
                 state_file: dir.join(QUORUM_STATE_FILE),
                 log: LogTail::new(dir),
                 uncommitted: BTreeMap::new(),
@@ -84,7 +86,7 @@ impl ServerFiles {
             zookeepers: zookeepers.collect(),
             last_zxid: Zxid::ZERO,
             brokers: brokers
-                .map(|broker| (id(broker), (broker.name.clone(), real.data_dir(&broker.name))))
+                .map(|broker| (id_of(broker), (broker.name.clone(), real.data_dir(&broker.name))))
                 .collect(),
             leaders: BTreeMap::new(),
             problems: BTreeSet::new(),
@@ -126,6 +128,7 @@ impl ServerFiles {
         for voter in &mut self.voters {
             for batch in voter.log.poll() {
                 let base = batch.header.base_offset;
+                // After a truncation, the batch replaces what was read from its offset onwards.
                 voter.uncommitted.split_off(&base);
                 if base >= self.committed {
                     voter.uncommitted.insert(base, batch.decode());
@@ -166,9 +169,8 @@ impl ServerFiles {
                     }
                     Ok(_) => {}
                     Err(error) => {
-                        _ = self
-                            .problems
-                            .insert(format!("in the real ZooKeeper transaction log: {error}"))
+                        let problem = format!("in the real ZooKeeper transaction log: {error}");
+                        self.problems.insert(problem);
                     }
                 }
             }
@@ -195,15 +197,16 @@ impl ServerFiles {
             if topic_names::is_internal(&name.topic) {
                 continue;
             }
-            let open = || (leader, LogTail::new(dir.join(name.to_string())));
-            let followed = self.leaders.entry(name.clone()).or_insert_with(open);
-            if followed.0 != leader {
-                *followed = open();
+            if self.leaders.get(name).is_none_or(|(followed, _)| *followed != leader) {
+                let log = LogTail::new(dir.join(name.to_string()));
+                self.leaders.insert(name.clone(), (leader, log));
             }
-            let log = &mut followed.1;
+            let (_, log) = self.leaders.get_mut(name).expect("the leader's log is being followed");
             let before = log.end();
             log.poll();
-            if let Some(end) = log.end().filter(|end| Some(*end) != before) {
+            if let Some(end) = log.end()
+                && Some(end) != before
+            {
                 events
                     .push((node.clone(), RealEvent::LogEndMoved { partition: name.clone(), end }));
             }
@@ -214,15 +217,17 @@ impl ServerFiles {
 impl ZkServer {
     /// The contents of the logs that may have been written since the last call.
     fn changed_logs(&mut self) -> Vec<Vec<u8>> {
-        // File modification times come from a coarse clock.
-        let since =
-            std::mem::replace(&mut self.read_at, SystemTime::now() - Duration::from_millis(30));
+        let since = std::mem::replace(&mut self.read_at, SystemTime::now() - MTIME_LAG_MAX);
         let entries = fs::read_dir(&self.log_dir).into_iter().flatten().flatten();
         let logs = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("log."));
         let changed =
             logs.map(|entry| entry.path()).filter(|path| modified_at(path) >= Some(since));
         changed.filter_map(|path| fs::read(path).ok()).collect()
     }
+}
+
+fn id_of(node: &cluster::Broker) -> BrokerId {
+    BrokerId(node.id().unwrap_or_default())
 }
 
 fn modified_at(path: &Path) -> Option<SystemTime> {
@@ -233,10 +238,12 @@ fn modified_at(path: &Path) -> Option<SystemTime> {
 fn majority<'a, T: PartialEq>(
     nodes: &[(&'a String, Option<&'a T>)],
 ) -> Option<(&'a String, &'a T)> {
-    let has_majority =
-        |value| 2 * nodes.iter().filter(|(_, other)| *other == value).count() > nodes.len();
-    nodes
-        .iter()
-        .filter(|(_, value)| has_majority(*value))
-        .find_map(|(name, value)| Some((*name, (*value)?)))
+    for &(name, value) in nodes {
+        let Some(value) = value else { continue };
+        let copies = nodes.iter().filter(|(_, other)| *other == Some(value)).count();
+        if 2 * copies > nodes.len() {
+            return Some((name, value));
+        }
+    }
+    None
 }

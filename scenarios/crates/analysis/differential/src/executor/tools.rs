@@ -25,6 +25,9 @@ const METADATA_QUORUM: &[&str] = &["org.apache.kafka.tools.MetadataQuorumCommand
 /// A helper class in `Clients.java`.
 const ADMIN_CLIENT: &[&str] = &["Clients$Reassignment"];
 
+/// The admin client's default `request.timeout.ms`.
+const REQUEST_TIMEOUT_MAX_MS: u64 = 30_000;
+
 pub fn main_classes(command: &Command) -> &'static [&'static str] {
     match command {
         Command::AlterConfig { .. } => CONFIGS,
@@ -40,19 +43,19 @@ pub fn main_classes(command: &Command) -> &'static [&'static str] {
 /// Builds the tool's arguments and writes the files that they refer to. `files` is the path of
 /// those files without an extension.
 pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Result<Vec<String>> {
-    let write = |extension: &str, text: String| {
-        let path = files.with_extension(extension);
-        fs::write(&path, text).map(|()| path.display().to_string())
-    };
     let timeout = admin.timeout.as_millis();
-    let request_timeout = timeout.min(30_000);
+    let request_timeout = timeout.min(REQUEST_TIMEOUT_MAX_MS);
     let settings =
         format!("default.api.timeout.ms={timeout}\nrequest.timeout.ms={request_timeout}\n");
-    let settings = write("properties", settings)?;
-    let mut line = ["--bootstrap-server", bootstrap, "--command-config", &settings]
-        .map(str::to_owned)
-        .to_vec();
+    let settings = write_file(files, "properties", settings)?;
+    let (bootstrap_option, settings_option) = match admin.command {
+        Command::DescribeQuorum => ("--bootstrap-controller", "--command-config"),
+        Command::ElectLeaders { .. } => ("--bootstrap-server", "--admin.config"),
+        _ => ("--bootstrap-server", "--command-config"),
+    };
+    let mut line = Vec::new();
     let mut add = |words: &[&str]| line.extend(words.iter().map(|word| (*word).to_owned()));
+    add(&[bootstrap_option, bootstrap, settings_option, &settings]);
     match &admin.command {
         Command::CreateTopic { topic, partitions, replication_factor, assignment, config } => {
             add(&["--create", "--topic", topic]);
@@ -92,13 +95,14 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
             }
         }
         Command::ReassignPartitions { topic, replicas, .. } => {
-            add(&["--reassignment-json-file", &write("json", reassignment_json(topic, replicas))?]);
+            let file = write_file(files, "json", reassignment_json(topic, replicas))?;
+            add(&["--reassignment-json-file", &file]);
             let is_start = replicas.values().any(Option::is_some);
-            add(if is_start {
-                &["--execute", "--additional"]
+            if is_start {
+                add(&["--execute", "--additional"]);
             } else {
-                &["--cancel", "--preserve-throttles"]
-            });
+                add(&["--cancel", "--preserve-throttles"]);
+            }
         }
         Command::ElectLeaders { partitions, unclean } => {
             add(&["--election-type", if *unclean { "unclean" } else { "preferred" }]);
@@ -107,17 +111,13 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
                     .iter()
                     .map(|name| json!({ "topic": name.topic, "partition": name.partition }));
                 let file = json!({ "partitions": Vec::from_iter(named) });
-                add(&["--path-to-json-file", &write("json", file.to_string())?]);
+                add(&["--path-to-json-file", &write_file(files, "json", file.to_string())?]);
             } else {
                 add(&["--all-topic-partitions"]);
             }
-            line[2] = "--admin.config".to_owned();
         }
         Command::DeleteGroup { group } => add(&["--delete", "--group", group]),
-        Command::DescribeQuorum => {
-            add(&["describe", "--status"]);
-            line[0] = "--bootstrap-controller".to_owned();
-        }
+        Command::DescribeQuorum => add(&["describe", "--status"]),
         Command::CheckPartitions(_) | Command::CheckQuorum(_) => {
             unreachable!("the built-in client runs these checks")
         }
@@ -132,6 +132,13 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
         }
     }
     Ok(line)
+}
+
+/// Returns the file's path.
+fn write_file(stem: &Path, extension: &str, text: String) -> io::Result<String> {
+    let path = stem.with_extension(extension);
+    fs::write(&path, text)?;
+    Ok(path.display().to_string())
 }
 
 /// Builds the reassignment file. The tool requires a replica list even for a cancellation, but then

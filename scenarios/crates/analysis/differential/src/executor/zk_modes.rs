@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use history::ZkServerMode;
-use zookeeper::id::Epoch;
+use zookeeper::id::Zxid;
 
 const INTERVAL: Duration = Duration::from_millis(200);
 
@@ -22,7 +22,8 @@ impl ZkModes {
     /// Starts one polling thread per server, because a paused server does not respond.
     pub fn start(servers: impl Iterator<Item = (String, SocketAddr)>) -> Self {
         let (sender, responses) = channel();
-        let start = |(name, address): (String, SocketAddr)| {
+        let mut stops = Vec::new();
+        for (name, address) in servers {
             let (stop, stopped) = channel();
             let sender = sender.clone();
             thread::spawn(move || {
@@ -35,9 +36,9 @@ impl ZkModes {
                     }
                 }
             });
-            stop
-        };
-        Self { _stops: servers.map(start).collect(), responses }
+            stops.push(stop);
+        }
+        Self { _stops: stops, responses }
     }
 
     /// The responses since the last call, each with the name of its server.
@@ -46,17 +47,20 @@ impl ZkModes {
     }
 }
 
+fn field<'a>(response: &'a str, name: &str) -> Option<&'a str> {
+    response.lines().find_map(|line| line.strip_prefix(name))
+}
+
 fn query_mode(address: SocketAddr) -> Option<ZkServerMode> {
     let mut stream = TcpStream::connect(address).ok()?;
     stream.write_all(b"srvr").ok()?;
     let mut response = String::new();
     stream.read_to_string(&mut response).ok()?;
-    let field = |name| response.lines().find_map(|line| line.strip_prefix(name));
-    Some(match field("Mode: ") {
+    Some(match field(&response, "Mode: ") {
         Some("standalone") => ZkServerMode::Standalone,
         Some("leader") => {
-            let zxid = u64::from_str_radix(field("Zxid: 0x")?, 16).ok()?;
-            ZkServerMode::Leader(Epoch((zxid >> 32) as u32))
+            let zxid = u64::from_str_radix(field(&response, "Zxid: 0x")?, 16).ok()?;
+            ZkServerMode::Leader(Zxid(zxid).epoch())
         }
         Some(_) => ZkServerMode::Follower,
         None => ZkServerMode::NotServing,

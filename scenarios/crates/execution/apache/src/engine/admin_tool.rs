@@ -12,18 +12,19 @@ use crate::clients::split_batches;
 /// Reports a read-back record by record, as the Java clients report their data.
 pub struct AdminTool(pub Client);
 
+fn to_node_event(mut event: KafkaClientEvent) -> NodeEvent {
+    if let KafkaClientEvent::ReadBack(contents) = &mut event {
+        split_batches(Arc::make_mut(contents));
+    }
+    NodeEvent::KafkaClient(event)
+}
+
 impl Machine for AdminTool {
     type Event = NodeEvent;
     type View = ();
 
     fn handle(&mut self, input: Input, cx: &mut Context<'_, NodeEvent>) {
-        let convert = |mut event| {
-            if let KafkaClientEvent::ReadBack(contents) = &mut event {
-                split_batches(Arc::make_mut(contents));
-            }
-            NodeEvent::KafkaClient(event)
-        };
-        cx.with_component("kafka", convert, |cx| self.0.handle(input, cx));
+        cx.with_component("kafka", to_node_event, |cx| self.0.handle(input, cx));
     }
 
     fn wake_at(&self) -> Option<Instant> {

@@ -72,11 +72,11 @@ impl ExternalRun for ApacheRun {
         run.statistics.cpu_seconds = state.cpu_time.as_secs_f64();
         run.remarks.extend(state.remarks.iter().chain(state.first_exits.values()).cloned());
         update_not_simulated(run, &state.cluster);
-        run.warnings.extend(state.zookeeper_version.take().map(|version| {
-            format!(
+        if let Some(version) = state.zookeeper_version.take() {
+            run.warnings.push(format!(
                 "the servers run ZooKeeper {version} from Kafka's jars, whichever version is set"
-            )
-        }));
+            ));
+        }
         if let Some(doubt) = &state.doubt {
             doubt.apply_to(run);
         }

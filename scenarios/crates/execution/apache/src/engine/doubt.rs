@@ -15,14 +15,15 @@ impl Doubt {
     /// Makes the run inconclusive, unless an invariant was violated earlier.
     pub fn apply_to(&self, run: &mut Run) {
         // Outages and expectations depend on the whole run, whatever their times are.
-        let is_doubtful = |violation: &mut Violation| {
+        let doubtful = Vec::from_iter(run.violations.extract_if(.., |violation| {
             violation.at.micros() >= self.since.as_micros() || violation.is_expectation()
-        };
-        let doubtful = Vec::from_iter(run.violations.extract_if(.., is_doubtful));
-        let mut reasons = vec![format!("at {}, {}", self.since, self.reason)];
-        reasons.extend(doubtful.first().map(|Violation { invariant, message, .. }| {
-            format!("this may or may not explain the failure of `{invariant}`: {message}")
         }));
+        let mut reasons = vec![format!("at {}, {}", self.since, self.reason)];
+        if let Some(Violation { invariant, message, .. }) = doubtful.first() {
+            reasons.push(format!(
+                "this may or may not explain the failure of `{invariant}`: {message}"
+            ));
+        }
         let reasons = reasons.into_iter().map(|reason| InconclusiveKind::RealCluster.with(reason));
         run.inconclusive_reasons.splice(0..0, reasons);
         for expectation in &mut run.expectations {

@@ -25,8 +25,8 @@ pub struct Installation {
 pub struct InstalledRelease {
     pub version: ExactVersion,
     pub jvm: Jvm,
-    /// For ZooKeeper mode and for KRaft mode.
-    snapshots: [OnceLock<Result<Snapshot, Termination>>; 2],
+    zookeeper_snapshot: OnceLock<Result<Snapshot, Termination>>,
+    kraft_snapshot: OnceLock<Result<Snapshot, Termination>>,
 }
 
 impl Installation {
@@ -61,7 +61,12 @@ impl Installation {
             distribution.prefer_jars_in(directory, &self.sandbox)?;
         }
         let jvm = Jvm::new(distribution)?;
-        let installed = Arc::new(InstalledRelease { version, jvm, snapshots: Default::default() });
+        let installed = Arc::new(InstalledRelease {
+            version,
+            jvm,
+            zookeeper_snapshot: OnceLock::new(),
+            kraft_snapshot: OnceLock::new(),
+        });
         releases.insert((version, jars.is_some()), installed.clone());
         Ok(installed)
     }
@@ -76,8 +81,9 @@ impl Installation {
         if self.options.is_cold_start {
             return release.jvm.spawn(host, &self.sandbox);
         }
-        let warm_up = || warm_up::snapshot(&release.jvm, is_kraft, &self.sandbox);
-        let snapshot = release.snapshots[usize::from(is_kraft)].get_or_init(warm_up);
+        let snapshot = if is_kraft { &release.kraft_snapshot } else { &release.zookeeper_snapshot };
+        let snapshot =
+            snapshot.get_or_init(|| warm_up::snapshot(&release.jvm, is_kraft, &self.sandbox));
         snapshot.as_ref().map_err(Termination::clone)?.start(host)
     }
 }

@@ -98,7 +98,9 @@ impl JavaProcess {
         let result = process.handle(input, cx, &mut |activity, disk| {
             monitor.observe(activity, *version, now, wall_time, disk, run)
         });
-        monitor.events.drain(..).for_each(|event| cx.emit(event));
+        for event in monitor.events.drain(..) {
+            cx.emit(event);
+        }
         if now >= self.measure_at || result.is_err() {
             let added = process.cpu_time().saturating_sub(self.counted_cpu_time);
             self.counted_cpu_time += added;
@@ -133,7 +135,8 @@ impl Machine for JavaProcess {
     }
 
     fn wake_at(&self) -> Option<Instant> {
-        self.process.as_ref()?.0.wake_at().into_iter().chain(self.limiter.wake_at()).min()
+        let (process, _) = self.process.as_ref()?;
+        process.wake_at().into_iter().chain(self.limiter.wake_at()).min()
     }
 
     fn view(&self) {}
@@ -151,11 +154,13 @@ impl Monitor {
     ) {
         let mut log_line = None;
         match (activity, &self.program) {
+            // A client prints its events, which its observer parses.
             (Activity::Printed(_), Program::Client(_)) => {}
             (Activity::Logged(text) | Activity::Printed(text), _) => {
                 log_line = LogLine::parse(text);
                 self.log(text, log_line.as_ref());
             }
+            // Connections from and to ZooKeeper do not carry the Kafka protocol.
             (_, Program::ZooKeeper(_)) => {}
             (Activity::Connecting { address, .. }, Program::Kafka(config))
                 if config.zookeeper_connect.contains(address) => {}
@@ -166,7 +171,9 @@ impl Monitor {
             {
                 let text = String::from_utf8_lossy(bytes);
                 let id = text.lines().find_map(|line| line.strip_prefix("cluster.id="));
-                run.setup.generated_id = run.setup.generated_id.take().or(id.map(str::to_owned));
+                if run.setup.generated_id.is_none() {
+                    run.setup.generated_id = id.map(str::to_owned);
+                }
             }
             _ => {}
         }
@@ -184,10 +191,16 @@ impl Monitor {
         };
         for observer in &mut run.observers {
             observer.on_activity(activity, &mut observed);
-            log_line.iter().for_each(|line| observer.on_log_line(line, &mut observed));
-            messages.iter().for_each(|message| observer.on_message(message, &mut observed));
+            if let Some(line) = &log_line {
+                observer.on_log_line(line, &mut observed);
+            }
+            for message in &messages {
+                observer.on_message(message, &mut observed);
+            }
         }
-        if let (None, Some(gap)) = (&run.doubt, gaps.first()) {
+        if run.doubt.is_none()
+            && let Some(gap) = gaps.first()
+        {
             let reason = format!("{} could not be observed: {gap}", self.node);
             run.doubt = Some(Doubt { since: now, reason });
         }

@@ -1,6 +1,6 @@
 //! Translates the model's configuration of a node into files and commands for `Main.java`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use broker::config::KafkaConfig;
 use kraft::raft::InitialControllers;
@@ -12,6 +12,8 @@ use zookeeper::config::QuorumPeerConfig;
 use crate::clients;
 
 pub const SETTINGS_FILE: &str = "/rehearsal/settings.properties";
+
+const CLEANER_BUFFER_BYTES_PER_THREAD: u64 = 2 << 20;
 
 /// Parts of the keys that refer to credentials, plug-ins or services outside the simulation.
 const WITHHELD_KEY_PARTS: [&str; 9] = [
@@ -39,14 +41,14 @@ pub struct ClusterSetup {
 }
 
 #[derive(Default)]
-pub struct Launch {
+pub struct JavaLaunch {
     pub settings: BTreeMap<String, String>,
     /// The lines of standard input.
     pub commands: Vec<String>,
     pub listener_names: BTreeMap<u16, &'static str>,
 }
 
-impl Launch {
+impl JavaLaunch {
     pub fn of(program: &Program, disk: &dyn DiskContents, setup: &ClusterSetup) -> Self {
         let mut launch = Self::default();
         match program {
@@ -120,7 +122,8 @@ impl Launch {
         }
         // The default of 128 MB would be most of a broker's memory.
         let threads = self.settings.get("log.cleaner.threads").and_then(|count| count.parse().ok());
-        self.set("log.cleaner.dedupe.buffer.size", threads.unwrap_or(1_u64).max(2) * (2 << 20));
+        let buffer_bytes = threads.unwrap_or(1_u64).max(2) * CLEANER_BUFFER_BYTES_PER_THREAD;
+        self.set("log.cleaner.dedupe.buffer.size", buffer_bytes);
         self.set("log.dirs", &config.log_dir);
         if !config.zookeeper_connect.is_empty() {
             self.set("zookeeper.connect", &config.zookeeper_connect);
@@ -131,16 +134,17 @@ impl Launch {
         }
         // Every listener keeps its name, but uses neither TLS nor SASL.
         const PROTOCOLS: &str = "listener.security.protocol.map";
-        let lists = [PROTOCOLS, "listeners", "advertised.listeners", "controller.listener.names"];
-        let entries = lists.iter().filter_map(|key| self.settings.get(*key));
-        let names =
-            entries.flat_map(|list| list.split(',')).filter_map(|entry| entry.split(':').next());
-        let names = names.map(str::trim).filter(|name| !name.is_empty()).chain(["PLAINTEXT"]);
-        let mut map =
-            Vec::from_iter(names.map(|name| format!("{}:PLAINTEXT", name.to_uppercase())));
-        map.sort();
-        map.dedup();
-        self.set(PROTOCOLS, map.join(","));
+        let mut protocols = BTreeSet::from(["PLAINTEXT:PLAINTEXT".to_owned()]);
+        for key in [PROTOCOLS, "listeners", "advertised.listeners", "controller.listener.names"] {
+            let Some(list) = self.settings.get(key) else { continue };
+            for entry in list.split(',') {
+                let name = entry.split(':').next().unwrap_or_default().trim();
+                if !name.is_empty() {
+                    protocols.insert(format!("{}:PLAINTEXT", name.to_uppercase()));
+                }
+            }
+        }
+        self.set(PROTOCOLS, Vec::from_iter(protocols).join(","));
         if let Some(name) = self.settings.remove("security.inter.broker.protocol") {
             self.set("inter.broker.listener.name", name);
         }

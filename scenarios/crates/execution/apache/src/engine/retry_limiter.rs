@@ -16,6 +16,8 @@ const RECENT_MAX: usize = 8;
 const FREE_REPETITIONS: u32 = 100;
 /// Other input does not reset the count, because TCP sometimes splits a response.
 const MISS_PENALTY: u32 = 4;
+/// Caps the count, so that a few other responses end the delays.
+const REPETITIONS_MAX: u32 = FREE_REPETITIONS + 4 * MISS_PENALTY;
 pub const DELAY: Duration = Duration::from_millis(20);
 /// The length and the correlation id.
 const RESPONSE_HEADER_BYTES: usize = 8;
@@ -25,7 +27,13 @@ const RESPONSE_HEADER_BYTES: usize = 8;
 pub struct RetryLimiter {
     connections: BTreeMap<Conn, Responses>,
     /// Ordered by delivery time.
-    delayed: VecDeque<(Instant, Conn, Input)>,
+    delayed: VecDeque<DelayedInput>,
+}
+
+struct DelayedInput {
+    due: Instant,
+    conn: Conn,
+    input: Input,
 }
 
 #[derive(Default)]
@@ -47,7 +55,7 @@ impl Responses {
         }
         let is_repeated = is_known && now <= self.last_delivered_at + GAP_MAX;
         self.repetitions = if is_repeated {
-            (self.repetitions + 1).min(FREE_REPETITIONS + 4 * MISS_PENALTY)
+            (self.repetitions + 1).min(REPETITIONS_MAX)
         } else {
             self.repetitions.saturating_sub(MISS_PENALTY)
         };
@@ -71,9 +79,10 @@ impl RetryLimiter {
             _ => return Some(input),
         };
         if is_loop {
-            self.delayed.push_back((now + DELAY, conn, input));
-        } else if let Some(last) = self.delayed.iter().rposition(|(_, other, _)| *other == conn) {
-            self.delayed.insert(last + 1, (self.delayed[last].0, conn, input));
+            self.delayed.push_back(DelayedInput { due: now + DELAY, conn, input });
+        } else if let Some(last) = self.delayed.iter().rposition(|delayed| delayed.conn == conn) {
+            let due = self.delayed[last].due;
+            self.delayed.insert(last + 1, DelayedInput { due, conn, input });
         } else {
             return Some(input);
         }
@@ -81,11 +90,11 @@ impl RetryLimiter {
     }
 
     pub fn take_due(&mut self, now: Instant) -> Option<Input> {
-        self.delayed.pop_front_if(|(at, ..)| *at <= now).map(|(.., input)| input)
+        self.delayed.pop_front_if(|delayed| delayed.due <= now).map(|delayed| delayed.input)
     }
 
     pub fn wake_at(&self) -> Option<Instant> {
-        self.delayed.front().map(|(at, ..)| *at)
+        self.delayed.front().map(|delayed| delayed.due)
     }
 }
 

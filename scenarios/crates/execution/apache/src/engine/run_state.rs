@@ -18,7 +18,7 @@ use scenario::plan::Plan;
 
 use super::doubt::Doubt;
 use super::installation::Installation;
-use super::launch::{ClusterSetup, Launch, SETTINGS_FILE};
+use super::launch::{ClusterSetup, JavaLaunch, SETTINGS_FILE};
 use super::support;
 use crate::distribution::ExactVersion;
 use crate::engine_options::initial_release;
@@ -91,7 +91,7 @@ impl RunState {
             .map_err(|error| Termination::Escaped(format!("cannot start: {}", error.message)))?;
         let seed = cx.rng("java").next_u64().cast_signed();
         let disk = cx.disk().contents().expect("the disk is simulated");
-        let mut launch = Launch::of(program, disk, &self.setup);
+        let mut launch = JavaLaunch::of(program, disk, &self.setup);
         if matches!(program, Program::Kafka(_))
             && self.setup.has_small_segments
             && installed.version >= ExactVersion::LARGE_SEGMENTS
@@ -111,15 +111,12 @@ impl RunState {
             launch.commands.join("\n")
         );
         let (name, known_names) = names_of(node, &self.cluster);
+        let settings = Bytes::from(properties::format_file(&launch.settings));
         let host = Host {
             name,
             known_names,
             listener_names: launch.listener_names,
-            files: [(
-                SETTINGS_FILE.to_owned(),
-                Bytes::from(properties::format_file(&launch.settings)),
-            )]
-            .into(),
+            files: [(SETTINGS_FILE.to_owned(), settings)].into(),
             input: input.into(),
             attributes: self.attributes.entry(node.to_owned()).or_default().clone(),
             trace: self.trace.clone(),
@@ -138,7 +135,9 @@ fn names_of(node: &str, cluster: &Cluster) -> (String, Vec<String>) {
     let own_host = cluster.hosts.iter().find(|host| host.name == own_name);
     let mut names = BTreeSet::from([own_name.to_owned()]);
     for network in cluster.hosts.iter().flat_map(|host| &host.networks) {
-        if own_host.is_none_or(|host| host.networks.iter().any(|own| own.name == network.name)) {
+        let is_attached = own_host
+            .is_none_or(|host| host.networks.iter().any(|attached| attached.name == network.name));
+        if is_attached {
             names.extend(network.aliases.iter().cloned());
         }
     }

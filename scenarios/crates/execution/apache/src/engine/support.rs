@@ -19,7 +19,8 @@ pub fn check(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
     let mut found = unsupported_setup(plan, cluster);
     let has_version_1 = needs_transaction_version_1(plan, cluster);
     for mut client in client_configs(plan, cluster) {
-        if let Some(version) = transaction_version(&mut client).filter(|_| has_version_1) {
+        // The cluster is formatted with version 1, so the client need not ask for it.
+        if has_version_1 && let Some(version) = transaction_version(&mut client) {
             *version = None;
         }
         found.extend(clients::unsupported(&client));
@@ -47,13 +48,16 @@ pub fn check(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
 }
 
 fn unsupported_setup(plan: &Plan, cluster: &Cluster) -> Vec<String> {
-    let starts_in_kraft_mode =
-        |node: &cluster::Broker| node.is_kraft() && !cluster.new_nodes.contains(&node.name);
+    let starts_in_migration = cluster.is_migrating()
+        && cluster
+            .kafka_nodes()
+            .any(|node| node.is_kraft() && !cluster.new_nodes.contains(&node.name));
     let mut zookeeper_settings = cluster.zookeepers.iter().flat_map(|server| &server.properties);
     // Records are identified by their content, which includes the producer's timestamp.
-    let replaces_timestamps = |limit| matches!(limit, &NotSimulated::LogAppendTime { .. });
+    let replaces_timestamps =
+        plan.not_simulated.iter().any(|limit| matches!(limit, NotSimulated::LogAppendTime { .. }));
     let features = [
-        (plan.not_simulated.iter().any(replaces_timestamps), "`LogAppendTime`"),
+        (replaces_timestamps, "`LogAppendTime`"),
         (!plan.is_faithful(), "mechanism overrides or injected bugs"),
         (plan.application.is_some(), "an [application]"),
         (!plan.guests.is_empty(), "guest programs"),
@@ -61,10 +65,7 @@ fn unsupported_setup(plan: &Plan, cluster: &Cluster) -> Vec<String> {
         (cluster.hardware.broker_stop_time > Duration::ZERO, "`broker-stop-time`"),
         (cluster.hardware.catch_up_time > Duration::ZERO, "`catch-up-time`"),
         (cluster.kafka_clusters.len() > 1, "several Kafka clusters"),
-        (
-            cluster.is_migrating() && cluster.kafka_nodes().any(starts_in_kraft_mode),
-            "a cluster that starts in the middle of a migration",
-        ),
+        (starts_in_migration, "a cluster that starts in the middle of a migration"),
         (
             zookeeper_settings.any(|setting| setting.key.starts_with("group.")),
             "hierarchical quorums",
@@ -94,7 +95,9 @@ pub fn needs_transaction_version_1(plan: &Plan, cluster: &Cluster) -> bool {
     let mut versions =
         Vec::from_iter(clients.filter_map(|mut client| transaction_version(&mut client).copied()));
     versions.dedup();
-    versions == [Some(1)] && initial_release(cluster).has_api(kafka_wire::Api::EndTxn, 5)
+    versions == [Some(1)]
+        && initial_release(cluster)
+            .has_api(kafka_wire::Api::EndTxn, clients::END_TXN_WITH_VERSION_2)
 }
 
 /// Whether a setting asks for smaller log segments than Kafka 4 accepts (KIP-1030).
@@ -108,12 +111,15 @@ pub fn needs_small_segments(plan: &Plan, cluster: &Cluster) -> bool {
 
 fn is_supported(step: &PlannedStep) -> bool {
     let action = &step.action;
-    !matches!(action.kind, ActionKind::SetRate { .. } | ActionKind::ForceStandalone)
-        && !action.peers.iter().chain([&action.targets]).any(selects_frozen)
-        && match &step.trigger {
-            Trigger::When { condition, .. } => is_observable(&condition.condition),
-            _ => true,
-        }
+    if matches!(action.kind, ActionKind::SetRate { .. } | ActionKind::ForceStandalone)
+        || action.peers.iter().chain([&action.targets]).any(selects_frozen)
+    {
+        return false;
+    }
+    match &step.trigger {
+        Trigger::When { condition, .. } => is_observable(&condition.condition),
+        _ => true,
+    }
 }
 
 /// Metrics and blocked request handlers are not visible from outside the JVM.

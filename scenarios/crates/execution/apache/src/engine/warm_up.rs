@@ -35,7 +35,9 @@ pub fn snapshot(jvm: &Jvm, is_kraft: bool, sandbox: &Sandbox) -> Result<Snapshot
     world.apply(&Fault::Boot { node });
     while let Some(step) = world.step_until(Instant::ZERO + TIME_MAX) {
         assert_eq!(step.panicked, None);
-        if let Some(machine) = world.machine_mut(node).filter(|machine| machine.is_warm) {
+        if let Some(machine) = world.machine_mut(node)
+            && machine.is_warm
+        {
             return Ok(machine.process.take().expect("the process is running").into_snapshot());
         }
     }

@@ -7,6 +7,14 @@ use kafka_proxy::frames::TopicNames;
 use kafka_wire::id::{Offset, TopicPartition};
 use kafka_wire::{Request, error, messages as m};
 
+/// A group's offset for a partition.
+#[derive(Clone)]
+pub struct GroupOffset {
+    pub group: Arc<str>,
+    pub partition: TopicPartition,
+    pub offset: Offset,
+}
+
 /// Returns `None` for a request that commits no offsets.
 pub fn commit_of(request: &Request, names: &TopicNames) -> Option<OffsetCommit> {
     // The two requests have the same fields, but different types.
@@ -40,21 +48,29 @@ pub fn fetched(
     request: &m::OffsetFetchRequest,
     response: &m::OffsetFetchResponse,
     names: &TopicNames,
-) -> Vec<(Arc<str>, TopicPartition, Offset)> {
+) -> Vec<GroupOffset> {
     let mut found = Vec::new();
-    let mut add = |group: &str, topic: &str, number, offset| {
-        found.push((group.into(), TopicPartition::new(topic, number), Offset(offset)));
-    };
-    for topic in response.topics.iter().filter(|_| response.error_code == error::NONE) {
-        for entry in topic.partitions.iter().filter(|entry| entry.error_code == error::NONE) {
-            add(&request.group_id, &topic.name, entry.partition_index, entry.committed_offset);
+    if response.error_code == error::NONE {
+        for topic in &response.topics {
+            for entry in topic.partitions.iter().filter(|entry| entry.error_code == error::NONE) {
+                found.push(GroupOffset {
+                    group: request.group_id.as_str().into(),
+                    partition: TopicPartition::new(topic.name.as_str(), entry.partition_index),
+                    offset: Offset(entry.committed_offset),
+                });
+            }
         }
     }
+    // Since version 8, the topics are listed by group instead.
     for group in response.groups.iter().filter(|group| group.error_code == error::NONE) {
         for topic in &group.topics {
             let name = names.resolve(&topic.name, topic.topic_id);
             for entry in topic.partitions.iter().filter(|entry| entry.error_code == error::NONE) {
-                add(&group.group_id, name, entry.partition_index, entry.committed_offset);
+                found.push(GroupOffset {
+                    group: group.group_id.as_str().into(),
+                    partition: TopicPartition::new(name, entry.partition_index),
+                    offset: Offset(entry.committed_offset),
+                });
             }
         }
     }

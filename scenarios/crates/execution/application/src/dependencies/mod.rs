@@ -34,6 +34,9 @@ const POLL_PATIENCE: time::Duration = time::Duration::from_millis(4);
 /// A call that takes more real time than this also takes that much simulated time.
 const LONG_POLL_MIN: time::Duration = time::Duration::from_millis(450);
 const PATIENT_POLLS: u32 = 250;
+/// Where to look for the command of a request in an unknown protocol, and its minimum length.
+const COMMAND_SEARCH_BYTES: usize = 48;
+const COMMAND_LETTERS_MIN: usize = 3;
 
 /// What the bridge must do for a connection.
 #[derive(Default)]
@@ -63,7 +66,7 @@ impl Call {
 
 enum State {
     Idle,
-    Calling(Call),
+    Calling(Box<Call>),
     /// The response is delivered at `next_at`.
     Responding {
         closes: bool,
@@ -89,9 +92,12 @@ pub struct DependencyConnection {
 
 /// The first word of a request in an unknown protocol, such as Redis's `SET` or MySQL's `INSERT`.
 fn first_word(bytes: &[u8]) -> String {
+    // A TLS record starts with its content type and major version. Its words would be random.
     let is_tls = matches!(bytes, [0x14..=0x17, 3, ..]);
-    let mut words = bytes[..bytes.len().min(48)].split(|byte| !byte.is_ascii_alphabetic());
-    let word = words.find(|word| word.len() >= 3 && !is_tls).unwrap_or(b"request");
+    let start = &bytes[..bytes.len().min(COMMAND_SEARCH_BYTES)];
+    let mut words = start.split(|byte| !byte.is_ascii_alphabetic());
+    let word =
+        words.find(|word| word.len() >= COMMAND_LETTERS_MIN && !is_tls).unwrap_or(b"request");
     String::from_utf8_lossy(word).into_owned()
 }
 
@@ -123,18 +129,19 @@ impl DependencyConnection {
 
     pub fn wake_at(&self) -> Option<Instant> {
         let is_busy = matches!(self.state, State::Calling(_) | State::Responding { .. });
-        (is_busy || self.patient_polls > 0).then_some(self.next_at)
+        if is_busy || self.patient_polls > 0 { Some(self.next_at) } else { None }
     }
 
     pub fn poll(&mut self, now: Instant) -> Reaction {
         let mut reaction = Reaction::default();
         if self.next_at <= now {
             self.next_at = now + POLL_INTERVAL;
-            let patience = POLL_PATIENCE * u32::from(self.patient_polls > 0);
+            let patience =
+                if self.patient_polls > 0 { POLL_PATIENCE } else { time::Duration::ZERO };
             self.patient_polls = self.patient_polls.saturating_sub(1);
             match std::mem::replace(&mut self.state, State::Idle) {
                 State::Calling(call) => {
-                    reaction.kills_at = self.await_response(call, patience, now);
+                    reaction.kills_at = self.await_response(*call, patience, now);
                 }
                 State::Stuck => self.state = State::Stuck,
                 state @ (State::Idle | State::Responding { .. }) => {
@@ -172,7 +179,7 @@ impl DependencyConnection {
                     }
                     PostgresCall::OneWay(bytes) => self.upstream.as_mut()?.send(&bytes),
                     PostgresCall::Encryption => {
-                        self.response.push(b'N');
+                        self.response.push(postgres::ENCRYPTION_DECLINED);
                         self.respond(false, now);
                         return None;
                     }
@@ -203,6 +210,7 @@ impl DependencyConnection {
 
     /// Returns the time at which a fault kills the application.
     fn start(&mut self, mut call: Call, now: Instant) -> Option<Instant> {
+        assert!(matches!(self.state, State::Idle), "a connection has one call at a time");
         let setup = self.setup.clone();
         let target = setup.name_of(&self.dependency);
         if let Some(summary) = &mut call.summary {
@@ -250,9 +258,12 @@ impl DependencyConnection {
             }
         };
         if self.upstream.is_none() {
-            let report =
-                |error| setup.give_up(format!("cannot reach its dependency at {address}: {error}"));
-            self.upstream = Upstream::connect(address).map_err(report).ok();
+            match Upstream::connect(address) {
+                Ok(upstream) => self.upstream = Some(upstream),
+                Err(error) => {
+                    setup.give_up(format!("cannot reach its dependency at {address}: {error}"));
+                }
+            }
         }
         self.upstream.as_mut()?.send(&call.bytes);
         self.patient_polls = PATIENT_POLLS;
@@ -267,6 +278,7 @@ impl DependencyConnection {
     }
 
     fn patience_for(&self, call: &Call) -> time::Duration {
+        // Another connection's transaction may hold a lock that this call needs.
         let own_transactions = usize::from(self.postgres.is_in_transaction);
         let may_block = self.setup.open_transactions.get() > own_transactions
             || self.dependency.protocol == Protocol::Tcp;
@@ -312,7 +324,7 @@ impl DependencyConnection {
             self.setup.slow_calls.borrow_mut().insert(call.name());
             // In an unknown protocol, a request may have no response.
             if self.dependency.protocol != Protocol::Tcp {
-                self.state = State::Calling(call);
+                self.state = State::Calling(Box::new(call));
                 self.next_at = now + POLL_INTERVAL;
                 return None;
             }
@@ -336,11 +348,13 @@ impl DependencyConnection {
         }
         if call.fault == Some(CallAction::LoseResponse) {
             self.response.clear();
-            self.upstream.take().into_iter().for_each(Upstream::close);
+            if let Some(upstream) = self.upstream.take() {
+                upstream.close();
+            }
             closes = true;
         }
         self.respond(closes, now);
-        (call.fault == Some(CallAction::KillAfter)).then_some(now)
+        if call.fault == Some(CallAction::KillAfter) { Some(now) } else { None }
     }
 
     fn respond(&mut self, closes: bool, now: Instant) {
@@ -351,9 +365,11 @@ impl DependencyConnection {
 
 impl Drop for DependencyConnection {
     fn drop(&mut self) {
-        self.setup
-            .open_transactions
-            .update(|open| open - usize::from(self.postgres.is_in_transaction));
-        self.upstream.take().into_iter().for_each(Upstream::close);
+        if self.postgres.is_in_transaction {
+            self.setup.open_transactions.update(|open| open - 1);
+        }
+        if let Some(upstream) = self.upstream.take() {
+            upstream.close();
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Finds the calls and the ends of their responses in PostgreSQL's frontend/backend protocol,
 //! version 3.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
@@ -29,9 +30,40 @@ const CONTROL_COMMANDS: [&str; 17] = [
 ];
 /// The codes of SSLRequest and GSSENCRequest.
 const ENCRYPTION_REQUESTS: [[u8; 4]; 2] = [[4, 210, 22, 47], [4, 210, 22, 48]];
+pub const ENCRYPTION_DECLINED: u8 = b'N';
+/// A message's type and length.
+const HEADER_BYTES: usize = 5;
 /// What a server sends when it shuts down, before it closes the connection.
 const SHUTDOWN_FIELDS: &[u8] =
     b"SFATAL\0VFATAL\0C57P01\0Mterminating connection due to administrator command\0\0";
+
+/// The types of the client's messages.
+mod frontend {
+    pub const BIND: u8 = b'B';
+    pub const CLOSE: u8 = b'C';
+    pub const COPY_DONE: u8 = b'c';
+    pub const COPY_FAIL: u8 = b'f';
+    pub const DESCRIBE: u8 = b'D';
+    pub const EXECUTE: u8 = b'E';
+    pub const FUNCTION_CALL: u8 = b'F';
+    pub const PARSE: u8 = b'P';
+    pub const PASSWORD: u8 = b'p';
+    pub const QUERY: u8 = b'Q';
+    pub const SYNC: u8 = b'S';
+}
+
+/// The types of the server's messages.
+mod backend {
+    pub const AUTHENTICATION: u8 = b'R';
+    pub const COPY_BOTH: u8 = b'W';
+    pub const COPY_IN: u8 = b'G';
+    pub const ERROR: u8 = b'E';
+    pub const KEY_DATA: u8 = b'K';
+    pub const READY_FOR_QUERY: u8 = b'Z';
+    /// ParseComplete, BindComplete, CloseComplete, RowDescription, NoData, CommandComplete,
+    /// EmptyQueryResponse and PortalSuspended. Each ends the result of one client message.
+    pub const RESULTS: &[u8] = b"123TnCIs";
+}
 
 /// The message that completes a response.
 #[derive(Clone, Copy, Default)]
@@ -61,10 +93,23 @@ pub enum PostgresCall {
     Request { summary: Option<CallSummary>, bytes: Bytes },
 }
 
-/// The type, the body and the size of the first message, if it is complete.
-fn message(bytes: &[u8]) -> Option<(u8, &[u8], usize)> {
+struct PostgresMessage<'a> {
+    kind: u8,
+    body: &'a [u8],
+    /// Includes the header.
+    size: usize,
+}
+
+/// The first message, if it is complete.
+fn first_message(bytes: &[u8]) -> Option<PostgresMessage<'_>> {
+    // The length counts itself, but not the type.
     let size = 1 + u32::from_be_bytes(*bytes.get(1..)?.first_chunk()?) as usize;
-    Some((bytes[0], bytes.get(5..size)?, size))
+    Some(PostgresMessage { kind: bytes[0], body: bytes.get(HEADER_BYTES..size)?, size })
+}
+
+/// One of the null-terminated strings with which a message body starts.
+fn nth_string(body: &[u8], index: usize) -> Cow<'_, str> {
+    String::from_utf8_lossy(body.split(|byte| *byte == 0).nth(index).unwrap_or_default())
 }
 
 /// Reduces a statement to its command and first table, such as `INSERT ledger`.
@@ -113,7 +158,7 @@ fn summarize(sql: &str) -> CallSummary {
 }
 
 pub fn shutdown_error() -> Vec<u8> {
-    encode_message(b'E', SHUTDOWN_FIELDS)
+    encode_message(backend::ERROR, SHUTDOWN_FIELDS)
 }
 
 fn encode_message(kind: u8, body: &[u8]) -> Vec<u8> {
@@ -138,24 +183,29 @@ impl PostgresSession {
         let mut results = 0;
         let mut summary = None;
         self.end = loop {
-            let (kind, body, size) = message(&sent[length..])?;
+            let PostgresMessage { kind, body, size } = first_message(&sent[length..])?;
             length += size;
-            let text = |index| {
-                String::from_utf8_lossy(
-                    body.split(|byte| *byte == 0).nth(index).unwrap_or_default(),
-                )
-            };
             match kind {
-                b'P' => _ = self.statements.insert(text(0).into_owned(), summarize(&text(1))),
-                b'B' => summary = self.statements.get(&*text(1)).cloned(),
-                b'Q' => summary = Some(summarize(&text(0))),
-                b'c' => summary = Some(CallSummary::control("end of COPY")),
+                frontend::PARSE => {
+                    let name = nth_string(body, 0).into_owned();
+                    self.statements.insert(name, summarize(&nth_string(body, 1)));
+                }
+                // The statement's name follows the portal's.
+                frontend::BIND => summary = self.statements.get(&*nth_string(body, 1)).cloned(),
+                frontend::QUERY => summary = Some(summarize(&nth_string(body, 0))),
+                frontend::COPY_DONE => summary = Some(CallSummary::control("end of COPY")),
                 _ => {}
             }
             match kind {
-                b'P' | b'B' | b'D' | b'E' | b'C' => results += 1,
-                b'Q' | b'S' | b'F' | b'p' => break ResponseEnd::Ready,
-                b'c' | b'f' => break ResponseEnd::Results(1),
+                frontend::PARSE
+                | frontend::BIND
+                | frontend::DESCRIBE
+                | frontend::EXECUTE
+                | frontend::CLOSE => results += 1,
+                frontend::QUERY | frontend::SYNC | frontend::FUNCTION_CALL | frontend::PASSWORD => {
+                    break ResponseEnd::Ready;
+                }
+                frontend::COPY_DONE | frontend::COPY_FAIL => break ResponseEnd::Results(1),
                 _ if results > 0 => break ResponseEnd::Results(results),
                 _ => return Some(PostgresCall::OneWay(sent.split_to(length).freeze())),
             }
@@ -166,27 +216,28 @@ impl PostgresSession {
     /// A query that replaces the current call, if that is possible. The server responds as if the
     /// call had failed, and aborts the transaction.
     pub fn deadlock_query(&self) -> Option<Bytes> {
+        if !self.has_started || !matches!(self.end, ResponseEnd::Ready) {
+            return None;
+        }
         let sql = b"DO $$BEGIN RAISE 'deadlock detected' USING ERRCODE = '40P01'; END$$\0";
-        (self.has_started && matches!(self.end, ResponseEnd::Ready))
-            .then(|| encode_message(b'Q', sql).into())
+        Some(encode_message(frontend::QUERY, sql).into())
     }
 
     /// Takes the server's complete messages, and returns whether they end the current response.
     pub fn take_messages(&mut self, received: &mut BytesMut, output: &mut Vec<u8>) -> bool {
         let mut is_complete = false;
-        while let Some((kind, body, size)) = message(received) {
+        while let Some(PostgresMessage { kind, body, size }) = first_message(received) {
             is_complete |= match (kind, &mut self.end) {
-                (b'Z', _) => {
+                (backend::READY_FOR_QUERY, _) => {
+                    // The status is idle (I), in a transaction (T), or in a failed one (E).
                     self.is_in_transaction = body != b"I";
                     true
                 }
                 // AuthenticationOk and AuthenticationSASLFinal are followed by more messages.
-                (b'R', _) => !matches!(body.get(3), Some(0 | 12)),
-                (b'G' | b'W', _) | (b'E', ResponseEnd::Results(_)) => true,
-                (
-                    b'1' | b'2' | b'3' | b'T' | b'n' | b'C' | b'I' | b's',
-                    ResponseEnd::Results(left),
-                ) => {
+                (backend::AUTHENTICATION, _) => !matches!(body.get(3), Some(0 | 12)),
+                (backend::COPY_IN | backend::COPY_BOTH, _)
+                | (backend::ERROR, ResponseEnd::Results(_)) => true,
+                (_, ResponseEnd::Results(left)) if backend::RESULTS.contains(&kind) => {
                     *left = left.saturating_sub(1);
                     *left == 0
                 }
@@ -194,8 +245,8 @@ impl PostgresSession {
             };
             let mut bytes = received.split_to(size);
             // BackendKeyData is random, and only serves to cancel a query.
-            if kind == b'K' {
-                bytes[5..].fill(1);
+            if kind == backend::KEY_DATA {
+                bytes[HEADER_BYTES..].fill(1);
             }
             output.extend_from_slice(&bytes);
         }

@@ -22,7 +22,7 @@ const INVALID_LEVEL: ApiError = ApiError(42203, "Invalid compatibility level");
 #[derive(Debug, Default)]
 pub struct Registry {
     /// Schema id N is at index N - 1.
-    entries: Vec<Entry>,
+    entries: Vec<RegisteredSchema>,
     /// Each subject's schema ids. Version N is at index N - 1.
     subjects: BTreeMap<String, Vec<usize>>,
     /// Compatibility levels by subject. The empty subject holds the global level.
@@ -30,7 +30,7 @@ pub struct Registry {
 }
 
 #[derive(Debug)]
-struct Entry {
+struct RegisteredSchema {
     schema_type: String,
     text: String,
     references: Vec<Value>,
@@ -38,19 +38,28 @@ struct Entry {
     descriptor: Option<String>,
 }
 
-impl Entry {
-    fn new(schema_type: &str, text: &str, references: Vec<Value>) -> Entry {
-        Entry { schema_type: schema_type.into(), text: text.into(), references, descriptor: None }
+impl RegisteredSchema {
+    fn new(schema_type: &str, text: &str, references: Vec<Value>) -> RegisteredSchema {
+        RegisteredSchema {
+            schema_type: schema_type.into(),
+            text: text.into(),
+            references,
+            descriptor: None,
+        }
     }
 
-    fn from_request(body: &Value) -> Result<Entry, ApiError> {
+    fn from_request(body: &Value) -> Result<RegisteredSchema, ApiError> {
         let text = body["schema"].as_str().ok_or(INVALID_SCHEMA)?;
         let kind = body["schemaType"].as_str().filter(|kind| !kind.is_empty()).unwrap_or("AVRO");
         let is_json = matches!(kind, "AVRO" | "JSON") && text.parse::<Value>().is_ok();
         if !is_json && kind != "PROTOBUF" {
             return Err(INVALID_SCHEMA);
         }
-        Ok(Entry::new(kind, text, body["references"].as_array().cloned().unwrap_or_default()))
+        Ok(RegisteredSchema::new(
+            kind,
+            text,
+            body["references"].as_array().cloned().unwrap_or_default(),
+        ))
     }
 
     /// Two entries are the same schema if their keys are equal.
@@ -65,14 +74,17 @@ impl Registry {
     /// references whose subject is the import path.
     pub fn register(&mut self, subject: &str, schema: &Schema) -> u32 {
         let entry = match &schema.format {
-            Format::Avro { .. } => Entry::new("AVRO", &schema.text, Vec::new()),
-            Format::Json => Entry::new("JSON", &schema.text, Vec::new()),
+            Format::Avro { .. } => RegisteredSchema::new("AVRO", &schema.text, Vec::new()),
+            Format::Json => RegisteredSchema::new("JSON", &schema.text, Vec::new()),
             Format::Protobuf { files, .. } => {
                 let entry = |file, known: &BTreeMap<_, Value>| {
                     let descriptor = Some(protobuf::descriptor(files, file));
                     let references =
                         file.imports.iter().filter_map(|name| known.get(name).cloned());
-                    Entry { descriptor, ..Entry::new("PROTOBUF", &file.text, references.collect()) }
+                    RegisteredSchema {
+                        descriptor,
+                        ..RegisteredSchema::new("PROTOBUF", &file.text, references.collect())
+                    }
                 };
                 let (root, imports) = files.files.split_last().expect("a file set has a root file");
                 let mut known = BTreeMap::new();
@@ -142,11 +154,11 @@ impl Registry {
                 self.describe_version(subject, self.version(subject, version)?, query)?
             }
             ("POST", ["subjects", subject, "versions"]) => {
-                let (_, version) = self.insert(subject, Entry::from_request(body)?);
+                let (_, version) = self.insert(subject, RegisteredSchema::from_request(body)?);
                 self.describe_version(subject, version, query)?
             }
             ("POST", ["subjects", subject]) => {
-                let wanted = Entry::from_request(body)?;
+                let wanted = RegisteredSchema::from_request(body)?;
                 let entries = self.ids(subject)?.iter().map(|id| &self.entries[id - 1]);
                 let mut index = entries.clone().position(|entry| entry.key() == wanted.key());
                 // Clients derive Protobuf schemas from generated code, so the text never equals
@@ -157,7 +169,7 @@ impl Registry {
                 self.describe_version(subject, index.ok_or(SCHEMA_NOT_FOUND)? + 1, query)?
             }
             ("POST", ["compatibility", "subjects", _, "versions", ..]) => {
-                Entry::from_request(body).map(|_| json!({"is_compatible": true}))?
+                RegisteredSchema::from_request(body).map(|_| json!({"is_compatible": true}))?
             }
             ("GET", ["config", subject @ ..]) => {
                 let level = self.levels.get(&subject.concat());
@@ -180,7 +192,7 @@ impl Registry {
     }
 
     /// Returns the schema id and the version.
-    fn insert(&mut self, subject: &str, entry: Entry) -> (usize, usize) {
+    fn insert(&mut self, subject: &str, entry: RegisteredSchema) -> (usize, usize) {
         let index = self.entries.iter().position(|known| known.key() == entry.key());
         let id = index.unwrap_or(self.entries.len()) + 1;
         match self.entries.get_mut(id - 1) {
@@ -207,8 +219,11 @@ impl Registry {
 
     fn describe(&self, id: usize, query: &str) -> Value {
         let entry = &self.entries[id - 1];
-        let descriptor = entry.descriptor.as_ref().filter(|_| query.contains("format=serialized"));
-        let mut response = json!({"schema": descriptor.unwrap_or(&entry.text)});
+        let text = match &entry.descriptor {
+            Some(descriptor) if query.contains("format=serialized") => descriptor,
+            _ => &entry.text,
+        };
+        let mut response = json!({"schema": text});
         if entry.schema_type != "AVRO" {
             response["schemaType"] = json!(entry.schema_type);
         }
@@ -247,9 +262,15 @@ fn percent_decode(text: &str) -> String {
     let mut parts = text.split('%');
     let mut bytes = Vec::from(parts.next().unwrap_or_default());
     for part in parts {
-        let byte = part.get(..2).and_then(|hex| u8::from_str_radix(hex, 16).ok());
-        bytes.push(byte.unwrap_or(b'%'));
-        bytes.extend(part.bytes().skip(if byte.is_some() { 2 } else { 0 }));
+        if let Some((hex, rest)) = part.split_at_checked(2)
+            && let Ok(byte) = u8::from_str_radix(hex, 16)
+        {
+            bytes.push(byte);
+            bytes.extend(rest.bytes());
+        } else {
+            bytes.push(b'%');
+            bytes.extend(part.bytes());
+        }
     }
     String::from_utf8_lossy(&bytes).into()
 }

@@ -177,8 +177,11 @@ impl Consumer {
         reason: RequestFailure,
         events: &mut Vec<KafkaClientEvent>,
     ) {
-        let session = self.sessions.remove(&conn).filter(|session| session.is_in_flight);
-        for partition in session.unwrap_or_default().partitions {
+        let Some(session) = self.sessions.remove(&conn) else { return };
+        if !session.is_in_flight {
+            return;
+        }
+        for partition in session.partitions {
             if self.positions.contains_key(&partition) {
                 events.push(FetchFailed { partition, reason });
             }
@@ -198,6 +201,7 @@ impl Consumer {
         if let Some(Response::Fetch(response)) = exchange.response {
             return self.on_fetched(response, exchange, events);
         }
+        // Epoch 0 starts a session and -1 uses none, so the request lists all its partitions.
         if request.session_epoch <= 0 {
             partitions.clear();
         }
@@ -225,8 +229,9 @@ impl Consumer {
             if code != error::NONE {
                 let reason = RequestFailure::Error(ErrorCode(code));
                 events.push(FetchFailed { partition: partition.clone(), reason });
-                let hint = data.and_then(|data| data.current_leader.as_ref());
-                events.extend(hint.map(|to| LeaderHintFollowed { partition, leader: to.id }));
+                if let Some(leader) = data.and_then(|data| data.current_leader.as_ref()) {
+                    events.push(LeaderHintFollowed { partition, leader: leader.id });
+                }
             } else if let Some(replica) = data.and_then(|data| data.preferred_read_replica) {
                 events.push(ReadReplicaChosen { partition, replica });
             } else if let Some(data) = data.filter(|data| !data.records.is_empty()) {

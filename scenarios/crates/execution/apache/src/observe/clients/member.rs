@@ -8,7 +8,7 @@ use machine::{Duration, Instant};
 
 use super::network::Exchange;
 use crate::observe::log_line::LogLine;
-use crate::observe::offsets;
+use crate::observe::offsets::{self, GroupOffset};
 
 /// Kafka's timers round the current time down to this unit, so they can fire this much early.
 const TIMER_PRECISION: Duration = Duration::from_millis(1);
@@ -74,7 +74,8 @@ impl Member {
         match (exchange.request, response) {
             (Request::JoinGroup(_), _) => events.push(JoinGroupEnded),
             (Request::OffsetFetch(request), Response::OffsetFetch(body)) => {
-                for (group, partition, offset) in offsets::fetched(request, body, exchange.names) {
+                let fetched = offsets::fetched(request, body, exchange.names);
+                for GroupOffset { group, partition, offset } in fetched {
                     events.push(OffsetFetched { group, partition, offset });
                 }
             }

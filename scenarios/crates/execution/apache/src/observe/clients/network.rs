@@ -16,6 +16,9 @@ use crate::observe::wire::KafkaMessage;
 /// The default `retry.backoff.max.ms`, after which a client that needs metadata tries to get it.
 const METADATA_BACKOFF_MAX: Duration = Duration::from_secs(1);
 
+/// The `key_type` of a FindCoordinator request for a group.
+const GROUP_KEY_TYPE: i8 = 0;
+
 /// A request that a client has just sent, or whose response it has just read.
 pub struct Exchange<'a> {
     pub conn: Conn,
@@ -64,6 +67,14 @@ impl Network {
         self.brokers.get(address).copied().unwrap_or(BrokerId::NONE)
     }
 
+    fn add_broker(&mut self, id: BrokerId, host: &str, port: i32) {
+        self.brokers.insert(format!("{host}:{port}"), id);
+    }
+
+    fn has_connection_to(&self, address: &str) -> bool {
+        self.connections.values().any(|open| open.address == address)
+    }
+
     pub fn open(
         &mut self,
         conn: Conn,
@@ -93,12 +104,11 @@ impl Network {
         now: Instant,
         events: &mut Vec<KafkaClientEvent>,
     ) {
-        let has_acks_zero = parts_of(config).0.is_some_and(|producer| producer.acks == 0);
-        let is_untried =
-            |address: &String| self.connections.values().all(|open| open.address != *address);
+        let (producer, _) = parts_of(config);
+        let has_acks_zero = producer.is_some_and(|producer| producer.acks == 0);
         let awaits_metadata =
             self.needs_metadata_since.is_some_and(|since| now > since + METADATA_BACKOFF_MAX)
-                && self.brokers.keys().any(is_untried);
+                && self.brokers.keys().any(|address| !self.has_connection_to(address));
         for open in self.connections.values_mut() {
             let Some(&to) = self.brokers.get(&open.address) else { continue };
             if std::mem::take(&mut open.has_partial_write) && has_acks_zero {
@@ -123,7 +133,9 @@ impl Network {
             return RequestFailure::Disconnected;
         };
         self.needs_metadata_since.get_or_insert(now);
-        events.extend(closed.attempt.map(|to| ConnectionAttemptEnded { to }));
+        if let Some(to) = closed.attempt {
+            events.push(ConnectionAttemptEnded { to });
+        }
         if closed.in_flight.iter().any(|(api, _)| *api == Api::JoinGroup) {
             events.push(JoinGroupEnded);
         }
@@ -154,7 +166,9 @@ impl Network {
         }
         let mut sent_at = now;
         if message.response_frame.is_some() {
-            events.extend(connection.attempt.take().map(|to| ConnectionAttemptEnded { to }));
+            if let Some(to) = connection.attempt.take() {
+                events.push(ConnectionAttemptEnded { to });
+            }
             (_, sent_at) = connection.in_flight.pop_front()?;
             self.learn(request, message.response()?);
         } else if expects_response(request) {
@@ -176,16 +190,21 @@ impl Network {
     /// Records the topic ids and broker addresses in a response.
     fn learn(&mut self, request: &Request, response: &Response) {
         self.names.learn(response);
-        let mut add = |id, host: &str, port| _ = self.brokers.insert(format!("{host}:{port}"), id);
         match (request, response) {
             (_, Response::Metadata(body)) => {
-                body.brokers.iter().for_each(|node| add(node.node_id, &node.host, node.port));
+                for node in &body.brokers {
+                    self.add_broker(node.node_id, &node.host, node.port);
+                }
             }
             (_, Response::Produce(body)) => {
-                body.node_endpoints.iter().for_each(|node| add(node.id, &node.host, node.port));
+                for node in &body.node_endpoints {
+                    self.add_broker(node.id, &node.host, node.port);
+                }
             }
             (_, Response::Fetch(body)) => {
-                body.node_endpoints.iter().for_each(|node| add(node.id, &node.host, node.port));
+                for node in &body.node_endpoints {
+                    self.add_broker(node.id, &node.host, node.port);
+                }
             }
             (Request::FindCoordinator(asked), Response::FindCoordinator(body)) => {
                 let (id, host, port) = match body.coordinators.first() {
@@ -195,9 +214,8 @@ impl Network {
                 if id == BrokerId::NONE {
                     return;
                 }
-                add(id, host, port);
-                let is_for_group = asked.key_type == 0;
-                if is_for_group {
+                self.add_broker(id, host, port);
+                if asked.key_type == GROUP_KEY_TYPE {
                     self.new_coordinator = Some(id);
                 }
             }
@@ -208,9 +226,10 @@ impl Network {
 
 /// An event describes one topic, but a producer that commits offsets also looks up its input.
 fn report_metadata(body: &m::MetadataResponse, from: BrokerId, events: &mut Vec<KafkaClientEvent>) {
-    let brokers = || body.brokers.iter().map(|broker| broker.node_id).collect();
+    let broker_ids = body.brokers.iter().map(|broker| broker.node_id);
     if body.topics.is_empty() {
-        events.push(MetadataReceived { from, brokers: brokers(), count: 0, leaders: [].into() });
+        let brokers = broker_ids.clone().collect();
+        events.push(MetadataReceived { from, brokers, count: 0, leaders: [].into() });
     }
     for topic in &body.topics {
         let name = topic.name.as_ref().map_or("", |name| name.as_str());
@@ -219,6 +238,7 @@ fn report_metadata(body: &m::MetadataResponse, from: BrokerId, events: &mut Vec<
             .map(|entry| (TopicPartition::new(name, entry.partition_index), entry.leader_id))
             .collect();
         let count = topic.partitions.len() as u32;
-        events.push(MetadataReceived { from, brokers: brokers(), count, leaders });
+        let brokers = broker_ids.clone().collect();
+        events.push(MetadataReceived { from, brokers, count, leaders });
     }
 }

@@ -59,7 +59,9 @@ impl Producer {
             && let Some(mut equal) = self.numbers.remove(&content)
         {
             equal.remove(&number);
-            self.numbers.extend((!equal.is_empty()).then_some((content, equal)));
+            if !equal.is_empty() {
+                self.numbers.insert(content, equal);
+            }
         }
     }
 
@@ -95,15 +97,19 @@ impl Producer {
         match (exchange.request, exchange.response) {
             (Request::Produce(body), None) => {
                 self.report_retries(events);
-                let to = Some(exchange.broker).filter(|id| *id != BrokerId::NONE)?;
+                let to = exchange.broker;
+                if to == BrokerId::NONE {
+                    return None;
+                }
                 for data in &body.partitions {
                     let partition = exchange.partition(&data.topic, data.topic_id, data.partition);
                     for (_, record) in decompress_records(&data.records).ok()? {
                         let content = (partition.clone(), batch_of(record).1);
                         // A record can expire while its request is being written.
                         let Some(equal) = self.numbers.get(&content) else { continue };
-                        let is_waiting = |number: &&u64| !self.in_flight.contains_key(number);
-                        let batch = *equal.iter().find(is_waiting)?;
+                        // Equal records cannot be told apart, so take the oldest that is waiting.
+                        let batch =
+                            *equal.iter().find(|number| !self.in_flight.contains_key(number))?;
                         self.in_flight.insert(batch, attempt);
                         events.push(Sent { partition: content.0, batch, to });
                     }
@@ -113,12 +119,15 @@ impl Producer {
                 for data in body.partitions.iter().filter(|data| data.error_code != error::NONE) {
                     let partition = exchange.partition(&data.topic, data.topic_id, data.partition);
                     let reason = RequestFailure::Error(ErrorCode(data.error_code));
-                    let refused = self.in_flight.extract_if(.., |number, of| {
-                        *of == attempt && self.pending[number].0 == partition
+                    let refused = self.in_flight.extract_if(.., |number, sent_in| {
+                        *sent_in == attempt && self.pending[number].0 == partition
                     });
                     self.failed.extend(refused.map(|(number, _)| (number, reason)));
-                    let hint = data.details.as_ref().and_then(|more| more.current_leader.as_ref());
-                    events.extend(hint.map(|to| LeaderHintFollowed { partition, leader: to.id }));
+                    if let Some(details) = &data.details
+                        && let Some(leader) = &details.current_leader
+                    {
+                        events.push(LeaderHintFollowed { partition, leader: leader.id });
+                    }
                 }
             }
             (_, Some(Response::InitProducerId(body))) if body.error_code == error::NONE => {

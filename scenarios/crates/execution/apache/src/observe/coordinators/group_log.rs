@@ -12,6 +12,8 @@ use kafka_wire::record_batch::{
 };
 use locales::{Phrase, phrase};
 
+use crate::observe::offsets::GroupOffset;
+
 pub const MEMBER_JOINED: Phrase = phrase!("rebalance-new-member", "a new member joins");
 pub const MEMBER_LEFT: Phrase = phrase!("rebalance-member-left", "a member leaves");
 const TOPICS_CHANGED: Phrase = phrase!("rebalance-topics", "the subscribed topics have changed");
@@ -19,12 +21,19 @@ const TOPICS_CHANGED: Phrase = phrase!("rebalance-topics", "the subscribed topic
 /// `MemberState.STABLE`
 const STABLE: i8 = 0;
 
-/// A group and its offset for a partition.
-pub type GroupOffset = (Arc<str>, TopicPartition, Offset);
+// The record types, which are stored as the version of the key.
+const LEGACY_OFFSET_COMMIT: i16 = 0;
+const OFFSET_COMMIT: i16 = 1;
+const CLASSIC_GROUP: i16 = 2;
+const CONSUMER_GROUP: i16 = 3;
+const CONSUMER_GROUP_MEMBER: i16 = 5;
+const CURRENT_ASSIGNMENT: i16 = 8;
+/// The size of the version with which a value starts.
+const VERSION_BYTES: usize = 2;
 
 #[derive(Default)]
 pub struct GroupLog {
-    groups: BTreeMap<Arc<str>, Group>,
+    groups: BTreeMap<Arc<str>, ReplayedGroup>,
     /// The offsets in open transactions, keyed by producer id.
     open: BTreeMap<i64, Vec<GroupOffset>>,
     /// The offsets that each producer's last marker committed, until they are reported.
@@ -32,7 +41,7 @@ pub struct GroupLog {
 }
 
 #[derive(Default)]
-struct Group {
+struct ReplayedGroup {
     generation: i32,
     /// The members, each with the epoch that it has reconciled in the consumer protocol.
     members: BTreeMap<String, Option<i32>>,
@@ -43,8 +52,7 @@ struct Group {
 
 impl GroupLog {
     pub fn groups(&self) -> impl Iterator<Item = LoadedGroup> {
-        let exists = |group: &Group| group.generation > 0 || !group.offsets.is_empty();
-        self.groups.iter().filter(move |(_, group)| exists(group)).map(|(id, group)| LoadedGroup {
+        self.groups.iter().filter(|(_, group)| group.exists()).map(|(id, group)| LoadedGroup {
             id: id.clone(),
             generation: group.generation,
             members: group.members.len() as u32,
@@ -66,25 +74,30 @@ impl GroupLog {
                 self.end_transaction(header.producer_id, marker.result);
                 continue;
             }
-            // The version of the key is the type of the record.
             match i16::from_be_bytes(*record.key.as_ref()?.first_chunk()?) {
-                0 | 1 => events.push(self.apply_offset(header, record)?),
-                2 => {
+                LEGACY_OFFSET_COMMIT | OFFSET_COMMIT => {
+                    events.push(self.apply_offset(header, record)?)
+                }
+                CLASSIC_GROUP => {
                     let GroupRecord::Group { group, value } = GroupRecord::from_record(&record)?
                     else {
                         return None;
                     };
-                    let known = self.groups.entry(group.as_str().into()).or_default();
-                    known.generation = value.as_ref().map_or(0, |stored| stored.generation);
+                    let replayed = self.groups.entry(group.as_str().into()).or_default();
+                    replayed.generation = value.as_ref().map_or(0, |stored| stored.generation);
                     let members = value.iter().flat_map(|stored| &stored.members);
-                    known.members = members.map(|member| (member.id.clone(), None)).collect();
-                    events.extend(value.is_none().then(|| (group.into(), GroupEvent::Removed)));
+                    replayed.members = members.map(|member| (member.id.clone(), None)).collect();
+                    if value.is_none() {
+                        events.push((group.into(), GroupEvent::Removed));
+                    }
                 }
-                3 | 5 | 8 => {
+                CONSUMER_GROUP | CONSUMER_GROUP_MEMBER | CURRENT_ASSIGNMENT => {
                     let record = ConsumerGroupRecord::from_record(&record)?;
                     let id: Arc<str> = record.group.into();
                     let event = self.groups.entry(id.clone()).or_default().apply(record.change);
-                    events.extend(event.map(|event| (id, event)));
+                    if let Some(event) = event {
+                        events.push((id, event));
+                    }
                 }
                 _ => {}
             }
@@ -108,15 +121,15 @@ impl GroupLog {
         let Some(value) = value else {
             offsets.remove(&partition);
             for open in self.open.values_mut() {
-                open.retain(|(of, name, _)| (of, name) != (&id, &partition));
+                open.retain(|pending| pending.group != id || pending.partition != partition);
             }
             let partitions = [partition].into();
             return Some((id, GroupEvent::OffsetsRemoved { partitions, have_expired: false }));
         };
-        let offset = Offset(i64::from_be_bytes(*value.get(2..)?.first_chunk()?));
+        let offset = Offset(i64::from_be_bytes(*value.get(VERSION_BYTES..)?.first_chunk()?));
         if header.is_transactional() {
             let open = self.open.entry(header.producer_id).or_default();
-            open.push((id.clone(), partition.clone(), offset));
+            open.push(GroupOffset { group: id.clone(), partition: partition.clone(), offset });
         } else {
             offsets.insert(partition.clone(), offset);
         }
@@ -128,15 +141,19 @@ impl GroupLog {
         if let Some(offsets) = self.open.remove(&producer)
             && result == TransactionResult::Commit
         {
-            for (id, partition, offset) in offsets.iter().cloned() {
-                self.groups.entry(id).or_default().offsets.insert(partition, offset);
+            for GroupOffset { group, partition, offset } in offsets.iter().cloned() {
+                self.groups.entry(group).or_default().offsets.insert(partition, offset);
             }
             self.marked.insert(producer, offsets);
         }
     }
 }
 
-impl Group {
+impl ReplayedGroup {
+    fn exists(&self) -> bool {
+        self.generation > 0 || !self.offsets.is_empty()
+    }
+
     /// Applies a record of the consumer protocol (KIP-848).
     fn apply(&mut self, change: Change) -> Option<GroupEvent> {
         match change {
@@ -161,10 +178,11 @@ impl Group {
                 Some(GroupEvent::MemberJoined { member: id.into(), session_timeout_ms: -1 })
             }
             Change::Current(id, Some(value)) => {
-                self.members.insert(id, (value.state == STABLE).then_some(value.epoch));
+                let reconciled = if value.state == STABLE { Some(value.epoch) } else { None };
+                self.members.insert(id, reconciled);
                 let epoch = self.generation;
                 let is_done = self.members.values().all(|reconciled| *reconciled == Some(epoch));
-                is_done.then_some(GroupEvent::Reconciled { epoch })
+                if is_done { Some(GroupEvent::Reconciled { epoch }) } else { None }
             }
             _ => None,
         }

@@ -18,11 +18,11 @@ use kafka_wire::{Request, Response, error, messages as m};
 use locales::{Phrase, phrase};
 use machine::{Conn, Instant};
 
-use super::group_log::{GroupLog, GroupOffset, MEMBER_JOINED, MEMBER_LEFT};
+use super::group_log::{GroupLog, MEMBER_JOINED, MEMBER_LEFT};
 use super::internal_log;
 use crate::observe::log_line::LogLine;
 use crate::observe::observer::Observed;
-use crate::observe::offsets;
+use crate::observe::offsets::{self, GroupOffset};
 use crate::observe::wire::KafkaMessage;
 
 /// A broker handles one request per connection at a time, so a connection identifies a request.
@@ -36,16 +36,27 @@ pub struct GroupCoordinator {
     commits: BTreeMap<Conn, OffsetCommit>,
     /// When each offset was last reported as committed.
     committed_at: BTreeMap<(Arc<str>, TopicPartition), Instant>,
-    /// The number and member id of each unanswered JoinGroup request.
-    joins: BTreeMap<Conn, (u64, String)>,
+    joins: BTreeMap<Conn, PendingJoin>,
     join_count: u64,
-    /// The generations that await their assignments, and whether their start has been reported.
-    completing: BTreeMap<String, (i32, bool)>,
+    /// Keyed by group id.
+    completing: BTreeMap<String, CompletingGeneration>,
     /// Events that wait for the end of the step: joins, because the request has only been read so
     /// far, and removals, because the Scala coordinator logs their cause afterwards.
     deferred: Vec<(Arc<str>, GroupEvent)>,
     /// Whether the Java coordinator is about to write the tombstones of expired offsets.
     is_expiring: bool,
+}
+
+/// A JoinGroup request that has no response yet.
+struct PendingJoin {
+    number: u64,
+    member_id: String,
+}
+
+/// A generation that awaits its assignments.
+struct CompletingGeneration {
+    generation: i32,
+    is_start_reported: bool,
 }
 
 fn emit(group: &str, event: GroupEvent, observed: &mut Observed<'_>) {
@@ -76,16 +87,18 @@ impl GroupCoordinator {
 
     pub fn report_deferred(&mut self, observed: &mut Observed<'_>) {
         for (group, event) in self.deferred.drain(..) {
-            self.is_expiring &= matches!(event, JoinReceived { .. });
+            if !matches!(event, JoinReceived { .. }) {
+                self.is_expiring = false;
+            }
             emit(&group, event, observed);
         }
     }
 
     /// Called when a JoinGroup request is answered, or its member no longer waits for a response.
     pub fn end_join(&mut self, conn: Conn, observed: &mut Observed<'_>) {
-        if let Some((request, _)) = self.joins.remove(&conn) {
+        if let Some(join) = self.joins.remove(&conn) {
             self.report_deferred(observed);
-            observed.emit(BrokerEvent::JoinAnswered { request });
+            observed.emit(BrokerEvent::JoinAnswered { request: join.number });
         }
     }
 
@@ -98,7 +111,7 @@ impl GroupCoordinator {
     ) -> Option<()> {
         // Markers can be written before the partition is loaded.
         let Some(log) = self.logs.get_mut(&partition) else {
-            return header.is_control().then_some(());
+            return if header.is_control() { Some(()) } else { None };
         };
         for (group, mut event) in log.apply(header, batch)? {
             match &mut event {
@@ -142,7 +155,11 @@ impl GroupCoordinator {
         } else if let Some(group) = line.between("Stabilized group ", " generation ") {
             // If an old release omits the count, the response to the group's leader provides it.
             let members = line.value_after(" with ");
-            self.completing.insert(group.to_owned(), (generation()?, members.is_some()));
+            let completing = CompletingGeneration {
+                generation: generation()?,
+                is_start_reported: members.is_some(),
+            };
+            self.completing.insert(group.to_owned(), completing);
             if let Some(members) = members {
                 emit(group, GenerationStarted { generation: generation()?, members }, observed);
             }
@@ -200,15 +217,21 @@ impl GroupCoordinator {
         let conn = message.conn;
         let request = message.request()?;
         self.received_at.insert(conn, observed.now);
-        self.commits.extend(offsets::commit_of(request, names).map(|commit| (conn, commit)));
+        if let Some(commit) = offsets::commit_of(request, names) {
+            self.commits.insert(conn, commit);
+        }
         if let Request::JoinGroup(body) = request {
             let member = body.member_id.as_str();
-            let repeated = self.joins.iter().find(|(_, (_, id))| id == member && !id.is_empty());
-            if let Some((&earlier, _)) = repeated {
+            // A member that joins again no longer waits for its earlier request.
+            if !member.is_empty()
+                && let Some((&earlier, _)) =
+                    self.joins.iter().find(|(_, join)| join.member_id == member)
+            {
                 self.end_join(earlier, observed);
             }
             self.join_count += 1;
-            self.joins.insert(conn, (self.join_count, member.to_owned()));
+            let join = PendingJoin { number: self.join_count, member_id: member.to_owned() };
+            self.joins.insert(conn, join);
             let session_timeout_ms = body.session_timeout_ms;
             let event = JoinReceived { request: self.join_count, session_timeout_ms };
             self.deferred.push((body.group_id.as_str().into(), event));
@@ -231,18 +254,22 @@ impl GroupCoordinator {
             (Request::JoinGroup(request), Response::JoinGroup(body)) => {
                 let generation = body.generation_id;
                 let members = body.members.len() as u32;
-                if let Some(known) = self.completing.get_mut(request.group_id.as_str())
-                    && *known == (generation, false)
+                if let Some(completing) = self.completing.get_mut(request.group_id.as_str())
+                    && completing.generation == generation
+                    && !completing.is_start_reported
                     && members > 0
                 {
-                    *known = (generation, true);
+                    completing.is_start_reported = true;
                     emit(&request.group_id, GenerationStarted { generation, members }, observed);
                 }
             }
             (Request::SyncGroup(request), _) => {
                 let group = request.group_id.as_str();
                 let generation = request.generation_id;
-                if self.completing.get(group) == Some(&(generation, true)) {
+                if let Some(completing) = self.completing.get(group)
+                    && completing.generation == generation
+                    && completing.is_start_reported
+                {
                     self.completing.remove(group);
                     emit(group, Stable { generation }, observed);
                 }
@@ -263,13 +290,17 @@ impl GroupCoordinator {
             (Request::OffsetCommit(_), _) => {
                 let OffsetCommit { group, offsets, .. } = commit?;
                 for (partition, offset) in offsets {
-                    self.report_committed((group.clone(), partition.clone(), offset), observed);
+                    let committed =
+                        GroupOffset { group: group.clone(), partition: partition.clone(), offset };
+                    self.report_committed(committed, observed);
                     emit(&group, CommitAcknowledged(partition, offset), observed);
                 }
             }
             (Request::OffsetFetch(request), Response::OffsetFetch(body)) => {
                 self.report_deferred(observed);
-                for (group, partition, offset) in offsets::fetched(request, body, names) {
+                for GroupOffset { group, partition, offset } in
+                    offsets::fetched(request, body, names)
+                {
                     // The response need not reflect a commit that completed during the request.
                     let committed_at = self.committed_at.get(&(group.clone(), partition.clone()));
                     if committed_at < Some(&received_at) {
@@ -289,20 +320,23 @@ impl GroupCoordinator {
         observed: &mut Observed<'_>,
     ) {
         for marker in &body.markers {
-            let own = marker.topics.iter().filter(|topic| topic.name.as_str() == CONSUMER_OFFSETS);
-            for entry in own.flat_map(|topic| &topic.partitions) {
+            let topics =
+                marker.topics.iter().filter(|topic| topic.name.as_str() == CONSUMER_OFFSETS);
+            for entry in topics.flat_map(|topic| &topic.partitions) {
                 if entry.error_code == error::NONE
                     && let Some(log) = self.logs.get_mut(&entry.partition_index)
                     && let Some(offsets) = log.marked.remove(&marker.producer_id.0)
                 {
-                    offsets.into_iter().for_each(|offset| self.report_committed(offset, observed));
+                    for offset in offsets {
+                        self.report_committed(offset, observed);
+                    }
                 }
             }
         }
     }
 
     fn report_committed(&mut self, committed: GroupOffset, observed: &mut Observed<'_>) {
-        let (group, partition, offset) = committed;
+        let GroupOffset { group, partition, offset } = committed;
         emit(&group, OffsetCommitted(partition.clone(), offset), observed);
         self.committed_at.insert((group, partition), observed.now);
     }

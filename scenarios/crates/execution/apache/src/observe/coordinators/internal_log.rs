@@ -10,7 +10,10 @@ use crate::observe::observer::{Observed, Role};
 /// Returns `None` unless `path` is a segment of one of the two topics.
 pub fn partition_of(path: &str) -> Option<TopicPartition> {
     let name: TopicPartition = path.strip_suffix(".log")?.rsplit('/').nth(1)?.parse().ok()?;
-    [CONSUMER_OFFSETS, TRANSACTION_STATE].contains(&&*name.topic).then_some(name)
+    match &*name.topic {
+        CONSUMER_OFFSETS | TRANSACTION_STATE => Some(name),
+        _ => None,
+    }
 }
 
 /// The batches before the first one that is incomplete or corrupt.
@@ -36,7 +39,9 @@ pub fn read(name: &TopicPartition, observed: &Observed<'_>) -> Vec<(RecordBatchH
         if file.ends_with(".log") || file.ends_with(".log.swap") {
             let path = format!("{directory}/{file}");
             let length = observed.disk.file_len(&path).unwrap_or_default() as usize;
-            batches.extend(observed.disk.bytes(&path, 0, length).iter().flat_map(valid_batches));
+            if let Some(bytes) = observed.disk.bytes(&path, 0, length) {
+                batches.extend(valid_batches(&bytes));
+            }
         }
     }
     batches.sort_by_key(|(header, _)| header.base_offset);

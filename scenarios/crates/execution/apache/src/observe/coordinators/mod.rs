@@ -27,9 +27,17 @@ pub struct CoordinatorObserver {
     /// The coordinators in the current process of each node.
     processes: BTreeMap<String, (GroupCoordinator, TransactionCoordinator)>,
     /// The batches that any node has written. The first to write a batch is its coordinator.
-    written: BTreeSet<(TopicPartition, Offset, LeaderEpoch, u32)>,
+    written: BTreeSet<WrittenBatch>,
     /// The topic ids that any broker has given to a client.
     names: TopicNames,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct WrittenBatch {
+    partition: TopicPartition,
+    base: Offset,
+    epoch: LeaderEpoch,
+    crc: u32,
 }
 
 impl Observer for CoordinatorObserver {
@@ -67,8 +75,12 @@ impl Observer for CoordinatorObserver {
                 };
                 for (header, batch) in internal_log::valid_batches(bytes) {
                     let base = header.base_offset;
-                    let epoch = header.partition_leader_epoch;
-                    let is_new = self.written.insert((partition.clone(), base, epoch, header.crc));
+                    let is_new = self.written.insert(WrittenBatch {
+                        partition: partition.clone(),
+                        base,
+                        epoch: header.partition_leader_epoch,
+                        crc: header.crc,
+                    });
                     if !is_new || cleaned.is_some() {
                         continue;
                     }
@@ -107,7 +119,10 @@ impl Observer for CoordinatorObserver {
 
     fn on_message(&mut self, message: &KafkaMessage, observed: &mut Observed<'_>) {
         let Some((groups, transactions)) = self.processes.get_mut(observed.node) else { return };
-        let Some(api) = message.api().filter(|_| message.is_server) else { return };
+        if !message.is_server {
+            return;
+        }
+        let Some(api) = message.api() else { return };
         let decoded = match api {
             Api::Metadata if message.response_frame.is_some() => {
                 message.response().map(|response| self.names.learn(response))

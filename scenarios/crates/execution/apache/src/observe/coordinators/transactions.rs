@@ -42,8 +42,9 @@ impl TransactionCoordinator {
             _ => return Some(()),
         };
         if message.response_frame.is_none() {
-            let request = id.map(|id| (message.conn, (id.as_str().to_owned(), request.api())));
-            self.requests.extend(request);
+            if let Some(id) = id {
+                self.requests.insert(message.conn, (id.as_str().to_owned(), request.api()));
+            }
             return Some(());
         }
         self.requests.remove(&message.conn);
@@ -52,7 +53,7 @@ impl TransactionCoordinator {
         {
             if id.is_some() {
                 // Otherwise this release words the log line differently.
-                return self.has_stored_state.then_some(());
+                return if self.has_stored_state { Some(()) } else { None };
             }
             let event = BrokerEvent::ProducerIdGenerated(body.producer_id.0);
             observed.emit(event);
@@ -61,34 +62,40 @@ impl TransactionCoordinator {
     }
 
     pub fn on_closed(&mut self, conn: Conn) {
-        self.abandoned.extend(self.requests.remove(&conn));
+        if let Some(request) = self.requests.remove(&conn) {
+            self.abandoned.push(request);
+        }
     }
 
     pub fn on_append(&mut self, batch: &Bytes, observed: &mut Observed<'_>) -> Option<()> {
-        let mut emit = |event| observed.emit(event);
         for (_, record) in decompress_records(batch).ok()? {
             let (id, next) = read_transaction_record(&record)?;
             let transactional_id = id.as_str().into();
             let Some(next) = next else {
-                emit(BrokerEvent::TransactionalIdExpired { transactional_id });
+                observed.emit(BrokerEvent::TransactionalIdExpired { transactional_id });
                 continue;
             };
             // A failed write of a new producer id is repeated with the same id.
             let is_new = self.latest.get(&id).is_none_or(|was| was.producer.id != next.producer.id);
             if is_new && next.state == TransactionState::Empty {
-                emit(BrokerEvent::ProducerIdGenerated(next.producer.id));
+                observed.emit(BrokerEvent::ProducerIdGenerated(next.producer.id));
             }
             if next.state == TransactionState::Prepare(TransactionResult::Abort) {
                 let requests =
-                    self.requests.values().chain(&self.abandoned).filter(|(of, _)| *of == id);
+                    self.requests.values().chain(&self.abandoned).filter(|(other, _)| *other == id);
                 let causes: Vec<Api> = requests.map(|(_, api)| *api).collect();
+                // Unless the producer asked for the abort, a new producer or a timeout caused it.
                 if !causes.contains(&Api::EndTxn) {
                     let epoch = next.producer.epoch;
                     let has_timed_out = causes.is_empty();
-                    emit(BrokerEvent::ProducerFenced { transactional_id, epoch, has_timed_out });
+                    observed.emit(BrokerEvent::ProducerFenced {
+                        transactional_id,
+                        epoch,
+                        has_timed_out,
+                    });
                 }
             }
-            self.abandoned.retain(|(of, _)| *of != id);
+            self.abandoned.retain(|(other, _)| *other != id);
             self.latest.insert(id, next);
         }
         Some(())
@@ -106,7 +113,8 @@ impl TransactionCoordinator {
             let mut loaded = BTreeMap::new();
             for (_, batch) in internal_log::read(&name, observed) {
                 for (_, record) in decompress_records(&batch).ok()? {
-                    loaded.extend([read_transaction_record(&record)?]);
+                    let (id, state) = read_transaction_record(&record)?;
+                    loaded.insert(id, state);
                 }
             }
             for (id, state) in loaded {

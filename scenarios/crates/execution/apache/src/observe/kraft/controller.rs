@@ -94,16 +94,16 @@ impl ControllerObserver {
             _ if self.active_epoch.is_none() => {}
             Request::BrokerHeartbeat(request) => {
                 let broker = request.broker_id;
-                let registration = self.metadata.image.brokers.get(&broker);
-                if registration.is_some_and(|known| known.broker_epoch.0 == request.broker_epoch) {
+                if let Some(registration) = self.metadata.image.brokers.get(&broker)
+                    && registration.broker_epoch.0 == request.broker_epoch
+                {
                     let metadata_offset = Offset(request.current_metadata_offset);
                     self.renewals.push(ControllerEvent::SessionRenewed { broker, metadata_offset });
                 }
             }
             Request::Envelope(envelope) => {
-                let content = frames::decode_request(&envelope.request_data);
-                if let Some(Request::AlterPartitionReassignments(request)) =
-                    content.map(|content| content.body)
+                if let Some(content) = frames::decode_request(&envelope.request_data)
+                    && let Request::AlterPartitionReassignments(request) = content.body
                 {
                     self.reassignment_requested(&request, observed);
                 }
@@ -175,7 +175,10 @@ impl ControllerObserver {
             self.metadata.image.load_snapshot(&snapshot.records, &mut MetadataDelta::default())?;
         }
         let mut own_changes = Vec::new();
-        for batch in log.batches_from(self.next_offset).take_while(|it| it.end().offset <= end) {
+        for batch in log.batches_from(self.next_offset) {
+            if batch.end().offset > end {
+                break;
+            }
             self.next_offset = batch.end().offset;
             for value in &batch.decode().records {
                 let changes = self.metadata.replay(&MetadataRecord::decode(value)?);

@@ -16,8 +16,15 @@ pub struct MetadataReplay {
     pub image: MetadataImage,
     /// The brokers whose session has expired, until their fencing is committed.
     pub expired_sessions: BTreeSet<BrokerId>,
-    /// For each topic id, partition and ISR, the highest partition epoch of a request for that ISR.
-    requested_isrs: BTreeMap<(Uuid, i32, Vec<BrokerId>), i32>,
+    /// The highest partition epoch with which each ISR was requested.
+    requested_isrs: BTreeMap<PartitionIsr, i32>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct PartitionIsr {
+    topic_id: Uuid,
+    partition: i32,
+    isr: Vec<BrokerId>,
 }
 
 impl MetadataReplay {
@@ -26,7 +33,11 @@ impl MetadataReplay {
             for partition in &topic.partitions {
                 let mut isr = partition.new_isr.clone();
                 isr.extend(partition.new_isr_with_epochs.iter().map(|member| member.broker_id));
-                let key = (topic.topic_id, partition.partition_index, isr);
+                let key = PartitionIsr {
+                    topic_id: topic.topic_id,
+                    partition: partition.partition_index,
+                    isr,
+                };
                 let highest = self.requested_isrs.entry(key).or_default();
                 *highest = partition.partition_epoch.max(*highest);
             }
@@ -35,7 +46,10 @@ impl MetadataReplay {
 
     /// Applies the next committed record, and returns the decisions that it stands for.
     pub fn replay(&mut self, record: &MetadataRecord) -> Vec<MetadataChange> {
-        let mut changes = Vec::from_iter(self.cluster_event(record).map(MetadataChange::Event));
+        let mut changes = Vec::new();
+        if let Some(event) = self.cluster_event(record) {
+            changes.push(MetadataChange::Event(event));
+        }
         let name = self.changed_partition(record);
         let was = name.as_ref().and_then(|name| self.image.partition(name));
         let was = Box::new(was.cloned().unwrap_or_default());
@@ -43,13 +57,14 @@ impl MetadataReplay {
         if let Some(name) = name
             && let Some(now) = self.image.partition(&name)
         {
-            let accepted = self.accepted_request(&was, now);
-            if let Some(partition_epoch) = accepted {
+            let reason = if let Some(partition_epoch) = self.accepted_request(&was, now) {
                 let partition = name.clone();
                 let event = ControllerEvent::IsrAccepted { partition, partition_epoch };
                 changes.push(MetadataChange::Event(event));
-            }
-            let reason = accepted.is_none().then(|| self.reason(&was, now));
+                None
+            } else {
+                Some(self.reason(&was, now))
+            };
             changes.push(MetadataChange::Partition { name, was, now: now.clone().into(), reason });
         }
         changes
@@ -70,24 +85,33 @@ impl MetadataReplay {
                 let broker = new.broker_id;
                 let epoch = new.broker_epoch;
                 let previous = self.image.brokers.get(&broker).map(|old| old.broker_epoch);
-                (previous != Some(epoch))
-                    .then_some(ControllerEvent::BrokerRegistered { broker, epoch })
+                if previous == Some(epoch) {
+                    return None;
+                }
+                Some(ControllerEvent::BrokerRegistered { broker, epoch })
             }
             MetadataRecord::BrokerRegistrationChange(change) => {
                 let broker = change.broker_id;
+                // `fenced` is 1 to fence, -1 to unfence, and 0 for no change.
                 if change.fenced > 0 {
                     let is_expired = self.expired_sessions.remove(&broker);
                     let was_fenced = self.image.brokers.get(&broker)?.fenced;
-                    (!was_fenced).then_some(ControllerEvent::BrokerFenced { broker, is_expired })
+                    if was_fenced {
+                        return None;
+                    }
+                    Some(ControllerEvent::BrokerFenced { broker, is_expired })
                 } else if change.fenced < 0 {
                     Some(ControllerEvent::BrokerUnfenced(broker))
+                } else if change.in_controlled_shutdown {
+                    Some(ControllerEvent::ControlledShutdownGranted(broker))
                 } else {
-                    let event = ControllerEvent::ControlledShutdownGranted(broker);
-                    change.in_controlled_shutdown.then_some(event)
+                    None
                 }
             }
-            _ => (*record == MetadataRecord::zk_migration_state(ZkMigrationState::PostMigration))
-                .then_some(ControllerEvent::MigrationFinalized),
+            _ if *record == MetadataRecord::zk_migration_state(ZkMigrationState::PostMigration) => {
+                Some(ControllerEvent::MigrationFinalized)
+            }
+            _ => None,
         }
     }
 
@@ -99,10 +123,16 @@ impl MetadataReplay {
         was: &PartitionRegistration,
         now: &PartitionRegistration,
     ) -> Option<i32> {
-        let epoch = *self.requested_isrs.get(&(now.topic_id, now.partition_id, now.isr.clone()))?;
+        let key = PartitionIsr {
+            topic_id: now.topic_id,
+            partition: now.partition_id,
+            isr: now.isr.clone(),
+        };
+        let epoch = *self.requested_isrs.get(&key)?;
         let changes_only_isr = was.leader == now.leader && was.replicas == now.replicas;
         let expands = now.isr.iter().any(|id| !was.isr.contains(id));
-        (changes_only_isr && (expands || epoch == was.partition_epoch)).then_some(epoch)
+        let is_cause = changes_only_isr && (expands || epoch == was.partition_epoch);
+        if is_cause { Some(epoch) } else { None }
     }
 
     fn reason(
@@ -111,7 +141,7 @@ impl MetadataReplay {
         now: &PartitionRegistration,
     ) -> StateChangeReason {
         let is_election = now.leader != was.leader && now.leader.is_some();
-        let old_leader = self.image.brokers.get(&was.leader).filter(|_| now.leader != was.leader);
+        let old_leader = self.image.brokers.get(&was.leader);
         if was.replicas.is_empty() {
             StateChangeReason::Created
         } else if is_election && was.elr.contains(&now.leader) {
@@ -126,7 +156,9 @@ impl MetadataReplay {
             }
         } else if was.replicas != now.replicas {
             StateChangeReason::Reassignment
-        } else if old_leader.is_some_and(|broker| broker.in_controlled_shutdown) {
+        } else if now.leader != was.leader
+            && old_leader.is_some_and(|broker| broker.in_controlled_shutdown)
+        {
             StateChangeReason::ControlledShutdown
         } else if !is_election {
             StateChangeReason::ReplicaOffline

@@ -23,6 +23,10 @@ struct StoredBatch {
     is_synced: bool,
 }
 
+fn keys_of(voters: &VoterSet) -> Box<[ReplicaKey]> {
+    voters.nodes().iter().map(|voter| voter.key).collect()
+}
+
 impl MetadataLogCopy {
     /// Reads a directory that Kafka has just recovered. Returns the ids of its snapshots.
     pub fn load(
@@ -61,10 +65,9 @@ impl MetadataLogCopy {
 
     /// The latest voter set, committed or not. `None` in a static quorum.
     pub fn voters(&self) -> Option<Box<[ReplicaKey]>> {
-        let keys = |voters: &VoterSet| voters.nodes().iter().map(|voter| voter.key).collect();
         match self.batches_from(self.snapshot_end().offset).rev().find_map(read_voters) {
-            Some((_, voters)) => Some(keys(&voters)),
-            None => self.latest_snapshot.as_ref()?.voters.as_ref().map(keys),
+            Some((_, voters)) => Some(keys_of(&voters)),
+            None => self.latest_snapshot.as_ref()?.voters.as_ref().map(keys_of),
         }
     }
 

@@ -80,8 +80,11 @@ impl KRaftProcess {
     fn new(role: &Role) -> Option<Self> {
         let Role::Kafka(config) = role else { return None };
         let raft = config.raft_config();
-        (config.roles.is_some() || config.migration.is_some()).then(|| Self {
-            controller: raft.is_controller.then(ControllerObserver::default),
+        if config.roles.is_none() && config.migration.is_none() {
+            return None;
+        }
+        Some(Self {
+            controller: if raft.is_controller { Some(ControllerObserver::default()) } else { None },
             migration: config.migration.map(|_| MigrationObserver::new(config)),
             replica: ReplicaObserver::new(raft),
         })
@@ -124,20 +127,28 @@ impl Observer for KRaftObserver {
 
     fn on_log_line(&mut self, line: &LogLine<'_>, observed: &mut Observed<'_>) {
         let Some(process) = self.processes.get_mut(observed.node) else { return };
-        let results = [
-            Some(process.replica.on_log_line(line, observed)),
-            process.controller.as_mut().map(|controller| controller.on_log_line(line, observed)),
-            process.migration.as_mut().map(|migration| migration.on_log_line(line, observed)),
-        ];
-        observed.gaps.extend(results.into_iter().filter_map(|gap| Some(gap?.err()?.to_string())));
+        if let Err(gap) = process.replica.on_log_line(line, observed) {
+            observed.gaps.push(gap.to_string());
+        }
+        if let Some(controller) = &mut process.controller
+            && let Err(gap) = controller.on_log_line(line, observed)
+        {
+            observed.gaps.push(gap.to_string());
+        }
+        if let Some(migration) = &mut process.migration
+            && let Err(gap) = migration.on_log_line(line, observed)
+        {
+            observed.gaps.push(gap.to_string());
+        }
         process.emit_raft_events(observed);
     }
 
     fn on_message(&mut self, message: &KafkaMessage, observed: &mut Observed<'_>) {
         let Some(process) = self.processes.get_mut(observed.node) else { return };
-        let Some(controller) = process.controller.as_mut().filter(|_| message.is_server) else {
+        let Some(controller) = &mut process.controller else { return };
+        if !message.is_server {
             return;
-        };
+        }
         let result = controller.on_message(message, observed);
         if let Err(gap) = result.and(process.replica.on_message(message)) {
             observed.gaps.push(gap.to_string());

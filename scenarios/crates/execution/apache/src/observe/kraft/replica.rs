@@ -88,7 +88,10 @@ impl ReplicaObserver {
                 }
             }
             Activity::Synced { path, length } if self.is_segment(path) => {
-                self.events.extend(self.log.synced(path, *length).then_some(RaftEvent::Flushed));
+                let is_durable = self.log.synced(path, *length);
+                if is_durable {
+                    self.events.push(RaftEvent::Flushed);
+                }
             }
             Activity::Truncated { path, length } if self.is_segment(path) => {
                 self.truncate(path, *length);
@@ -125,9 +128,11 @@ impl ReplicaObserver {
         self.log.append(segment, batch);
         if let Some((offset, before)) = change {
             let is_new = before != self.log.voters();
-            self.unread_voters.extend(is_new.then_some(offset));
+            if is_new {
+                self.unread_voters.push(offset);
+            }
             let is_own_change = is_leader && before.is_some() && is_new;
-            self.report_voters(is_own_change.then_some(offset));
+            self.report_voters(if is_own_change { Some(offset) } else { None });
         }
     }
 
@@ -178,8 +183,9 @@ impl ReplicaObserver {
         self.latest_wall_time = self.latest_wall_time.max(now);
         let stall = Duration::from_micros(self.latest_wall_time.as_micros() - now.as_micros());
         let is_stalled = stall > self.config.quorum.election_backoff_max;
-        if std::mem::replace(&mut self.is_timer_stalled, is_stalled) != is_stalled {
-            self.events.push(RaftEvent::TimerStalled(is_stalled.then_some(stall)));
+        if self.is_timer_stalled != is_stalled {
+            self.is_timer_stalled = is_stalled;
+            self.events.push(RaftEvent::TimerStalled(if is_stalled { Some(stall) } else { None }));
         }
     }
 
@@ -234,8 +240,11 @@ impl ReplicaObserver {
         self.latest_wall_time = observed.wall_time;
         // A vote or leader that was stored in another epoch does not apply to this one.
         let epoch = LeaderEpoch(number_after(state, "epoch=")?);
-        let stored = Some(self.election).filter(|stored| stored.epoch == epoch);
-        let election = Box::new(ElectionState { epoch, ..stored.unwrap_or_default() });
+        let election = Box::new(if self.election.epoch == epoch {
+            self.election
+        } else {
+            ElectionState { epoch, ..ElectionState::default() }
+        });
         let key = ReplicaKey { id: self.config.node_id, directory_id: self.directory_id };
         let is_voter =
             self.config.is_controller && self.voters().iter().any(|voter| voter.matches(key));
@@ -247,8 +256,10 @@ impl ReplicaObserver {
         let properties = read_from(disk, &path, 0);
         let properties = String::from_utf8_lossy(&properties);
         let id = properties.lines().find_map(|line| line.strip_prefix("directory.id="));
-        self.directory_id =
-            id.map_or(Some(Uuid::ZERO), Uuid::parse).ok_or(Unreadable::File(path))?;
+        self.directory_id = match id {
+            Some(id) => Uuid::parse(id).ok_or(Unreadable::File(path))?,
+            None => Uuid::ZERO,
+        };
         self.file_completed(&format!("{}/{QUORUM_STATE_FILE}", self.dir), disk)?;
         let snapshots = self.log.load(&self.dir, disk)?;
         self.events.push(RaftEvent::Recovered(Box::new(RecoveredReplica {
@@ -297,7 +308,9 @@ impl ReplicaObserver {
             if RaftVoterResponse::read(&mut response)?.error_code == error::NONE && !is_immediate {
                 self.events.push(RaftEvent::VoterChangeAcknowledged);
             }
-        } else if VoteResponse::read(&mut response)?.partition.0.is_some_and(|it| it.vote_granted) {
+        } else if let Some(result) = VoteResponse::read(&mut response)?.partition.0
+            && result.vote_granted
+        {
             let vote = VoteRequest::read(&mut request)?.partition.0?;
             let candidate = vote.replica_id;
             let epoch = vote.replica_epoch;

@@ -44,13 +44,15 @@ pub fn log_end(disk: &dyn DiskContents, dir: &str) -> Option<Offset> {
 
 /// The entries of an offset checkpoint. Empty if there is no such file.
 pub fn checkpoint(disk: &dyn DiskContents, path: &str) -> Vec<(TopicPartition, Offset)> {
-    let entry = |line: &str| {
-        let mut words = line.split(' ');
-        let partition = TopicPartition::new(words.next()?, words.next()?.parse().ok()?);
-        Some((partition, Offset(words.next()?.parse().ok()?)))
-    };
     let bytes = read(disk, path).unwrap_or_default();
-    String::from_utf8_lossy(&bytes).lines().filter_map(entry).collect()
+    String::from_utf8_lossy(&bytes).lines().filter_map(checkpoint_entry).collect()
+}
+
+/// Parses `TOPIC PARTITION OFFSET`. Returns `None` for the lines with the version and the count.
+fn checkpoint_entry(line: &str) -> Option<(TopicPartition, Offset)> {
+    let mut words = line.split(' ');
+    let partition = TopicPartition::new(words.next()?, words.next()?.parse().ok()?);
+    Some((partition, Offset(words.next()?.parse().ok()?)))
 }
 
 pub fn topic_id(disk: &dyn DiskContents, dir: &str) -> Option<Uuid> {

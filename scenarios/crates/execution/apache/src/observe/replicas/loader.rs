@@ -21,6 +21,14 @@ pub struct LogLoader {
     pub snapshots: BTreeMap<TopicPartition, Offset>,
 }
 
+fn read_checkpoint(
+    disk: &dyn DiskContents,
+    log_dir: &str,
+    file: &str,
+) -> BTreeMap<TopicPartition, Offset> {
+    BTreeMap::from_iter(files::checkpoint(disk, &format!("{log_dir}/{file}")))
+}
+
 impl LogLoader {
     pub fn new(log_dir: &str, disk: &dyn DiskContents) -> Self {
         let clean_shutdown = disk.file_len(&format!("{log_dir}/.kafka_cleanshutdown")).is_some();
@@ -46,10 +54,8 @@ impl LogLoader {
         log_dir: &str,
         cx: &mut Observed<'_>,
     ) -> BTreeMap<TopicPartition, Partition> {
-        let [high_watermarks, recovery_points] = [files::HIGH_WATERMARKS, files::RECOVERY_POINTS]
-            .map(|file| {
-                BTreeMap::from_iter(files::checkpoint(cx.disk, &format!("{log_dir}/{file}")))
-            });
+        let high_watermarks = read_checkpoint(cx.disk, log_dir, files::HIGH_WATERMARKS);
+        let recovery_points = read_checkpoint(cx.disk, log_dir, files::RECOVERY_POINTS);
         let mut partitions = BTreeMap::new();
         let mut replicas = Vec::new();
         for (name, ranges) in self.ranges {

@@ -72,19 +72,22 @@ impl Log {
         splitter: &mut BatchSplitter,
         cx: &mut Observed<'_>,
     ) -> Option<()> {
-        let partition = || self.partition.clone();
+        let partition = &self.partition;
         self.partial_batch = [&self.partial_batch[..], bytes].concat().into();
         for (header, bytes) in split_batches(&self.partial_batch).ok()? {
             self.partial_batch = self.partial_batch.slice(header.size..);
             self.end = header.next_offset();
             let epoch = header.partition_leader_epoch;
-            for TrackedBatch { base, last, crc } in splitter.split(&partition(), &header, &bytes)? {
+            for TrackedBatch { base, last, crc } in splitter.split(partition, &header, &bytes)? {
                 let is_new_producer = self.producers.insert(header.producer_id);
                 if as_leader && is_new_producer && header.base_sequence > 0 {
-                    cx.emit(BrokerEvent::UnknownProducerAccepted { partition: partition(), crc });
+                    cx.emit(BrokerEvent::UnknownProducerAccepted {
+                        partition: partition.clone(),
+                        crc,
+                    });
                 }
                 cx.emit(BrokerEvent::Appended {
-                    partition: partition(),
+                    partition: partition.clone(),
                     epoch,
                     base,
                     last,
@@ -94,7 +97,7 @@ impl Log {
                 if as_leader && header.is_transactional() {
                     let marker = EndTransactionMarker::read(&header, &bytes);
                     cx.emit(BrokerEvent::TransactionalAppend {
-                        partition: partition(),
+                        partition: partition.clone(),
                         base,
                         crc,
                         producer: header.producer(),
@@ -162,11 +165,12 @@ impl Log {
     /// Called when the cleaner is about to replace the segments with base offsets `first..=last`.
     pub fn cleaned(&self, first: Offset, last: Offset, cx: &mut Observed<'_>) {
         let segments = files::segments(cx.disk, &self.dir);
-        let replaced = segments.iter().filter(|base| (first..=last).contains(base));
-        let path = |base: &Offset| files::segment_path(&self.dir, *base);
-        let before: Vec<_> =
-            replaced.flat_map(|base| files::headers(cx.disk, &path(base))).collect();
-        let after = files::headers(cx.disk, &format!("{}.cleaned", path(&first)));
+        let mut before = Vec::new();
+        for base in segments.iter().filter(|base| (first..=last).contains(base)) {
+            before.extend(files::headers(cx.disk, &files::segment_path(&self.dir, *base)));
+        }
+        let cleaned_path = format!("{}.cleaned", files::segment_path(&self.dir, first));
+        let after = files::headers(cx.disk, &cleaned_path);
         let mut rewritten = Vec::new();
         for new in after.iter().filter(|new| is_tracked_whole(&self.partition, new)) {
             if let Ok(index) = before.binary_search_by_key(&new.base_offset, |old| old.base_offset)

@@ -17,6 +17,7 @@ use crate::observe::text::{brokers_after, value_after};
 const ALTER_PARTITION_SINCE: ExactVersion = ExactVersion([2, 7, 0]);
 /// How long a partition is blocked before this is reported, as in the model.
 const BLOCKED_REPORT_DELAY: Duration = Duration::from_secs(1);
+const ACKS_ALL: i16 = -1;
 
 /// A partition's state in a LeaderAndIsr request. Old releases do not log all of it.
 pub struct RequestedState {
@@ -93,8 +94,10 @@ impl Partition {
             high_watermark,
         });
         // A difference means that a change to the log went unobserved.
-        (self.epoch_start == self.log.end && high_watermark == self.log.high_watermark)
-            .then_some(())
+        if self.epoch_start != self.log.end || high_watermark != self.log.high_watermark {
+            return None;
+        }
+        Some(())
     }
 
     pub fn became_follower(
@@ -177,7 +180,7 @@ impl Partition {
     pub fn coordinator_writes_committed(&self, from: Offset, cx: &mut Observed<'_>) {
         let base = from.max(self.epoch_start);
         if base < self.log.high_watermark && self.has_min_isr() {
-            self.acknowledged(base, Offset(self.log.high_watermark.0 - 1), -1, cx);
+            self.acknowledged(base, Offset(self.log.high_watermark.0 - 1), ACKS_ALL, cx);
         }
     }
 
@@ -197,11 +200,10 @@ impl Partition {
     pub fn report_waits(&mut self, cx: &mut Observed<'_>) {
         let offset = self.log.high_watermark;
         let state = (offset, self.log.end);
-        let is_ahead = |id: &&BrokerId| self.followers.get(id).is_some_and(|end| *end > offset);
         if self.is_leader
             && offset < self.log.end
             && self.has_min_isr()
-            && self.isr.iter().filter(is_ahead).count() + 1 == self.isr.len()
+            && self.is_isr_past(offset)
             && let Some((&follower, _)) = self.followers.iter().find(|(_, end)| **end <= offset)
             && self.awaited_at.replace(state) != Some(state)
         {
@@ -231,6 +233,12 @@ impl Partition {
         let Self { epoch, partition_epoch, .. } = *self;
         cx.emit(BrokerEvent::IsrUpdated { partition, epoch, isr, partition_epoch });
         self.unblock(cx);
+    }
+
+    fn is_isr_past(&self, offset: Offset) -> bool {
+        let fetch_offsets = self.isr.iter().filter_map(|id| self.followers.get(id));
+        // The leader is in the ISR too, but has no fetch offset.
+        fetch_offsets.filter(|end| **end > offset).count() + 1 == self.isr.len()
     }
 
     fn has_min_isr(&self) -> bool {

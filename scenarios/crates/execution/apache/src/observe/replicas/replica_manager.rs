@@ -45,14 +45,17 @@ impl ReplicaManager {
     /// `previous` belongs to the node's previous process.
     pub fn new(config: Rc<KafkaConfig>, previous: Option<Self>, disk: &dyn DiskContents) -> Self {
         // In ZooKeeper mode, a broker does not log the configs that it reads during startup.
-        let previous = previous.filter(|_| config.roles.is_none());
+        let configs = match previous {
+            Some(previous) if config.roles.is_none() => previous.configs,
+            _ => LoggedConfigs::default(),
+        };
         Self {
             loader: Some(LogLoader::new(&config.log_dir, disk)),
             config,
             partitions: BTreeMap::new(),
             requested_states: BTreeMap::new(),
             topic_ids: BTreeMap::new(),
-            configs: previous.map(|previous| previous.configs).unwrap_or_default(),
+            configs,
         }
     }
 
@@ -94,7 +97,9 @@ impl ReplicaManager {
                 }
             }
             Activity::Idle => {
-                self.partitions.values_mut().for_each(|partition| partition.report_waits(cx));
+                for partition in self.partitions.values_mut() {
+                    partition.report_waits(cx);
+                }
             }
             _ => {}
         }
@@ -122,7 +127,11 @@ impl ReplicaManager {
         let (dir, file) = self.relative(path)?.split_once('/')?;
         let base = files::segment_base(file)?;
         let name: TopicPartition = dir.parse().ok()?;
-        (*name.topic != *METADATA_TOPIC).then_some((name, base))
+        // The KRaft observer follows the metadata log.
+        if *name.topic == *METADATA_TOPIC {
+            return None;
+        }
+        Some((name, base))
     }
 
     // -- log messages
@@ -311,8 +320,11 @@ impl ReplicaManager {
     // -- requests that the broker serves
 
     pub fn on_message(&mut self, message: &KafkaMessage, cx: &mut Observed<'_>) -> Option<()> {
+        if !message.is_server {
+            return Some(());
+        }
         let is_response = message.response_frame.is_some();
-        match message.api().filter(|_| message.is_server) {
+        match message.api() {
             Some(Api::LeaderAndIsr) if !is_response => {
                 let Request::LeaderAndIsr(request) = message.request()? else { return None };
                 self.leader_and_isr_received(request);

@@ -19,6 +19,9 @@ use crate::observe::log_line::LogLine;
 use crate::observe::observer::Observed;
 use crate::observe::wire::KafkaMessage;
 
+/// The expected version of an unconditional write.
+const ANY_VERSION: i32 = -1;
+
 /// A partition's entry in its topic's znode.
 #[derive(PartialEq, Eq)]
 struct ReplicaAssignment {
@@ -118,7 +121,9 @@ impl ZkController {
         let text = line.message;
         if line.logger == "org.apache.zookeeper.ClientCnxn" {
             if text.starts_with("Client session timed out") {
-                self.zk_connections.values_mut().for_each(|it| it.has_timed_out = true);
+                for connection in self.zk_connections.values_mut() {
+                    connection.has_timed_out = true;
+                }
             } else if text.contains("has expired") {
                 self.resignation_reason =
                     Some(phrase!("resign-session-expired", "its session has expired"));
@@ -166,7 +171,10 @@ impl ZkController {
     /// Returns `None` if a relevant request cannot be decoded or has an unknown destination.
     pub fn on_message(&mut self, message: &KafkaMessage, cx: &mut Observed<'_>) -> Option<()> {
         use kafka_wire::Request::*;
-        match message.api().filter(|_| message.response_frame.is_none()) {
+        if message.response_frame.is_some() {
+            return Some(());
+        }
+        match message.api() {
             Some(Api::AlterPartitionReassignments) => {
                 let AlterPartitionReassignments(request) = message.request()? else { return None };
                 for topic in &request.topics {
@@ -196,7 +204,8 @@ impl ZkController {
     /// Reports the intention behind a new assignment, before ZooKeeper can commit it.
     fn on_request(&self, request: &Request, cx: &mut Observed<'_>) {
         let Some(KafkaZnode::Topic(written)) = self.written_by(request) else { return };
-        if let (Request::SetData { version: -1, .. }, Some((first, _))) = (request, written.first())
+        if let Request::SetData { version: ANY_VERSION, .. } = request
+            && let Some((first, _)) = written.first()
         {
             let read = written.iter().filter(|(name, _)| self.assignments.contains_key(name));
             return cx.emit(BrokerEvent::AddsPartitionsUnconditionally {
@@ -209,11 +218,14 @@ impl ZkController {
             let Some(was) = self.assignments.get(&partition) else { continue };
             let origin = was.origin();
             let target = now.target();
-            let is_requested = |it| self.requested_targets.contains(&(partition.clone(), it));
+            if target == was.target() {
+                continue;
+            }
             // A change that nobody requested is not a reassignment. The invariants report it.
-            if target != was.target()
-                && (is_requested(Some(target.clone())) || target == origin && is_requested(None))
-            {
+            let requested = &self.requested_targets;
+            let is_cancellation =
+                target == origin && requested.contains(&(partition.clone(), None));
+            if is_cancellation || requested.contains(&(partition.clone(), Some(target.clone()))) {
                 let adding = without(&target, &origin);
                 let change = Reassignment { adding, removing: without(&origin, &target) }.into();
                 let target = target.into();
@@ -233,14 +245,15 @@ impl ZkController {
                     return;
                 };
                 self.on_controller_write(&znode, result, cx);
-                Some(znode).filter(|_| !matches!(result, MultiResult::Error { .. }))
+                if matches!(result, MultiResult::Error { .. }) { None } else { Some(znode) }
             }
             _ => None,
         };
         match znode {
             Some(KafkaZnode::Broker(id, info)) => {
-                let addresses = info.endpoints.iter().map(|it| address_of(&it.host, it.port));
-                self.brokers_by_address.extend(addresses.map(|address| (address, id)));
+                for endpoint in &info.endpoints {
+                    self.brokers_by_address.insert(address_of(&endpoint.host, endpoint.port), id);
+                }
             }
             Some(KafkaZnode::Topic(assignments)) => self.assignments.extend(assignments),
             Some(KafkaZnode::PartitionState(name, state)) => _ = self.states.insert(name, state),
@@ -300,7 +313,9 @@ impl ZkController {
             StateChangeReason::ReplicaOffline
         } else if !was.isr.contains(&now.leader) {
             StateChangeReason::Unclean
-        } else if keeps_leader && self.assignments.get(name).is_some_and(|it| it.is_reassigning()) {
+        } else if keeps_leader
+            && self.assignments.get(name).is_some_and(ReplicaAssignment::is_reassigning)
+        {
             StateChangeReason::Reassignment
         } else {
             self.election_reason.unwrap_or(StateChangeReason::Offline)
@@ -325,11 +340,13 @@ impl ZkController {
             }
             ["brokers", "topics", topic] => {
                 let changes = znode::reassignments_from_json(json);
-                let entry = |(number, replicas)| {
+                let mut assignments = Vec::new();
+                for (number, replicas) in znode::topic_from_json(json)? {
                     let change = changes.get(&number).cloned().unwrap_or_default();
-                    (TopicPartition::new(topic, number), ReplicaAssignment { replicas, change })
-                };
-                KafkaZnode::Topic(znode::topic_from_json(json)?.into_iter().map(entry).collect())
+                    let partition = TopicPartition::new(topic, number);
+                    assignments.push((partition, ReplicaAssignment { replicas, change }));
+                }
+                KafkaZnode::Topic(assignments)
             }
             ["brokers", "topics", topic, "partitions", number, "state"] => {
                 let name = TopicPartition::new(topic, number.parse().ok()?);

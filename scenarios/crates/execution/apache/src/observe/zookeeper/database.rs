@@ -44,10 +44,9 @@ pub struct Database {
 
 impl Database {
     pub fn new(config: &QuorumPeerConfig) -> Self {
-        let below = |directory: &str| format!("{}/version-2", directory.trim_end_matches('/'));
         Self {
-            snapshot_dir: below(&config.data_dir),
-            log_dir: below(&config.data_log_dir),
+            snapshot_dir: versioned_dir(&config.data_dir),
+            log_dir: versioned_dir(&config.data_log_dir),
             loading: Some(Loading::default()),
             ..Self::default()
         }
@@ -76,10 +75,10 @@ impl Database {
         offset: u64,
         cx: &mut Observed<'_>,
     ) -> Vec<(u64, Arc<TxnLogEntry>)> {
-        let known = self.logs.entry(path.to_owned()).or_default();
-        known.truncate(known.partition_point(|(end, _)| *end <= offset));
-        let entries = read_log(path, known.last().map_or(LOG_HEADER_LEN, |(end, _)| *end), cx);
-        known.extend(entries.iter().map(|(end, record)| (*end, record.header.zxid)));
+        let written = self.logs.entry(path.to_owned()).or_default();
+        written.truncate(written.partition_point(|(end, _)| *end <= offset));
+        let entries = read_log(path, written.last().map_or(LOG_HEADER_LEN, |(end, _)| *end), cx);
+        written.extend(entries.iter().map(|(end, record)| (*end, record.header.zxid)));
         entries
     }
 
@@ -109,20 +108,21 @@ impl Database {
             }
         }
         let last_found = replayed.last_key_value().map_or(snapshot, |(zxid, _)| *zxid);
-        if let Some(last) = last_zxid.filter(|last| *last != last_found) {
+        if let Some(last) = last_zxid
+            && last != last_found
+        {
             cx.gaps.push(format!("the server loaded {last}, but its files end at {last_found}"));
         }
-        // A standalone server has no epoch files.
-        let [accepted_epoch, current_epoch] = ["acceptedEpoch", "currentEpoch"].map(|name| {
-            read_epoch(&format!("{}/{name}", self.snapshot_dir), cx).unwrap_or(last_found.epoch())
-        });
+        let accepted_epoch = read_epoch(&format!("{}/acceptedEpoch", self.snapshot_dir), cx);
+        let current_epoch = read_epoch(&format!("{}/currentEpoch", self.snapshot_dir), cx);
         cx.emit(QuorumPeerEvent::Recovered {
             snapshot,
             replayed: replayed.into_iter().collect(),
             last_zxid: last_found,
             tree_digest: UNKNOWN_TREE,
-            accepted_epoch,
-            current_epoch,
+            // A standalone server has no epoch files.
+            accepted_epoch: accepted_epoch.unwrap_or(last_found.epoch()),
+            current_epoch: current_epoch.unwrap_or(last_found.epoch()),
         });
     }
 
@@ -136,15 +136,23 @@ impl Database {
     }
 }
 
+/// The subdirectory in which a server keeps its snapshots or logs.
+fn versioned_dir(directory: &str) -> String {
+    format!("{}/version-2", directory.trim_end_matches('/'))
+}
+
 pub fn is_log(path: &str) -> bool {
     path.contains("/version-2/log.")
 }
 
 /// The zxid in the file's name, if the file is a complete snapshot.
 pub fn complete_snapshot(path: &str, cx: &Observed<'_>) -> Option<Zxid> {
-    let zxid = zxid_after(path, "/version-2/snapshot.").filter(|_| !path.ends_with(".tmp"))?;
+    if path.ends_with(".tmp") {
+        return None;
+    }
+    let zxid = zxid_after(path, "/version-2/snapshot.")?;
     let offset = cx.disk.file_len(path)?.checked_sub(SNAPSHOT_END.len() as u64)?;
-    (read_from(cx.disk, path, offset) == SNAPSHOT_END).then_some(zxid)
+    if read_from(cx.disk, path, offset) == SNAPSHOT_END { Some(zxid) } else { None }
 }
 
 pub fn read_epoch(path: &str, cx: &Observed<'_>) -> Option<Epoch> {
@@ -165,6 +173,10 @@ fn read_log(path: &str, mut offset: u64, cx: &mut Observed<'_>) -> Vec<(u64, Arc
     entries
 }
 
+fn is_error(part: &Txn) -> bool {
+    matches!(part, Txn::Error { code } if *code < 0)
+}
+
 /// Converts a multi to the model's form, which is the same on all servers.
 ///
 /// ZooKeeper proposes the operations before a failed one unchanged. When it applies them, it
@@ -172,7 +184,6 @@ fn read_log(path: &str, mut offset: u64, cx: &mut Observed<'_>) -> Vec<(u64, Arc
 /// holds the znode's version plus one.
 pub fn normalise(record: Arc<TxnLogEntry>) -> Arc<TxnLogEntry> {
     let Txn::Multi(parts) = &record.txn else { return record };
-    let is_error = |part: &Txn| matches!(part, Txn::Error { code } if *code < 0);
     let has_failed = parts.iter().any(is_error);
     let parts = parts.iter().cloned().map(|part| match part {
         _ if has_failed && !is_error(&part) => Txn::Error { code: error_code::OK },

@@ -273,10 +273,11 @@ impl QuorumPeer {
     // -- roles
 
     fn connecting(&mut self, conn: Conn, address: &str, cx: &mut Observed<'_>) {
-        let leader = self.config.servers.iter().find_map(|(id, server)| {
-            (address == address_of(&server.host, server.quorum_port)).then_some(*id)
-        });
-        let Some(leader) = leader else { return };
+        let mut servers = self.config.servers.iter();
+        let leader =
+            servers.find(|(_, server)| address == address_of(&server.host, server.quorum_port));
+        // A server connects to a quorum port only to follow its owner.
+        let Some((&leader, _)) = leader else { return };
         let connection = QuorumConnection { is_to_leader: true, ..Default::default() };
         self.connections.insert(conn, connection);
         if matches!(self.state, PeerState::Looking) {
@@ -443,7 +444,9 @@ impl QuorumPeer {
             QuorumPacket::Proposal(record) => self.db.remember(database::normalise(record)),
             QuorumPacket::Commit { zxid } if is_direct => learner.direct_commits.push(zxid),
             QuorumPacket::Inform(record) => {
-                learner.direct_commits.extend(is_direct.then_some(record.header.zxid));
+                if is_direct {
+                    learner.direct_commits.push(record.header.zxid);
+                }
                 self.db.remember(database::normalise(record));
             }
             QuorumPacket::NewLeader { .. } => learner.has_received_new_leader = true,

@@ -10,6 +10,8 @@ use zookeeper::wire::client::{ConnectRequest, ConnectResponse, MAX_REQUEST_FRAME
 
 use crate::observe::observer::Observed;
 
+const LENGTH_PREFIX_BYTES: usize = 4;
+
 struct ServerCnxn {
     requests: FrameDecoder,
     /// The session that the client asked to resume.
@@ -43,20 +45,25 @@ impl SessionTracker {
                 let Some(cnxn) = self.connections.get_mut(conn) else { return };
                 cnxn.requests.push(bytes);
                 while let Ok(Some(frame)) = cnxn.requests.next_frame() {
-                    if cnxn.requested.is_none() {
-                        cnxn.requested = ConnectRequest::decode(frame).ok().map(|it| it.session);
+                    if cnxn.requested.is_none()
+                        && let Ok(request) = ConnectRequest::decode(frame)
+                    {
+                        cnxn.requested = Some(request.session);
                     }
-                    self.touched.extend(cnxn.granted);
+                    if let Some(session) = cnxn.granted {
+                        self.touched.insert(session);
+                    }
                 }
             }
             Activity::Sent { conn, bytes } => {
                 let Some(cnxn) = self.connections.get_mut(conn) else { return };
                 let (Some(session), None) = (cnxn.requested, cnxn.granted) else { return };
-                let Ok(response) = ConnectResponse::decode(bytes.slice(bytes.len().min(4)..))
-                else {
+                let frame = bytes.slice(bytes.len().min(LENGTH_PREFIX_BYTES)..);
+                let Ok(response) = ConnectResponse::decode(frame) else {
                     return cx.gaps.push("cannot decode a ConnectResponse".to_owned());
                 };
                 cnxn.granted = Some(response.session);
+                // A server rejects an expired session with a timeout of zero.
                 if response.timeout_ms > 0 {
                     self.touched.insert(session);
                 } else if !self.expiries.contains_key(&session) {
