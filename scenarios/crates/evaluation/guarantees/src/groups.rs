@@ -10,7 +10,7 @@ use locales::{Phrase, message, phrase};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 
 use crate::finding::{Finding, FindingSubject, Guarantee};
-use crate::operations::{OperationId, Operations, Read, Register};
+use crate::operations::{OperationId, Operations, ReadView, Register};
 use crate::topics::Topics;
 
 #[derive(Debug, Default)]
@@ -32,7 +32,10 @@ impl Groups {
         for (partition, offset) in &commit.offsets {
             let register = offsets.entry(partition.clone()).or_default();
             if register.is_empty() {
-                deletions.iter().for_each(|deletion| register.write(*deletion, Offset::UNKNOWN));
+                // A deletion that was requested earlier may still take effect after this commit.
+                for deletion in deletions.iter() {
+                    register.write(*deletion, Offset::UNKNOWN);
+                }
             }
             register.write(operation, *offset);
         }
@@ -68,12 +71,8 @@ impl Groups {
         joined_at: Instant,
         operations: &Operations,
     ) -> Vec<Finding> {
-        Vec::from_iter(self.impossible_offset(
-            group,
-            partition,
-            offset,
-            operations.read_at(joined_at),
-        ))
+        let read = operations.read_at(joined_at);
+        self.impossible_offset(group, partition, offset, read).into_iter().collect()
     }
 
     /// Detects an offset that was never committed, or has since been deleted.
@@ -82,7 +81,7 @@ impl Groups {
         group: &Arc<str>,
         partition: &TopicPartition,
         offset: Offset,
-        read: Read<'_>,
+        read: ReadView<'_>,
     ) -> Option<Finding> {
         if offset == Offset::UNKNOWN {
             return None;
@@ -105,12 +104,10 @@ impl Groups {
             );
         };
         let committed_at = read.operations.requested_at(last);
-        let is_later = |operation: &OperationId| {
-            read.must_see(*operation) && read.operations.requested_at(*operation) > committed_at
-        };
-        if self.0[group].deletions.iter().any(is_later)
-            && !register?.possible(read).contains(&&offset)
-        {
+        let was_deleted_later = self.0[group].deletions.iter().any(|deletion| {
+            read.must_see(*deletion) && read.operations.requested_at(*deletion) > committed_at
+        });
+        if was_deleted_later && !register?.possible(read).contains(&&offset) {
             return finding(
                 Guarantee::DeletedOffsets,
                 phrase!("offset-of-deleted-group", "which was deleted with the group"),
@@ -123,7 +120,7 @@ impl Groups {
         &self,
         contents: &ClusterContents,
         topics: &Topics,
-        read: Read<'_>,
+        read: ReadView<'_>,
     ) -> Vec<Finding> {
         let mut findings = Vec::new();
         for group in self.0.keys().chain(contents.offsets.keys()).collect::<SortedSet<_>>() {
@@ -133,8 +130,7 @@ impl Groups {
                 .get(group)
                 .into_iter()
                 .flat_map(|committed_group| committed_group.offsets.keys());
-            let mut partitions = committed.chain(found.into_iter().flat_map(SortedMap::keys));
-            findings.extend(partitions.find_map(|partition| {
+            for partition in committed.chain(found.into_iter().flat_map(SortedMap::keys)) {
                 let offset = found.and_then(|offsets| offsets.get(partition)).copied();
                 let finding = match offset {
                     Some(offset) => self.wrong_offset(group, partition, offset, read),
@@ -143,8 +139,12 @@ impl Groups {
                     }
                     None => None,
                 };
-                finding.map(Finding::unless_outdated)
-            }));
+                if let Some(finding) = finding {
+                    findings.push(finding.unless_outdated());
+                    // Each group gets at most one finding.
+                    break;
+                }
+            }
         }
         findings
     }
@@ -154,7 +154,7 @@ impl Groups {
         group: &Arc<str>,
         partition: &TopicPartition,
         offset: Offset,
-        read: Read<'_>,
+        read: ReadView<'_>,
     ) -> Option<Finding> {
         if let Some(finding) = self.impossible_offset(group, partition, offset, read) {
             return Some(finding);
@@ -179,7 +179,7 @@ impl Groups {
         group: &Arc<str>,
         partition: &TopicPartition,
         topics: &Topics,
-        read: Read<'_>,
+        read: ReadView<'_>,
     ) -> Option<Finding> {
         let register = self.register(group, partition)?;
         if register.possible(read).contains(&&Offset::UNKNOWN)

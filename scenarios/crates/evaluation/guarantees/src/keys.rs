@@ -13,7 +13,7 @@ use crate::finding::{Finding, FindingSubject, Guarantee, time_left};
 use crate::topics::LogRules;
 
 /// A record from its producer's point of view.
-pub struct SentRecord<'a> {
+pub struct SentKeyedRecord<'a> {
     pub record: &'a KeyedRecord,
     /// The offset at which the record was acknowledged.
     pub offset: Option<Offset>,
@@ -29,11 +29,12 @@ pub struct SentRecord<'a> {
 /// of the read.
 pub fn compare(
     partition: &TopicPartition,
-    sent: &BTreeMap<&Bytes, Vec<SentRecord<'_>>>,
+    sent: &BTreeMap<&Bytes, Vec<SentKeyedRecord<'_>>>,
     fetched: &FetchedLog,
     rules: &LogRules,
     wall_ms: i64,
 ) -> Vec<Finding> {
+    // A key that is missing from the log entirely must be compared too.
     let mut found: BTreeMap<&Bytes, Vec<_>> = sent.keys().map(|key| (*key, Vec::new())).collect();
     for batch in &fetched.batches {
         for record in &batch.keyed_records {
@@ -49,7 +50,7 @@ pub fn compare(
         let all =
             [key.unknown_record(), owed.find_map(|record| key.missing(record)), key.resurrected()];
         for finding in all.into_iter().flatten() {
-            if !findings.iter().any(|known| known.guarantee == finding.guarantee) {
+            if !findings.iter().any(|earlier| earlier.guarantee == finding.guarantee) {
                 findings.push(finding);
             }
         }
@@ -60,7 +61,7 @@ pub fn compare(
 struct KeyComparison<'a> {
     partition: &'a TopicPartition,
     name: &'a str,
-    sent: &'a [SentRecord<'a>],
+    sent: &'a [SentKeyedRecord<'a>],
     /// The fetched records with this key, in log order.
     found: &'a [(&'a KeyedRecord, Visibility)],
     fetched: &'a FetchedLog,
@@ -88,7 +89,7 @@ impl KeyComparison<'_> {
     /// Detects a record that differs from what was sent. Compaction must not change a record's
     /// offset or value.
     fn unknown_record(&self) -> Option<Finding> {
-        let mut by_content: BTreeMap<_, Vec<&SentRecord<'_>>> = BTreeMap::new();
+        let mut by_content: BTreeMap<_, Vec<&SentKeyedRecord<'_>>> = BTreeMap::new();
         for sent in self.sent {
             by_content.entry((sent.record.timestamp, &sent.record.value)).or_default().push(sent);
         }
@@ -108,40 +109,40 @@ impl KeyComparison<'_> {
         time_left(record.timestamp, limit_ms, self.wall_ms)
     }
 
-    fn missing(&self, sent: &SentRecord<'_>) -> Option<Finding> {
+    fn missing(&self, sent: &SentKeyedRecord<'_>) -> Option<Finding> {
         let offset = sent.offset.expect("the record was acknowledged");
         if !(self.fetched.start..self.fetched.end).contains(&offset)
             || self.found_at(offset).is_some()
         {
             return None;
         }
-        let finding = |what| self.finding(Guarantee::LatestValues, offset, what);
         if let Some(left) = self.time_left(sent.record, self.rules.compaction_lag_ms) {
-            return Some(
-                finding(message!(
-                    "compacted-early",
-                    "is removed {left} before min.compaction.lag.ms expires"
-                ))
-                .early_by(left),
+            let what = message!(
+                "compacted-early",
+                "is removed {left} before min.compaction.lag.ms expires"
             );
+            return Some(self.removed_record(offset, what).early_by(left));
         }
         if self.is_replaced(offset) {
             return None;
         }
         if sent.record.value.is_some() {
-            return Some(finding(message!(
+            let what = message!(
                 "latest-value-removed",
                 "is removed, although it is the latest value of its key"
-            )));
+            );
+            return Some(self.removed_record(offset, what));
         }
         let left = self.time_left(sent.record, self.rules.delete_retention_ms)?;
-        Some(
-            finding(message!(
-                "tombstone-removed-early",
-                "is a tombstone that is removed {left} before delete.retention.ms expires"
-            ))
-            .early_by(left),
-        )
+        let what = message!(
+            "tombstone-removed-early",
+            "is a tombstone that is removed {left} before delete.retention.ms expires"
+        );
+        Some(self.removed_record(offset, what).early_by(left))
+    }
+
+    fn removed_record(&self, offset: Offset, what: Message) -> Finding {
+        self.finding(Guarantee::LatestValues, offset, what)
     }
 
     /// Whether the log has a later record with the same key, or a later tombstone may have been
@@ -164,6 +165,7 @@ impl KeyComparison<'_> {
     fn resurrected(&self) -> Option<Finding> {
         let (latest, _) =
             self.found.iter().rfind(|(_, visibility)| *visibility != Visibility::Aborted)?;
+        // The key is still deleted if its latest record is a tombstone.
         latest.value.as_ref()?;
         let tombstones =
             self.sent.iter().filter(|sent| sent.is_owed && sent.record.value.is_none());

@@ -28,7 +28,7 @@ use machine::{Duration, Instant, SortedMap};
 
 pub use finding::{Finding, FindingSubject, Guarantee};
 use groups::Groups;
-use logs::Logs;
+use logs::ProducedLogs;
 use members::Members;
 use operations::{OperationId, Operations};
 use pipelines::Pipelines;
@@ -48,16 +48,16 @@ pub const SINGLE_ATTEMPT_TIME: Duration = Duration::from_secs(1);
 pub struct KafkaModel {
     operations: Operations,
     topics: Topics,
-    logs: Logs,
+    logs: ProducedLogs,
     groups: Groups,
     members: Members,
     pipelines: Pipelines,
-    processes: SortedMap<ClientId, ClientProcess>,
+    processes: SortedMap<ClientId, InFlightOperations>,
 }
 
 /// The in-flight operations of a client's running process.
 #[derive(Debug, Default)]
-struct ClientProcess {
+struct InFlightOperations {
     /// An admin tool's command, or a group member's last OffsetCommit.
     request: Option<OperationId>,
     has_abandoned_request: bool,
@@ -150,7 +150,9 @@ impl KafkaModel {
                 pipelines.commit_sent(commit);
             }
             CommitSent(commit) => {
-                groups.commit_sent(commit, *process.request.insert(operations.request(now)));
+                let operation = operations.request(now);
+                process.request = Some(operation);
+                groups.commit_sent(commit, operation);
             }
             CommitAcknowledged => {
                 operations.succeeded(process.request.take().expect("a commit was sent"), now);
@@ -170,7 +172,8 @@ impl KafkaModel {
                 pipelines.position_set(client, partition, *offset, *reset);
             }
             AdminCommandStarted { command, .. } => {
-                let operation = *process.request.insert(operations.request(now));
+                let operation = operations.request(now);
+                process.request = Some(operation);
                 topics.command_sent(command, operation);
                 if let Command::DeleteGroup { group } = &**command {
                     // A transaction marker may restore the group's offsets, so if the group uses

@@ -12,12 +12,15 @@ use machine::{Instant, SortedMap};
 
 use crate::ClientId;
 use crate::finding::{Finding, FindingSubject, Guarantee, time_left};
-use crate::keys::{self, SentRecord};
-use crate::operations::{OperationId, Read};
+use crate::keys::{self, SentKeyedRecord};
+use crate::operations::{OperationId, ReadView};
 use crate::topics::LogRules;
 
+/// `acks=all` in a produce request.
+const ACKS_ALL: i16 = -1;
+
 #[derive(Debug, Default)]
-pub struct Logs {
+pub struct ProducedLogs {
     /// The batches for each partition, in the order in which they were first sent.
     batches: SortedMap<TopicPartition, Vec<SentBatch>>,
 }
@@ -43,7 +46,7 @@ struct SentBatch {
     appended_at: Instant,
 }
 
-impl Logs {
+impl ProducedLogs {
     pub fn produced(
         &mut self,
         partition: &TopicPartition,
@@ -99,9 +102,12 @@ impl Logs {
     ) {
         let batch = self.find(partition, client, number);
         batch.base = base;
-        if acks == -1 && base != Offset::UNKNOWN {
+        if base == Offset::UNKNOWN {
+            return;
+        }
+        if acks == ACKS_ALL {
             batch.committed_at = now;
-        } else if base != Offset::UNKNOWN {
+        } else {
             batch.appended_at = now;
         }
     }
@@ -112,7 +118,7 @@ impl Logs {
         fetched: &FetchedLog,
         rules: &LogRules,
         wall_ms: i64,
-        read: Read<'_>,
+        read: ReadView<'_>,
     ) -> Vec<Finding> {
         let sent = self.batches.get(partition).map_or(&[][..], Vec::as_slice);
         let log = LogComparison { partition, sent, fetched, rules, wall_ms, read };
@@ -123,13 +129,15 @@ impl Logs {
             return findings;
         }
         findings.extend(log.missing_records(&|batch| batch.committed_at < read.started_at));
+        // acks=1 records are compared separately, because a leader change may excuse their loss.
         if findings.is_empty() && sent.iter().any(|batch| batch.appended_at < read.started_at) {
-            let is_owed = |batch: &SentBatch| {
+            let missing = log.missing_records(&|batch| {
                 batch.committed_at.min(batch.appended_at) < read.started_at
                     && batch.base < fetched.end
-            };
-            let missing = log.missing_records(&is_owed).into_iter();
-            findings.extend(missing.map(|finding| Finding { is_about_acks_one: true, ..finding }));
+            });
+            for finding in missing {
+                findings.push(Finding { is_about_acks_one: true, ..finding });
+            }
         }
         findings
     }
@@ -141,7 +149,7 @@ struct LogComparison<'a> {
     fetched: &'a FetchedLog,
     rules: &'a LogRules,
     wall_ms: i64,
-    read: Read<'a>,
+    read: ReadView<'a>,
 }
 
 impl LogComparison<'_> {
@@ -168,10 +176,14 @@ impl LogComparison<'_> {
         let mut kept =
             owed.clone().filter(|batch| batch.base >= self.fetched.start || !may_be_too_large);
         let mut findings = Vec::from_iter(kept.find_map(|batch| self.missing_batch(batch)));
-        findings.extend(owed.find_map(|batch| self.wrong_visibility(batch)));
+        if let Some(finding) = owed.find_map(|batch| self.wrong_visibility(batch)) {
+            findings.push(finding);
+        }
         if self.rules.is_compacted {
             let sent = self.sent_records(is_owed);
-            findings.extend(self.missing_marker());
+            if let Some(finding) = self.missing_marker() {
+                findings.push(finding);
+            }
             findings.extend(keys::compare(
                 self.partition,
                 &sent,
@@ -186,14 +198,8 @@ impl LogComparison<'_> {
     /// Verifies that offsets increase, and that only compaction leaves gaps.
     fn wrong_offsets(&self) -> Option<Finding> {
         let mut next = self.fetched.start;
-        let gap = |at| {
-            self.finding(
-                Guarantee::Records,
-                at,
-                phrase!("record-missing", "is missing from a log that is not compacted"),
-            )
-        };
         for (index, batch) in self.fetched.batches.iter().enumerate() {
+            // The log start offset may be inside the first batch.
             if batch.base < next && index > 0 {
                 return Some(self.finding(
                     Guarantee::Records,
@@ -202,11 +208,22 @@ impl LogComparison<'_> {
                 ));
             }
             if batch.base > next && !self.rules.is_compacted {
-                return Some(gap(next));
+                return Some(self.gap_at(next));
             }
             next = Offset(batch.last.0 + 1);
         }
-        (next < self.fetched.end && !self.rules.is_compacted).then(|| gap(next))
+        if next < self.fetched.end && !self.rules.is_compacted {
+            return Some(self.gap_at(next));
+        }
+        None
+    }
+
+    fn gap_at(&self, offset: Offset) -> Finding {
+        self.finding(
+            Guarantee::Records,
+            offset,
+            phrase!("record-missing", "is missing from a log that is not compacted"),
+        )
     }
 
     /// Verifies that every fetched batch was sent to this partition at least as many times as it
@@ -222,6 +239,7 @@ impl LogComparison<'_> {
             if !batch.is_valid {
                 return finding(phrase!("record-corrupt", "has an invalid checksum"));
             }
+            // A batch that compaction has removed records from no longer has its original checksum.
             if self.rules.is_compacted && i64::from(batch.records) <= batch.last.0 - batch.base.0 {
                 continue;
             }
@@ -260,12 +278,13 @@ impl LogComparison<'_> {
     /// and compaction may have shrunk the log since.
     fn may_exceed_retention_bytes(&self) -> bool {
         let Some(limit) = self.rules.retention_bytes else { return false };
-        let unseen = self.sent.iter().map(|batch| {
+        let mut bytes: usize = self.fetched.batches.iter().map(|batch| batch.size).sum();
+        for batch in self.sent {
             let is_placed = (Offset::ZERO..self.fetched.start).contains(&batch.base)
                 || self.fetched_at(batch.base).is_some_and(|found| found.crc == batch.crc);
-            batch.bytes * (batch.attempts - u32::from(is_placed)) as usize
-        });
-        let bytes: usize = self.fetched.batches.iter().map(|batch| batch.size).chain(unseen).sum();
+            let unseen_attempts = if is_placed { batch.attempts - 1 } else { batch.attempts };
+            bytes += batch.bytes * unseen_attempts as usize;
+        }
         self.rules.is_compacted || bytes as i64 >= limit
     }
 
@@ -304,46 +323,45 @@ impl LogComparison<'_> {
         None
     }
 
+    fn broken_ack(&self, batch: &SentBatch, what: Message) -> Finding {
+        let acks = if batch.committed_at == Instant::NEVER { "1" } else { "all" };
+        self.finding(
+            Guarantee::Records,
+            batch.base,
+            message!(
+                "acknowledged-record-missing",
+                "was acknowledged with acks={acks}, but {@what}"
+            ),
+        )
+    }
+
     fn missing_batch(&self, batch: &SentBatch) -> Option<Finding> {
-        let finding = |what: Message| {
-            let acks = if batch.committed_at == Instant::NEVER { "1" } else { "all" };
-            self.finding(
-                Guarantee::Records,
-                batch.base,
-                message!(
-                    "acknowledged-record-missing",
-                    "was acknowledged with acks={acks}, but {@what}"
-                ),
-            )
-        };
         if batch.base < self.fetched.start {
             let Some(retention_ms) = self.rules.retention_ms else {
-                return Some(finding(message!(
+                let what = message!(
                     "deleted-without-retention",
                     "is deleted, although no retention applies to it"
-                )));
+                );
+                return Some(self.broken_ack(batch, what));
             };
             let early = time_left(batch.timestamp, retention_ms, self.wall_ms)?;
-            return Some(
-                finding(message!("deleted-early", "is deleted {early} too early")).early_by(early),
-            );
+            let what = message!("deleted-early", "is deleted {early} too early");
+            return Some(self.broken_ack(batch, what).early_by(early));
         }
         if batch.base >= self.fetched.end {
-            return Some(
-                finding(message!("log-ends-at", "the log ends at {end}", end = self.fetched.end))
-                    .unless_outdated(),
-            );
+            let what = message!("log-ends-at", "the log ends at {end}", end = self.fetched.end);
+            return Some(self.broken_ack(batch, what).unless_outdated());
         }
-        match self.fetched_at(batch.base) {
-            Some(found) if found.crc == batch.crc => None,
+        let what = match self.fetched_at(batch.base) {
+            Some(found) if found.crc == batch.crc => return None,
             // In a compacted log, the per-key check decides which records may be missing.
-            _ if self.rules.is_compacted => None,
-            Some(_) => Some(finding(message!(
-                "other-records-there",
-                "the log has different records at that offset"
-            ))),
-            None => Some(finding(message!("no-batch-there", "no batch starts at that offset"))),
-        }
+            _ if self.rules.is_compacted => return None,
+            Some(_) => {
+                message!("other-records-there", "the log has different records at that offset")
+            }
+            None => message!("no-batch-there", "no batch starts at that offset"),
+        };
+        Some(self.broken_ack(batch, what))
     }
 
     fn wrong_visibility(&self, batch: &SentBatch) -> Option<Finding> {
@@ -369,16 +387,17 @@ impl LogComparison<'_> {
     fn sent_records(
         &self,
         is_owed: &dyn Fn(&SentBatch) -> bool,
-    ) -> BTreeMap<&Bytes, Vec<SentRecord<'_>>> {
+    ) -> BTreeMap<&Bytes, Vec<SentKeyedRecord<'_>>> {
         let mut by_key: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for batch in self.sent {
             let is_acknowledged = batch.base != Offset::UNKNOWN;
             let is_owed =
                 is_owed(batch) && batch.transaction.is_none_or(|id| self.read.must_see(id));
             for record in &batch.keyed_records {
-                by_key.entry(&record.key).or_default().push(SentRecord {
+                let offset = Offset(batch.base.0 + record.offset.0);
+                by_key.entry(&record.key).or_default().push(SentKeyedRecord {
                     record,
-                    offset: is_acknowledged.then_some(Offset(batch.base.0 + record.offset.0)),
+                    offset: if is_acknowledged { Some(offset) } else { None },
                     may_be_elsewhere: !is_acknowledged || batch.attempts > 1,
                     may_be_committed: batch.transaction.is_none_or(|id| self.read.may_see(id)),
                     is_owed,

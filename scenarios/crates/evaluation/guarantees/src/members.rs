@@ -14,10 +14,10 @@ use crate::ClientId;
 use crate::finding::{Finding, FindingSubject, Guarantee};
 
 #[derive(Debug, Default)]
-pub struct Members(SortedMap<ClientId, Member>);
+pub struct Members(SortedMap<ClientId, GroupMember>);
 
 #[derive(Debug, Default)]
-struct Member {
+struct GroupMember {
     /// The time until which the member's heartbeats keep it in the group.
     session_end: Instant,
     /// When the heartbeat that promised this session was accepted.
@@ -25,13 +25,13 @@ struct Member {
     /// Whether another client has the same `group.instance.id` and may replace this one at any
     /// time.
     is_replaceable: bool,
-    assignment: Option<Assignment>,
+    assignment: Option<OwnedPartitions>,
     /// The finding to report if the member's last commit is acknowledged.
     foreign_commit: Option<Finding>,
 }
 
 #[derive(Debug)]
-struct Assignment {
+struct OwnedPartitions {
     group: Arc<str>,
     generation: i32,
     partitions: Vec<TopicPartition>,
@@ -94,18 +94,17 @@ impl Members {
                 }
             }
             PartitionsAssigned { group, generation, partitions } => {
-                let assignment = Assignment {
+                let assignment = OwnedPartitions {
                     group: group.clone(),
                     generation: *generation,
                     partitions: partitions.to_vec(),
                 };
                 // Only owners from earlier generations count. If the other owner's generation is
                 // later, this assignment was merely delayed.
-                let is_earlier = |other: i32| other < *generation;
                 let found = self.owned_by_other(
                     client,
                     &assignment,
-                    is_earlier,
+                    |other| other < *generation,
                     phrase!("verb-is-assigned", "is assigned"),
                     now,
                 );
@@ -115,16 +114,15 @@ impl Members {
             CommitSent(commit) if !commit.is_transactional => {
                 let partitions =
                     commit.offsets.iter().map(|(partition, _)| partition.clone()).collect();
-                let claimed = Assignment {
+                let claimed = OwnedPartitions {
                     group: commit.group.clone(),
                     generation: commit.generation,
                     partitions,
                 };
-                let is_later = |other: i32| other > commit.generation;
                 self.member(client).foreign_commit = self.owned_by_other(
                     client,
                     &claimed,
-                    is_later,
+                    |other| other > commit.generation,
                     phrase!("verb-commits", "commits an offset for"),
                     now,
                 );
@@ -135,7 +133,7 @@ impl Members {
         Vec::new()
     }
 
-    fn member(&mut self, client: ClientId) -> &mut Member {
+    fn member(&mut self, client: ClientId) -> &mut GroupMember {
         self.0.entry(client).or_default()
     }
 
@@ -151,7 +149,7 @@ impl Members {
     fn owned_by_other(
         &self,
         client: ClientId,
-        claimed: &Assignment,
+        claimed: &OwnedPartitions,
         counts: impl Fn(i32) -> bool,
         verb: Phrase,
         now: Instant,
@@ -159,7 +157,7 @@ impl Members {
         let mut others =
             self.0.iter().filter(|(id, member)| **id != client && member.session_end > now);
         others.find_map(|(_, other)| {
-            let Assignment { group, generation, partitions } = other.assignment.as_ref()?;
+            let OwnedPartitions { group, generation, partitions } = other.assignment.as_ref()?;
             if *group != claimed.group || !counts(*generation) {
                 return None;
             }
@@ -167,7 +165,7 @@ impl Members {
             let message = message!(
                 "partition-owned-twice",
                 "a member of group {group} {@verb} {partition}, which another member has not \
-                     revoked"
+                 revoked"
             );
             let generations =
                 claimed.generation.min(*generation)..claimed.generation.max(*generation);

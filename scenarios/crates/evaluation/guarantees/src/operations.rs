@@ -8,7 +8,7 @@ pub struct OperationId(u32);
 
 /// An admin command, an offset commit or a transaction.
 #[derive(Debug)]
-struct Operation {
+struct WriteOperation {
     requested_at: Instant,
     /// `false` for a transaction whose producer has not requested a commit.
     is_requested: bool,
@@ -19,7 +19,7 @@ struct Operation {
 }
 
 #[derive(Debug, Default)]
-pub struct Operations(Vec<Operation>);
+pub struct Operations(Vec<WriteOperation>);
 
 impl Operations {
     pub fn request(&mut self, now: Instant) -> OperationId {
@@ -30,7 +30,7 @@ impl Operations {
 
     /// Starts an operation that cannot take effect until the client sends its request.
     pub fn prepare(&mut self, now: Instant) -> OperationId {
-        self.0.push(Operation {
+        self.0.push(WriteOperation {
             requested_at: now,
             is_requested: false,
             succeeded_at: Instant::NEVER,
@@ -68,26 +68,26 @@ impl Operations {
     }
 
     /// Describes a read that started at `started_at` and ends now.
-    pub fn read_at(&self, started_at: Instant) -> Read<'_> {
-        Read { operations: self, started_at }
+    pub fn read_at(&self, started_at: Instant) -> ReadView<'_> {
+        ReadView { operations: self, started_at }
     }
 
-    fn get(&self, id: OperationId) -> &Operation {
+    fn get(&self, id: OperationId) -> &WriteOperation {
         &self.0[id.0 as usize]
     }
 
-    fn get_mut(&mut self, id: OperationId) -> &mut Operation {
+    fn get_mut(&mut self, id: OperationId) -> &mut WriteOperation {
         &mut self.0[id.0 as usize]
     }
 }
 
 #[derive(Clone, Copy)]
-pub struct Read<'a> {
+pub struct ReadView<'a> {
     pub operations: &'a Operations,
     pub started_at: Instant,
 }
 
-impl Read<'_> {
+impl ReadView<'_> {
     pub fn may_see(&self, id: OperationId) -> bool {
         self.operations.get(id).is_requested
     }
@@ -129,20 +129,19 @@ impl<T> Register<T> {
     }
 
     /// Whether a read may return the initial state, because no write is certain to have happened.
-    pub fn may_be_unwritten(&self, read: Read<'_>) -> bool {
+    pub fn may_be_unwritten(&self, read: ReadView<'_>) -> bool {
         !self.writes().any(|(operation, _)| read.must_see(operation))
     }
 
     /// The written values that a read may return, which excludes those that were definitely
     /// overwritten.
-    pub fn possible(&self, read: Read<'_>) -> Vec<&T> {
+    pub fn possible(&self, read: ReadView<'_>) -> Vec<&T> {
         let certain = self.writes().filter(|(operation, _)| read.must_see(*operation));
         let latest = certain.map(|(operation, _)| read.operations.requested_at(operation)).max();
-        let is_possible = |operation| {
-            read.may_see(operation) && Some(read.operations.get(operation).over_at) >= latest
-        };
+        // A write was overwritten if it was over before the latest certain write was requested.
         self.writes()
-            .filter(|(operation, _)| is_possible(*operation))
+            .filter(|(operation, _)| read.may_see(*operation))
+            .filter(|(operation, _)| Some(read.operations.get(*operation).over_at) >= latest)
             .map(|(_, value)| value)
             .collect()
     }

@@ -14,17 +14,15 @@ use machine::{Duration, Instant, SortedMap, SortedSet};
 use crate::ClientId;
 use crate::finding::{Finding, FindingSubject, Guarantee};
 use crate::groups::Groups;
-use crate::operations::{OperationId, Read};
+use crate::operations::{OperationId, ReadView};
 use crate::topics::Topics;
 
 #[derive(Debug, Default)]
 pub struct Pipelines {
     group_of_client: SortedMap<ClientId, Arc<str>>,
     inputs: SortedMap<(Arc<str>, TopicPartition), ProcessedPartition>,
-    /// The input record for each unacknowledged output, keyed by client, partition and `send`
-    /// number.
-    unacknowledged:
-        BTreeMap<(ClientId, TopicPartition, u64), (TopicPartition, Offset, OperationId)>,
+    /// The input record for each unacknowledged output.
+    unacknowledged: BTreeMap<SendKey, InputRecord>,
     /// The groups whose transactional offset commits carry no generation. Before Kafka 2.5, a
     /// member that has lost a partition can still commit offsets for it.
     unfenced_groups: SortedSet<Arc<str>>,
@@ -42,6 +40,22 @@ struct ProcessedPartition {
     chosen_position: Offset,
     /// Whether a position was ever out of range, after which records may be processed again.
     was_reset: bool,
+}
+
+/// Identifies one `send` call of a client's current process.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct SendKey {
+    client: ClientId,
+    partition: TopicPartition,
+    number: u64,
+}
+
+#[derive(Debug)]
+struct InputRecord {
+    partition: TopicPartition,
+    offset: Offset,
+    /// The transaction in which the record was processed.
+    transaction: OperationId,
 }
 
 #[derive(Debug)]
@@ -95,13 +109,13 @@ impl Pipelines {
         number: u64,
         transaction: OperationId,
     ) {
-        self.input(client, source)
-            .expect("the partition was assigned")
-            .outputs
-            .entry(offset)
-            .or_default();
-        self.unacknowledged
-            .insert((client, to.clone(), number), (source.clone(), offset, transaction));
+        // The entry makes `compare` verify this record even if no output is ever acknowledged.
+        let input = self.input(client, source).expect("the partition was assigned");
+        input.outputs.entry(offset).or_default();
+        self.unacknowledged.insert(
+            SendKey { client, partition: to.clone(), number },
+            InputRecord { partition: source.clone(), offset, transaction },
+        );
     }
 
     pub fn commit_sent(&mut self, commit: &OffsetCommit) {
@@ -124,19 +138,22 @@ impl Pipelines {
         if self.unacknowledged.is_empty() {
             return;
         }
-        let sends = (client, partition.clone(), number)..=(client, partition.clone(), u64::MAX);
-        let inputs = self.unacknowledged.extract_if(sends, |_, _| true).take(records as usize);
+        let first = SendKey { client, partition: partition.clone(), number };
+        let last = SendKey { client, partition: partition.clone(), number: u64::MAX };
+        let inputs =
+            self.unacknowledged.extract_if(first..=last, |_, _| true).take(records as usize);
         let inputs: Vec<_> = inputs.map(|(_, input)| input).collect();
-        for (offset, (source, at, transaction)) in (base.0..).map(Offset).zip(inputs) {
+        for (offset, source) in (base.0..).map(Offset).zip(inputs) {
+            let transaction = source.transaction;
             let output = OutputRecord { partition: partition.clone(), offset, transaction };
-            let input = self.input(client, &source).expect("the partition was assigned");
-            input.outputs.entry(at).or_default().push(output);
+            let input = self.input(client, &source.partition).expect("the partition was assigned");
+            input.outputs.entry(source.offset).or_default().push(output);
         }
     }
 
     /// A new process restarts its `send` numbering.
     pub fn client_started(&mut self, client: ClientId) {
-        self.unacknowledged.retain(|(of, ..), _| *of != client);
+        self.unacknowledged.retain(|send, _| send.client != client);
     }
 
     pub fn compare(
@@ -144,7 +161,7 @@ impl Pipelines {
         contents: &ClusterContents,
         topics: &Topics,
         groups: &Groups,
-        read: Read<'_>,
+        read: ReadView<'_>,
     ) -> Vec<Finding> {
         let offsets_retention =
             Duration::from_millis(topics.properties().offsets_retention_ms().unsigned_abs());
@@ -162,7 +179,7 @@ impl Pipelines {
                 || self.unfenced_groups.contains(group);
             let committed = contents.offsets.get(group).and_then(|offsets| offsets.get(partition));
             let done = input.chosen_position..committed.copied().unwrap_or_default();
-            findings.extend(input.outputs.iter().find_map(|(offset, outputs)| {
+            for (offset, outputs) in &input.outputs {
                 let mut visible = outputs.iter().filter(|output| output.is_visible(contents, read));
                 let what = match (visible.next(), visible.next()) {
                     (Some(one), Some(other)) if !may_repeat => {
@@ -177,7 +194,7 @@ impl Pipelines {
                             offset = done.end
                         )
                     }
-                    _ => return None,
+                    _ => continue,
                 };
                 let message = message!(
                     "input-violation",
@@ -191,8 +208,10 @@ impl Pipelines {
                 let outputs =
                     outputs.iter().map(|output| (output.partition.clone(), output.offset));
                 let records = outputs.chain([(partition.clone(), *offset)]).collect();
-                Some(Finding { records, ..finding })
-            }));
+                findings.push(Finding { records, ..finding });
+                // Each input partition gets at most one finding.
+                break;
+            }
         }
         findings
     }
@@ -203,15 +222,18 @@ impl OutputRecord {
     fn visibility(&self, contents: &ClusterContents) -> Option<Visibility> {
         let batches = &contents.logs.get(&self.partition)?.batches;
         let batch = batches.get(batches.partition_point(|batch| batch.last < self.offset))?;
-        (batch.base <= self.offset && batch.records > 0).then_some(batch.visibility)
+        if batch.base > self.offset || batch.records == 0 {
+            return None;
+        }
+        Some(batch.visibility)
     }
 
-    fn is_visible(&self, contents: &ClusterContents, read: Read<'_>) -> bool {
+    fn is_visible(&self, contents: &ClusterContents, read: ReadView<'_>) -> bool {
         read.has_succeeded(self.transaction)
             || self.visibility(contents) == Some(Visibility::Committed)
     }
 
-    fn is_aborted(&self, contents: &ClusterContents, read: Read<'_>) -> bool {
+    fn is_aborted(&self, contents: &ClusterContents, read: ReadView<'_>) -> bool {
         !read.may_see(self.transaction) || self.visibility(contents) == Some(Visibility::Aborted)
     }
 }

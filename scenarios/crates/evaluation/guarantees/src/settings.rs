@@ -6,6 +6,8 @@ use machine::SortedMap;
 
 const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
+/// The default `log.retention.hours`.
+const DEFAULT_RETENTION_MS: i64 = 168 * HOUR_MS;
 
 /// The properties of each broker and controller. Where they differ, any of them may apply.
 #[derive(Clone, Debug, Default)]
@@ -69,11 +71,17 @@ impl ServerProperties {
 }
 
 fn retention_ms(server: &SortedMap<String, String>) -> String {
-    let in_ms = |key: &str, unit: i64| {
-        Some(server.get(key)?.trim().parse::<i64>().ok()?.saturating_mul(unit))
-    };
-    let ms = in_ms("log.retention.ms", 1)
-        .or_else(|| in_ms("log.retention.minutes", MINUTE_MS))
-        .or_else(|| in_ms("log.retention.hours", HOUR_MS));
-    ms.unwrap_or(168 * HOUR_MS).to_string()
+    // The property with the finest unit takes precedence.
+    for (key, unit_ms) in [
+        ("log.retention.ms", 1),
+        ("log.retention.minutes", MINUTE_MS),
+        ("log.retention.hours", HOUR_MS),
+    ] {
+        if let Some(value) = server.get(key)
+            && let Ok(value) = value.trim().parse::<i64>()
+        {
+            return value.saturating_mul(unit_ms).to_string();
+        }
+    }
+    DEFAULT_RETENTION_MS.to_string()
 }

@@ -12,7 +12,7 @@ use locales::{Message, message};
 use machine::{Instant, SortedMap, SortedSet};
 
 use crate::finding::{Finding, FindingSubject, Guarantee};
-use crate::operations::{OperationId, Operations, Read, Register};
+use crate::operations::{OperationId, Operations, ReadView, Register};
 use crate::settings::ServerProperties;
 
 #[derive(Debug, Default)]
@@ -25,7 +25,7 @@ pub struct Topics {
 #[derive(Debug, Default)]
 struct RequestedTopic {
     /// Creation and deletion requests. `None` is a deletion.
-    creations: Register<Option<NewTopic>>,
+    creations: Register<Option<TopicCreation>>,
     /// Whether a client requests the topic's metadata, which may auto-create it.
     is_used: bool,
     /// Whether the reassignment tool has written its own throttled replica lists.
@@ -37,7 +37,7 @@ struct RequestedTopic {
 }
 
 #[derive(Clone, Debug, Default)]
-struct NewTopic {
+struct TopicCreation {
     partitions: usize,
     replication_factor: usize,
     /// The explicit replica assignment. Empty if the cluster chooses the brokers.
@@ -81,14 +81,15 @@ impl Topics {
     }
 
     pub fn command_sent(&mut self, command: &Command, operation: OperationId) {
-        let ids = |ids: &Vec<i32>| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
-        let count = |number: i32| usize::try_from(number).unwrap_or_default();
         match command {
             Command::CreateTopic { topic, partitions, replication_factor, assignment, config } => {
-                let mut new = NewTopic {
-                    partitions: count(*partitions),
-                    replication_factor: count(i32::from(*replication_factor)),
-                    assignment: assignment.iter().map(|(number, on)| (*number, ids(on))).collect(),
+                let mut new = TopicCreation {
+                    partitions: count_or_zero(*partitions),
+                    replication_factor: count_or_zero(i32::from(*replication_factor)),
+                    assignment: assignment
+                        .iter()
+                        .map(|(number, ids)| (*number, broker_ids(ids)))
+                        .collect(),
                     configs: config.clone(),
                 };
                 if let Some(replicas) = assignment.values().next() {
@@ -99,14 +100,14 @@ impl Topics {
             }
             Command::DeleteTopic { topic } => self.entry(topic).creations.write(operation, None),
             Command::AddPartitions { topic, partitions } => {
-                self.entry(topic).partition_counts.write(operation, count(*partitions));
+                self.entry(topic).partition_counts.write(operation, count_or_zero(*partitions));
             }
             Command::VerifyReassignment { topic } => self.entry(topic).has_throttles_of_tool = true,
             Command::ReassignPartitions { topic, replicas, throttle, .. } => {
                 self.entry(topic).has_throttles_of_tool |= throttle.is_some();
                 for (number, target) in replicas {
                     let register = self.entry(topic).reassignments.entry(*number).or_default();
-                    register.write(operation, target.as_ref().map(ids));
+                    register.write(operation, target.as_deref().map(broker_ids));
                 }
             }
             Command::AlterConfig { topic, config } => {
@@ -120,7 +121,7 @@ impl Topics {
         }
     }
 
-    fn expected<'a>(&'a self, name: &'a Arc<str>, read: Read<'a>) -> ExpectedTopic<'a> {
+    fn expected<'a>(&'a self, name: &'a Arc<str>, read: ReadView<'a>) -> ExpectedTopic<'a> {
         static UNKNOWN: std::sync::LazyLock<RequestedTopic> =
             std::sync::LazyLock::new(RequestedTopic::default);
         let requested = self.topics.get(name).unwrap_or(&UNKNOWN);
@@ -143,18 +144,18 @@ impl Topics {
     }
 
     /// The settings with which brokers may auto-create a topic that a client uses.
-    fn automatic_creations(&self, name: &str) -> Vec<NewTopic> {
+    fn automatic_creations(&self, name: &str) -> Vec<TopicCreation> {
         let counts: SortedSet<_> = self.properties.default_partitions(name).collect();
         let factors: SortedSet<_> = self.properties.default_replication_factors(name).collect();
         let mut configs = SortedMap::new();
         if is_internal(name) {
             configs.insert("cleanup.policy".to_owned(), "compact".to_owned());
         }
-        let template = NewTopic { configs, ..NewTopic::default() };
+        let template = TopicCreation { configs, ..TopicCreation::default() };
         let mut all = Vec::new();
         for &partitions in &counts {
             for &replication_factor in &factors {
-                all.push(NewTopic { partitions, replication_factor, ..template.clone() });
+                all.push(TopicCreation { partitions, replication_factor, ..template.clone() });
             }
         }
         all
@@ -170,50 +171,54 @@ impl Topics {
         topic.wrong_replication_factor(partition.partition, replicas)
     }
 
-    pub fn log_rules(&self, name: &Arc<str>, read: Read<'_>) -> LogRules {
-        let topic = self.expected(name, read);
-        let values = |key: &str| {
-            let mut all = Vec::new();
-            for origin in &topic.origins {
-                match origin.configs.get(key) {
-                    Some(own) => all.push(own.clone()),
-                    None => all.extend(self.properties.topic_defaults(key)),
-                }
+    /// Every value that a topic config may ever have had.
+    fn config_values(&self, topic: &ExpectedTopic<'_>, key: &str) -> Vec<String> {
+        let mut all = Vec::new();
+        for origin in &topic.origins {
+            match origin.configs.get(key) {
+                Some(value) => all.push(value.clone()),
+                None => all.extend(self.properties.topic_defaults(key)),
             }
-            all.extend(
-                topic
-                    .requested
-                    .configs
-                    .get(key)
-                    .iter()
-                    .flat_map(|changes| changes.values().cloned()),
-            );
-            all
-        };
+        }
+        if let Some(changes) = topic.requested.configs.get(key) {
+            all.extend(changes.values().cloned());
+        }
+        all
+    }
+
+    fn smallest_limit(&self, topic: &ExpectedTopic<'_>, key: &str) -> Option<i64> {
         // Negative values mean no limit.
-        let smallest = |key: &str| {
-            let numbers =
-                values(key).into_iter().filter_map(|value| value.trim().parse::<i64>().ok());
-            numbers.filter(|number| *number >= 0).min()
-        };
-        let has_policy =
-            |policy| values("cleanup.policy").iter().any(|value| value.contains(policy));
-        let limit = |key| if has_policy("delete") { smallest(key) } else { None };
+        self.config_values(topic, key)
+            .into_iter()
+            .filter_map(|value| value.trim().parse::<i64>().ok())
+            .filter(|number| *number >= 0)
+            .min()
+    }
+
+    pub fn log_rules(&self, name: &Arc<str>, read: ReadView<'_>) -> LogRules {
+        let topic = self.expected(name, read);
+        let policies = self.config_values(&topic, "cleanup.policy");
+        let mut retention_ms = None;
+        let mut retention_bytes = None;
+        if policies.iter().any(|policy| policy.contains("delete")) {
+            retention_ms = self.smallest_limit(&topic, "retention.ms");
+            retention_bytes = self.smallest_limit(&topic, "retention.bytes");
+        }
         let mut creations = topic.requested.creations.writes();
         let deletion =
             creations.rfind(|(operation, new)| new.is_none() && read.must_see(*operation));
         LogRules {
-            retention_ms: limit("retention.ms"),
-            retention_bytes: limit("retention.bytes"),
-            is_compacted: has_policy("compact"),
-            delete_retention_ms: smallest("delete.retention.ms").unwrap_or_default(),
-            compaction_lag_ms: smallest("min.compaction.lag.ms").unwrap_or_default(),
+            retention_ms,
+            retention_bytes,
+            is_compacted: policies.iter().any(|policy| policy.contains("compact")),
+            delete_retention_ms: self.smallest_limit(&topic, "delete.retention.ms").unwrap_or(0),
+            compaction_lag_ms: self.smallest_limit(&topic, "min.compaction.lag.ms").unwrap_or(0),
             may_be_deleted: topic.may_be_deleted,
             deleted_at: deletion.map(|(operation, _)| read.operations.requested_at(operation)),
         }
     }
 
-    pub fn compare(&self, contents: &ClusterContents, read: Read<'_>) -> Vec<Finding> {
+    pub fn compare(&self, contents: &ClusterContents, read: ReadView<'_>) -> Vec<Finding> {
         let described = contents.topics.values().flat_map(SortedMap::keys);
         let names: SortedSet<&Arc<str>> = self.topics.keys().chain(described).collect();
         let mut findings = Vec::new();
@@ -225,17 +230,23 @@ impl Topics {
             {
                 continue;
             }
-            let mut of_brokers = contents.topics.iter();
-            findings.extend(of_brokers.find_map(|(broker, topics)| {
-                let mut finding = topic.compare(topics.get(name), &contents.racks)?;
+            for (broker, topics) in &contents.topics {
+                let Some(mut finding) = topic.compare(topics.get(name), &contents.racks) else {
+                    continue;
+                };
                 finding.message = message!(
                     "according-to-broker",
                     "according to broker {broker}, {@finding}",
                     finding = finding.message
                 );
-                Some(finding)
-            }));
-            findings.extend(contents.configs.get(name).and_then(|found| topic.wrong_config(found)));
+                findings.push(finding);
+                break;
+            }
+            if let Some(found) = contents.configs.get(name)
+                && let Some(finding) = topic.wrong_config(found)
+            {
+                findings.push(finding);
+            }
         }
         findings
     }
@@ -246,13 +257,13 @@ struct ExpectedTopic<'a> {
     name: &'a Arc<str>,
     requested: &'a RequestedTopic,
     /// The settings with which the topic may have been created.
-    origins: Vec<NewTopic>,
+    origins: Vec<TopicCreation>,
     /// Whether the topic may have been deleted. If so, any change may have been lost with an
     /// earlier incarnation, or may still apply.
     may_be_deleted: bool,
     /// Whether brokers auto-create the topic when it is missing.
     is_automatic: bool,
-    read: Read<'a>,
+    read: ReadView<'a>,
 }
 
 impl ExpectedTopic<'_> {
@@ -299,14 +310,16 @@ impl ExpectedTopic<'_> {
         let Some(partitions) = found else {
             let must_exist = !creations.may_be_unwritten(self.read)
                 && states.iter().all(|state| state.is_some());
+            if !must_exist {
+                return None;
+            }
             let message = message!(
                 "created-topic-missing",
                 "{name} does not exist, although it was created successfully"
             );
             let count = self.origins.iter().map(|origin| origin.partitions).min().unwrap_or(0);
             let absent_partitions = (0..).take(count).collect();
-            return must_exist
-                .then(|| Finding { absent_partitions, ..self.finding(message).unless_outdated() });
+            return Some(Finding { absent_partitions, ..self.finding(message).unless_outdated() });
         };
         if self.origins.is_empty() {
             return Some(self.finding(message!(
@@ -390,7 +403,7 @@ impl ExpectedTopic<'_> {
         let message = message!(
             "replication-factor-differs",
             "{partition} has a replication factor of {count} instead of {requested}: its \
-                 replicas are {replicas}",
+             replicas are {replicas}",
             replicas = list(replicas)
         );
         Finding::new(Guarantee::ReplicationFactor, FindingSubject::Partition(partition), message)
@@ -423,21 +436,17 @@ impl ExpectedTopic<'_> {
             return None;
         }
         let possible = requests.possible(self.read);
-        let is_under_way = |target: &Vec<BrokerId>| {
-            target.iter().all(|id| replicas.contains(id))
-                && target.iter().any(|id| !isr.contains(id))
-        };
-        if possible
-            .iter()
-            .copied()
-            .flatten()
-            .any(|target| target == replicas || is_under_way(target))
-        {
-            return None;
+        let targets: Vec<_> = possible.iter().copied().flatten().collect();
+        for &target in &targets {
+            let is_under_way = target.iter().all(|id| replicas.contains(id))
+                && target.iter().any(|id| !isr.contains(id));
+            if target == replicas || is_under_way {
+                return None;
+            }
         }
         let name = self.partition(*number);
-        let targets: Vec<_> = possible.iter().copied().flatten().collect();
-        if targets.len() < possible.len() {
+        let may_be_cancelled = targets.len() < possible.len();
+        if may_be_cancelled {
             let finding = self.wrong_cancellation(partition, requests)?;
             // The cancellation may have taken effect before the reassignment. In that case, report
             // the unfinished reassignment instead.
@@ -512,7 +521,7 @@ impl ExpectedTopic<'_> {
     fn may_be_overwritten(&self, changes: &Register<String>) -> bool {
         let mut all = self.requested.configs.values().flat_map(Register::writes);
         all.any(|(other, _)| {
-            changes.writes().any(|(own, _)| self.read.operations.overlap(own, other))
+            changes.writes().any(|(change, _)| self.read.operations.overlap(change, other))
         })
     }
 
@@ -550,10 +559,21 @@ impl ExpectedTopic<'_> {
 /// Compares config values, allowing for broker normalisation: `0.50` becomes `0.5`, and `a, b`
 /// becomes `a,b`.
 fn is_same_value(requested: &str, found: &str) -> bool {
-    let normal = |text: &str| text.replace(' ', "").to_lowercase();
-    let number = |text: &str| text.trim().parse::<f64>().ok();
-    normal(requested) == normal(found)
-        || number(requested).is_some_and(|parsed| Some(parsed) == number(found))
+    if requested.replace(' ', "").to_lowercase() == found.replace(' ', "").to_lowercase() {
+        return true;
+    }
+    match (requested.trim().parse::<f64>(), found.trim().parse::<f64>()) {
+        (Ok(requested), Ok(found)) => requested == found,
+        _ => false,
+    }
+}
+
+fn broker_ids(ids: &[i32]) -> Vec<BrokerId> {
+    ids.iter().copied().map(BrokerId).collect()
+}
+
+fn count_or_zero(number: i32) -> usize {
+    usize::try_from(number).unwrap_or_default()
 }
 
 /// Formats broker ids as `[1,2,3]`.

@@ -133,10 +133,12 @@ impl CommittedState {
             std::ops::Bound::Excluded(prefix.as_str()),
             std::ops::Bound::Unbounded,
         ));
-        let below = below.take_while(|(child, _)| child.starts_with(&prefix));
-        let direct = below.filter(|(child, _)| !child[prefix.len()..].contains('/'));
-        let there = direct.filter(|(child, _)| self.znode_at(child, zxid).is_some());
-        there.map(|(child, _)| Arc::from(&child[prefix.len()..])).collect()
+        below
+            .take_while(|(child, _)| child.starts_with(&prefix))
+            .filter(|(child, _)| !child[prefix.len()..].contains('/'))
+            .filter(|(child, _)| self.znode_at(child, zxid).is_some())
+            .map(|(child, _)| Arc::from(&child[prefix.len()..]))
+            .collect()
     }
 
     /// Applies an event from `server`, whose state has already been updated.
@@ -176,9 +178,12 @@ impl CommittedState {
         self.session_timeouts_ms = former.session_timeouts_ms;
         self.commit_leader_history(leader);
         // Sessions unknown to the leader were lost along with the data.
-        let known = former.sessions.into_keys().chain(former.closing_sessions);
-        let is_open = |id: &SessionId| matches!(self.sessions.get(id), Some((_, None)));
-        self.closing_sessions = known.filter(|id| !is_open(id)).collect();
+        let former_sessions = former.sessions.into_keys().chain(former.closing_sessions);
+        self.closing_sessions = former_sessions.filter(|id| !self.is_session_open(*id)).collect();
+    }
+
+    fn is_session_open(&self, session: SessionId) -> bool {
+        matches!(self.sessions.get(&session), Some((_, None)))
     }
 
     fn remember_record(&mut self, record: &Arc<TxnLogEntry>) {
@@ -215,6 +220,7 @@ impl CommittedState {
         if header.zxid <= self.last_zxid() {
             return;
         }
+        assert_eq!(self.fingerprints.len(), self.txns.len(), "each transaction has a fingerprint");
         let fingerprint = extend_fingerprint(self.fingerprint(), header.zxid, record.digest);
         self.fingerprints.push(fingerprint);
         self.txns.push((header.zxid, record.digest));
@@ -256,8 +262,11 @@ impl CommittedState {
                     self.set_znode(&path, zxid, None);
                 }
             }
+            // A multi is atomic: if one part failed, no part takes effect.
             Txn::Multi(parts) if !parts.iter().any(|part| matches!(part, Txn::Error { .. })) => {
-                parts.iter().for_each(|part| self.apply_txn(header, part));
+                for part in parts {
+                    self.apply_txn(header, part);
+                }
             }
             Txn::Multi(_) | Txn::Error { .. } | Txn::Check { .. } | Txn::SetAcl { .. } => {}
         }

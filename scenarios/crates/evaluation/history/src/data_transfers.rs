@@ -54,11 +54,8 @@ impl DataTransfers {
                 }
             }
             BrokerEvent::ReplicationThrottled { partition, follower } => {
-                let is_set = |key: &&str| {
-                    kafka.topic_config(&partition.topic, key).is_some_and(|value| !value.is_empty())
-                };
                 if let Some(follower) = kafka.node_of(*follower)
-                    && THROTTLED_REPLICAS.iter().any(is_set)
+                    && has_throttled_replicas(&partition.topic, kafka)
                 {
                     self.throttled_until.insert((follower, partition.clone()), now + PAUSE_MAX);
                 }
@@ -86,6 +83,7 @@ impl DataTransfers {
             if is_only_copy {
                 self.lost.insert(name.clone());
             }
+            // The amount is unknown until the follower reports it, but it is not zero.
             self.remaining.insert((node, name.clone()), u64::MAX);
         }
     }
@@ -115,4 +113,10 @@ impl DataTransfers {
                     && partition.is_none_or(|wanted| wanted == throttled)
             })
     }
+}
+
+fn has_throttled_replicas(topic: &str, kafka: &KafkaState) -> bool {
+    THROTTLED_REPLICAS
+        .iter()
+        .any(|key| kafka.topic_config(topic, key).is_some_and(|value| !value.is_empty()))
 }

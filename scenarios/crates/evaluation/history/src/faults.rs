@@ -119,6 +119,7 @@ impl Faults {
             Fault::Resume { node } => self.end(now, node, |kind| kind == Paused),
             Fault::Cut { from, to } => self.begin_on(now, from, Cut(to)),
             Fault::NewAddress { host, cached_for } => {
+                // The end is known in advance, so the interval is never in `active`.
                 for node in self.nodes_on(host) {
                     let to = now + cached_for;
                     self.ended.push(FaultInterval { node, kind: OldAddress, from: now, to });
@@ -159,6 +160,7 @@ impl Faults {
             }
             Fault::ServiceTime { node, per_input, per_byte_nanos } => {
                 self.end(now, node, |kind| matches!(kind, ServiceTime(_)));
+                // Nanoseconds per byte equal microseconds per kilobyte.
                 let time = per_input + Duration::from_micros(per_byte_nanos);
                 if time > Duration::ZERO {
                     self.begin(now, node, ServiceTime(time));
@@ -276,6 +278,15 @@ impl Faults {
         all.filter(move |fault| fault.from <= to && from <= fault.to)
     }
 
+    fn on_node_between(
+        &self,
+        node: NodeId,
+        from: Instant,
+        to: Instant,
+    ) -> impl Iterator<Item = &FaultInterval> {
+        self.between(from, to).filter(move |fault| fault.node == node)
+    }
+
     /// Whether any cluster node was down, paused or partitioned at any time between `from` and
     /// `to`.
     pub fn was_cluster_disrupted(&self, from: Instant, to: Instant) -> bool {
@@ -309,23 +320,28 @@ impl Faults {
     /// Whether the node's disk ignored syncs at any time after both `from` and the last power loss
     /// before `now`.
     pub(super) fn has_ignored_syncs(&self, node: NodeId, from: Instant, now: Instant) -> bool {
-        let own = || self.between(Instant::ZERO, now).filter(|fault| fault.node == node);
-        let losses = own().filter(|fault| fault.kind == FaultKind::PowerLoss && fault.from < now);
-        let since = losses.map(|fault| fault.from).fold(from, Instant::max);
-        own().any(|fault| fault.kind == FaultKind::IgnoredSyncs && fault.to > since)
+        let mut since = from;
+        for fault in self.on_node_between(node, Instant::ZERO, now) {
+            if fault.kind == FaultKind::PowerLoss && fault.from < now {
+                since = since.max(fault.from);
+            }
+        }
+        self.on_node_between(node, Instant::ZERO, now)
+            .any(|fault| fault.kind == FaultKind::IgnoredSyncs && fault.to > since)
     }
 
     /// The maximum amount that a node's wall clock can have gained or lost between `from` and `to`.
     pub fn clock_shift(&self, node: NodeId, from: Instant, to: Instant) -> Duration {
         let mut shift = Duration::ZERO;
-        for fault in self.between(from, to).filter(|fault| fault.node == node) {
+        for fault in self.on_node_between(node, from, to) {
             shift = shift
                 + match fault.kind {
                     FaultKind::ClockJump(micros) => Duration::from_micros(micros.unsigned_abs()),
                     FaultKind::ClockDrift(ppm) => {
                         let time = fault.to.min(to).duration_since(fault.from.max(from));
-                        let micros = (time.as_millis() + 1).saturating_mul(ppm.unsigned_abs());
-                        Duration::from_micros(micros / 1_000)
+                        // Milliseconds times parts per million are nanoseconds.
+                        let nanos = (time.as_millis() + 1).saturating_mul(ppm.unsigned_abs());
+                        Duration::from_micros(nanos / 1_000)
                     }
                     _ => Duration::ZERO,
                 };
@@ -335,7 +351,9 @@ impl Faults {
 
     /// The most by which a timestamp's age can be overestimated and underestimated, if one of
     /// `clocks` assigned the timestamp at or after `from` and one of them computes its age by `to`.
-    pub fn age_errors(&self, clocks: &[NodeId], from: Instant, to: Instant) -> [Duration; 2] {
+    pub fn age_errors(&self, clocks: &[NodeId], from: Instant, to: Instant) -> AgeErrors {
+        // A clock's offset is linear between faults, so its extremes are at, or just before, the
+        // start or end of a fault.
         let changes = self.between(from, to).filter(|fault| clocks.contains(&fault.node));
         let mut times: Vec<_> = changes.flat_map(|fault| [fault.from, fault.to]).collect();
         times.extend(times.clone().iter().map(|at| *at - Duration::from_micros(1)));
@@ -345,21 +363,27 @@ impl Faults {
         let (mut slowest, mut fastest) = (i64::MAX, i64::MIN);
         let (mut too_high, mut too_low) = (0, 0);
         for at in times {
-            let offsets = || clocks.iter().map(|node| self.clock_offset(*node, at));
-            slowest = offsets().fold(slowest, i64::min);
-            fastest = offsets().fold(fastest, i64::max);
-            too_high =
-                offsets().map(|offset| offset.saturating_sub(slowest)).fold(too_high, i64::max);
-            too_low =
-                offsets().map(|offset| fastest.saturating_sub(offset)).fold(too_low, i64::max);
+            for node in clocks {
+                let offset = self.clock_offset(*node, at);
+                slowest = slowest.min(offset);
+                fastest = fastest.max(offset);
+            }
+            // The timestamp may come from any clock at any time up to `at`.
+            for node in clocks {
+                let offset = self.clock_offset(*node, at);
+                too_high = offset.saturating_sub(slowest).max(too_high);
+                too_low = fastest.saturating_sub(offset).max(too_low);
+            }
         }
-        [too_high, too_low].map(|micros| Duration::from_micros(micros.unsigned_abs()))
+        AgeErrors {
+            too_high: Duration::from_micros(too_high.unsigned_abs()),
+            too_low: Duration::from_micros(too_low.unsigned_abs()),
+        }
     }
 
     /// How many microseconds ahead a node's wall clock is at time `at`.
     fn clock_offset(&self, node: NodeId, at: Instant) -> i64 {
-        let own = self.between(Instant::ZERO, at).filter(|fault| fault.node == node);
-        let changes = own.map(|fault| match fault.kind {
+        let changes = self.on_node_between(node, Instant::ZERO, at).map(|fault| match fault.kind {
             FaultKind::ClockJump(micros) => micros,
             FaultKind::ClockDrift(ppm) => {
                 let time = fault.to.min(at).duration_since(fault.from);
@@ -372,7 +396,7 @@ impl Faults {
 
     /// The delay that the node's current faults add to an exchange (`work`) with the slowest of
     /// `peers`.
-    pub fn delay(&self, node: NodeId, peers: &[NodeId], work: Work) -> Duration {
+    pub fn delay(&self, node: NodeId, peers: &[NodeId], work: ExchangeWork) -> Duration {
         let mut local = Duration::ZERO;
         let mut link = Duration::ZERO;
         for kind in self.active_on(node) {
@@ -400,9 +424,16 @@ impl Faults {
     }
 }
 
+/// The result of [`Faults::age_errors`].
+#[derive(Clone, Copy, Debug)]
+pub struct AgeErrors {
+    pub too_high: Duration,
+    pub too_low: Duration,
+}
+
 /// The operations involved in an exchange between nodes, for [`Faults::delay`].
 #[derive(Clone, Copy, Debug)]
-pub struct Work {
+pub struct ExchangeWork {
     pub inputs: u64,
     pub syncs: u64,
     pub packets: u64,
@@ -433,7 +464,8 @@ mod tests {
             faults.apply(at(seconds), &Fault::Clock { node: first, change });
         }
         let errors = |clocks: &[NodeId], from, to| {
-            faults.age_errors(clocks, at(from), at(to)).map(|error| error.as_millis() / 1_000)
+            let errors = faults.age_errors(clocks, at(from), at(to));
+            [errors.too_high, errors.too_low].map(|error| error.as_millis() / 1_000)
         };
         assert_eq!(errors(&[first], 5, 15), [7, 0]);
         assert_eq!(errors(&[first], 15, 25), [0, 7]);

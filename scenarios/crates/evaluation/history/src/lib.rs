@@ -168,7 +168,8 @@ impl History {
                 config.release.kraft.map(|kraft| kraft.metadata_versions.1);
         }
         let has_metadata_log = config.roles.is_some() || config.migration.is_some();
-        self.raft.node_reconfigured(node, has_metadata_log.then(|| config.raft_config()));
+        let raft_config = if has_metadata_log { Some(config.raft_config()) } else { None };
+        self.raft.node_reconfigured(node, raft_config);
     }
 
     /// Called when a broker process is about to start with `config`.
@@ -236,12 +237,17 @@ impl History {
         let mut partitions =
             kafka.partitions.iter().filter(|partition| *partition.name.topic == *topic);
         let Some(client) = kafka.client_on(client) else { return false };
+        if client.started_at >= deleted_at {
+            return false;
+        }
+        if !has_used_new_topic {
+            return true;
+        }
         // Only fetch requests carry the leader epoch.
-        let is_misled = |partition: &kafka::ObservedPartition| {
+        partitions.any(|partition| {
             partition.is_behind_deleted_topic()
                 && (client.is_consumer() || !knows_leader(partition))
-        };
-        client.started_at < deleted_at && (!has_used_new_topic || partitions.any(is_misled))
+        })
     }
 
     /// Must be called for every event, in order and before the invariants are evaluated.
@@ -260,24 +266,7 @@ impl History {
                 self.kafka.on_controller_event(node, event);
             }
             NodeEvent::Broker(BrokerEvent::Migration(event)) => {
-                match event {
-                    MigrationEvent::Transitioned(DriverState::Uninitialized) => {
-                        self.connecting_drivers.insert(node);
-                        self.driver_started_at.insert(node, now);
-                    }
-                    MigrationEvent::Reconnected => _ = self.driver_reconnected_at.insert(node, now),
-                    _ => _ = self.connecting_drivers.remove(&node),
-                }
-                // A server fault can only fail a request by closing the connection.
-                let started_at = self.driver_started_at.get(&node).copied().unwrap_or_default();
-                let since = started_at.max(now - RECONNECTION_TIME_MAX);
-                let has_reconnected = self.driver_reconnected_at.get(&node) >= Some(&since);
-                let servers = self.members(self.kafka.ensemble).map(|(node, _)| node);
-                let servers: Vec<_> = servers.filter(|_| has_reconnected).collect();
-                let was_faulted = self.faults.can_fail_request(node, &servers, since, now);
-                if let Some(migration) = &mut self.kafka.migration {
-                    migration.on_event(event, was_faulted);
-                }
+                self.apply_migration_event(node, event)
             }
             NodeEvent::Broker(event) => {
                 self.transfers.apply(now, node, event, &self.kafka);
@@ -286,6 +275,30 @@ impl History {
             NodeEvent::KafkaClient(event) => self.kafka.on_client_event(node, event),
             NodeEvent::Guest(_) | NodeEvent::Proxy(_) => {}
             NodeEvent::Real(event) => self.apply_real_event(node, event),
+        }
+    }
+
+    fn apply_migration_event(&mut self, node: NodeId, event: &MigrationEvent) {
+        let now = self.now;
+        match event {
+            MigrationEvent::Transitioned(DriverState::Uninitialized) => {
+                self.connecting_drivers.insert(node);
+                self.driver_started_at.insert(node, now);
+            }
+            MigrationEvent::Reconnected => _ = self.driver_reconnected_at.insert(node, now),
+            _ => _ = self.connecting_drivers.remove(&node),
+        }
+        // A server fault can only fail a request by closing the connection.
+        let started_at = self.driver_started_at.get(&node).copied().unwrap_or_default();
+        let since = started_at.max(now - RECONNECTION_TIME_MAX);
+        let has_reconnected = self.driver_reconnected_at.get(&node) >= Some(&since);
+        let mut servers = Vec::new();
+        if has_reconnected {
+            servers.extend(self.members(self.kafka.ensemble).map(|(node, _)| node));
+        }
+        let was_faulted = self.faults.can_fail_request(node, &servers, since, now);
+        if let Some(migration) = &mut self.kafka.migration {
+            migration.on_event(event, was_faulted);
         }
     }
 
@@ -337,10 +350,10 @@ impl History {
         }
         let server = &self.servers[&node];
         let committed = &mut self.ensembles[ensemble];
-        let known = committed.txns.len();
+        let committed_before = committed.txns.len();
         committed.apply_event(node, event, server);
         if ensemble == self.kafka.ensemble {
-            for (zxid, _) in &committed.txns[known..] {
+            for (zxid, _) in &committed.txns[committed_before..] {
                 let record = committed.record(*zxid).expect("a committed transaction has a record");
                 self.kafka.apply_committed(record);
             }
@@ -384,17 +397,29 @@ impl History {
     /// Records when the servers with wiped disks form a quorum.
     fn metadata_disk_wiped(&mut self, node: NodeId) {
         self.metadata_wipes.disk_wiped(node);
-        let is_empty = |node: NodeId| self.metadata_wipes.has_empty_disk(node);
         if let Some(ensemble) = self.servers.get(&node).map(|server| server.ensemble) {
-            let empty = self.members(ensemble).filter(|(node, _)| is_empty(*node));
-            if self.voters(ensemble).is_quorum(empty.map(|(_, server)| server.sid)) {
+            if self.has_wiped_quorum(ensemble) {
                 self.metadata_wipes.begin(MetadataStore::Ensemble(ensemble), self.now);
             }
         } else if self.kafka.metadata_owner() == MetadataOwner::KRaft
-            && self.raft.is_majority(self.raft.voter_keys(), &|node, _| is_empty(node))
+            && self.raft.is_majority(self.raft.voter_keys(), &|node, _| {
+                self.metadata_wipes.has_empty_disk(node)
+            })
         {
             self.metadata_wipes.begin(MetadataStore::KRaft, self.now);
         }
+    }
+
+    fn has_wiped_quorum(&self, ensemble: usize) -> bool {
+        let wiped =
+            self.members(ensemble).filter(|(node, _)| self.metadata_wipes.has_empty_disk(*node));
+        self.voters(ensemble).is_quorum(wiped.map(|(_, server)| server.sid))
+    }
+
+    fn are_all_members_wiped(&self, ensemble: usize) -> bool {
+        let mut members = self.members(ensemble).peekable();
+        members.peek().is_some()
+            && members.all(|(node, _)| self.metadata_wipes.has_empty_disk(node))
     }
 
     fn moment(&self) -> Moment {
@@ -494,7 +519,7 @@ impl History {
             (None, None) => self
                 .raft
                 .replica(node)
-                .is_some_and(|replica| replica.state.and(replica.high_watermark).is_some()),
+                .is_some_and(|replica| replica.state.is_some() && replica.high_watermark.is_some()),
         }
     }
 
@@ -553,14 +578,10 @@ impl History {
 
     /// Whether disk loss has caused ZooKeeper or the KRaft quorum to lose committed metadata.
     pub fn has_lost_metadata(&self) -> bool {
-        let is_empty = |ensemble| {
-            let mut members = self.members(ensemble).peekable();
-            members.peek().is_some()
-                && members.all(|(node, _)| self.metadata_wipes.has_empty_disk(node))
-        };
         self.raft.has_lost_metadata()
             || self.metadata_wipes.all().iter().any(|wipe| wipe.loss.is_some())
-            || self.kafka.metadata_owner() != MetadataOwner::KRaft && is_empty(self.kafka.ensemble)
+            || self.kafka.metadata_owner() != MetadataOwner::KRaft
+                && self.are_all_members_wiped(self.kafka.ensemble)
     }
 
     /// Records that a disk may have lost data in the files whose paths contain `path`.
@@ -571,12 +592,7 @@ impl History {
             }
             self.metadata_disk_wiped(node);
             self.transfers.disk_wiped(node, &self.kafka);
-            let ensemble = self.kafka.ensemble;
-            let wiped = self
-                .members(ensemble)
-                .filter(|(node, _)| self.metadata_wipes.has_empty_disk(*node));
-            let wiped = wiped.map(|(_, server)| server.sid);
-            self.kafka.may_have_lost_metadata |= self.voters(ensemble).is_quorum(wiped);
+            self.kafka.may_have_lost_metadata |= self.has_wiped_quorum(self.kafka.ensemble);
         }
 
         if how >= DiskDamage::Corrupted {
@@ -601,21 +617,11 @@ impl History {
     /// leader applies, or else the most common list among the running servers. If no configuration
     /// is known, all members vote.
     pub fn voters(&self, ensemble: usize) -> Cow<'_, Voters> {
-        let servers = || {
-            let members = self.members(ensemble).map(|(_, server)| server);
-            members.filter(|server| !server.ensemble_config.voters.is_empty())
-        };
-        let leader =
-            servers().filter(|server| server.leads()).max_by_key(|server| server.current_epoch);
-        let most_common = || {
-            servers().max_by_key(|server| {
-                let voters = &server.ensemble_config.voters;
-                let agreeing = || servers().filter(|other| other.ensemble_config.voters == *voters);
-                let running = agreeing().filter(|other| other.state != ObservedServerState::Down);
-                (running.count(), agreeing().count())
-            })
-        };
-        match leader.or_else(most_common) {
+        let leader = self
+            .configured_members(ensemble)
+            .filter(|server| server.leads())
+            .max_by_key(|server| server.current_epoch);
+        match leader.or_else(|| self.member_with_most_common_voters(ensemble)) {
             Some(server) => Cow::Borrowed(&server.ensemble_config.voters),
             None => {
                 Cow::Owned(Voters::majority(self.members(ensemble).map(|(_, server)| server.sid)))
@@ -623,21 +629,56 @@ impl History {
         }
     }
 
+    /// The members whose voter lists are known.
+    fn configured_members(&self, ensemble: usize) -> impl Iterator<Item = &ObservedZkServer> {
+        let members = self.members(ensemble).map(|(_, server)| server);
+        members.filter(|server| !server.ensemble_config.voters.is_empty())
+    }
+
+    fn member_with_most_common_voters(&self, ensemble: usize) -> Option<&ObservedZkServer> {
+        self.configured_members(ensemble).max_by_key(|server| {
+            let mut running = 0;
+            let mut total = 0;
+            for other in self.configured_members(ensemble) {
+                if other.ensemble_config.voters == server.ensemble_config.voters {
+                    total += 1;
+                    if other.state != ObservedServerState::Down {
+                        running += 1;
+                    }
+                }
+            }
+            // Servers that are down only break ties.
+            (running, total)
+        })
+    }
+
     /// The voters that a server lists, or those of its ensemble if its configuration is unknown.
     pub fn voters_of<'a>(&'a self, server: &'a ObservedZkServer) -> Cow<'a, Voters> {
-        let own = &server.ensemble_config.voters;
-        if own.is_empty() { self.voters(server.ensemble) } else { Cow::Borrowed(own) }
+        let listed = &server.ensemble_config.voters;
+        if listed.is_empty() { self.voters(server.ensemble) } else { Cow::Borrowed(listed) }
     }
 
     /// The ensemble's leader, if it is serving and connected to a quorum, regardless of what other
     /// nodes believe. A standalone server is its own leader.
     pub fn leader(&self, ensemble: usize, world: &dyn WorldQuery) -> Option<NodeId> {
-        let members: Vec<_> = self.members(ensemble).collect();
-        let leads = |node: NodeId, server: &ObservedZkServer| match server.state {
+        // If two servers claim to be the leader, only the one with the higher epoch can have a
+        // quorum.
+        let leaders =
+            self.members(ensemble).filter(|(node, server)| self.leads_quorum(*node, server, world));
+        leaders.max_by_key(|(_, server)| server.current_epoch).map(|(node, _)| node)
+    }
+
+    fn leads_quorum(
+        &self,
+        node: NodeId,
+        server: &ObservedZkServer,
+        world: &dyn WorldQuery,
+    ) -> bool {
+        match server.state {
             ObservedServerState::Standalone => world.is_up(node),
             ObservedServerState::Leading { epoch, established: true } => {
                 let following = ObservedServerState::Following { leader: server.sid, epoch };
-                let followers = members.iter().filter(|(other, member)| {
+                let followers = self.members(server.ensemble).filter(|(other, member)| {
                     member.state == following
                         && world.is_up(*other)
                         && world.can_reach(node, *other)
@@ -647,11 +688,7 @@ impl History {
                 world.is_up(node) && self.voters_of(server).is_quorum(followers.chain([server.sid]))
             }
             _ => false,
-        };
-        // If two servers claim to be the leader, only the one with the higher epoch can have a
-        // quorum.
-        let leaders = members.iter().filter(|(node, server)| leads(*node, server));
-        leaders.max_by_key(|(_, server)| server.current_epoch).map(|(node, _)| *node)
+        }
     }
 
     /// The leader of the quorum that owns Kafka's metadata.
@@ -666,7 +703,7 @@ impl History {
     pub fn session_owner(&self, session: SessionId) -> Option<NodeId> {
         let brokers = self.kafka.brokers.iter().map(|broker| (broker.node, broker.zk_session));
         let clients = self.clients.iter().map(|(node, client)| (*node, client.session));
-        brokers.chain(clients).find(|(_, own)| *own == session).map(|(node, _)| node)
+        brokers.chain(clients).find(|(_, latest)| *latest == session).map(|(node, _)| node)
     }
 
     /// The member with this `myid`.

@@ -44,8 +44,9 @@ impl MetadataWipes {
 
     /// Whether `at` falls within a wipe of this store, including the wipe's end time.
     pub fn covers(&self, store: MetadataStore, at: Instant) -> bool {
-        let lasts = |wipe: &MetadataWipe| wipe.from <= at && wipe.to.is_none_or(|to| at <= to);
-        self.wipes.iter().any(|wipe| wipe.store == store && lasts(wipe))
+        self.wipes
+            .iter()
+            .any(|wipe| wipe.store == store && wipe.from <= at && wipe.to.is_none_or(|to| at <= to))
     }
 
     pub(super) fn is_ongoing(&self, store: MetadataStore) -> bool {

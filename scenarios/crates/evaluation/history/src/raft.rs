@@ -196,9 +196,8 @@ impl RaftState {
         {
             self.has_corrupt_majority |= self.has_damaged_majority();
         }
-        let is_intact = !self.has_lost_metadata;
         let replica = self.replicas.get_mut(&node)?;
-        self.before = is_intact.then(|| replica.clone());
+        self.before = if self.has_lost_metadata { None } else { Some(replica.clone()) };
         let end = replica.end();
         match event {
             RaftEvent::Recovered(recovered) => {
@@ -267,7 +266,9 @@ impl RaftState {
 
     fn add_batch(&mut self, parent: OffsetAndEpoch, batch: &Batch, crc: u32) {
         let history = self.epochs.entry(batch.epoch).or_default();
+        assert_eq!(history.batches.len(), history.checksums.len(), "each batch has a checksum");
         let mut kept = history.count_below(parent.offset);
+        // The first batch of an epoch replaces whatever an earlier leader wrote in that epoch.
         if parent.epoch < batch.epoch {
             history.parent = parent;
             kept = 0;
@@ -294,6 +295,7 @@ impl RaftState {
         }
         self.has_corrupt_majority &= is_rewritten;
         self.newly_committed.clear();
+        // Walk from the new end towards the root, one epoch at a time.
         let from = self.committed.offset;
         let mut to = end;
         while to.offset > from
@@ -328,10 +330,10 @@ impl RaftState {
         replica.state = Some(role);
         replica.epoch = state.epoch;
         replica.leader = state.leader;
-        let key = |id: &BrokerId| ReplicaKey { id: *id, directory_id: Uuid::ZERO };
-        replica.voters = voters.iter().map(key).collect();
+        replica.voters =
+            voters.iter().map(|id| ReplicaKey { id: *id, directory_id: Uuid::ZERO }).collect();
         replica.high_watermark =
-            (self.committed.epoch == state.epoch).then_some(self.committed.offset);
+            if self.committed.epoch == state.epoch { Some(self.committed.offset) } else { None };
         if replica.leads() {
             self.last_leader = self.last_leader.max(Some((state.epoch, node)));
         }
@@ -415,11 +417,11 @@ impl RaftState {
         voters: &[ReplicaKey],
         condition: &dyn Fn(NodeId, &RaftReplica) -> bool,
     ) -> bool {
-        let counts = |voter: &&ReplicaKey| {
+        let matching = voters.iter().filter(|voter| {
             self.controllers()
                 .any(|(node, replica)| replica.id == voter.id && condition(node, replica))
-        };
-        2 * voters.iter().filter(counts).count() > voters.len()
+        });
+        2 * matching.count() > voters.len()
     }
 
     /// The leader, if it has committed a record in its epoch and is connected to a majority that
@@ -429,46 +431,39 @@ impl RaftState {
         let leader = self
             .replica(node)
             .filter(|replica| replica.leads() && replica.high_watermark.is_some())?;
-        let follows = |other, replica: &RaftReplica| {
+        if !world.is_up(node) {
+            return None;
+        }
+        let has_majority = self.is_majority(&leader.voters, &|other, replica| {
             other == node
                 || ((replica.state, replica.epoch) == (Some(RaftRole::Follower), epoch)
                     && replica.is_one_of(&leader.voters)
                     && world.is_up(other)
                     && world.can_reach(node, other)
                     && world.can_reach(other, node))
-        };
-        (world.is_up(node) && self.is_majority(&leader.voters, &follows)).then_some(node)
+        });
+        if has_majority { Some(node) } else { None }
     }
 
     /// The reason the participating controllers are not expected to elect a leader, even if they
     /// are healthy and connected.
     pub fn election_blocker(&self, takes_part: &dyn Fn(NodeId) -> bool) -> Option<Phrase> {
-        let members =
-            || self.controllers().filter(|(node, _)| takes_part(*node)).map(|member| member.1);
-        let can_win = |candidate: &RaftReplica, compares_logs: bool| {
-            self.is_majority(&candidate.voters, &|node, voter| {
-                takes_part(node)
-                    && voter.is_one_of(&candidate.voters)
-                    && (!compares_logs || voter.end() <= candidate.end())
-            })
-        };
-        let can_win_in_time = |candidate: &RaftReplica| {
-            !candidate.is_timer_stalled
-                && self.is_majority(&candidate.voters, &|node, voter| {
-                    takes_part(node) && !voter.is_timer_stalled && voter.end() <= candidate.end()
-                })
-        };
-        if !members().max_by_key(|member| member.end()).is_some_and(|member| can_win(member, false))
-        {
+        let members = self
+            .replicas
+            .iter()
+            .filter(|(node, replica)| replica.config.is_controller && takes_part(**node))
+            .map(|(_, replica)| replica);
+        let longest_log = members.clone().max_by_key(|member| member.end());
+        if !longest_log.is_some_and(|member| self.has_enough_voters(member, takes_part)) {
             Some(phrase!("quorum-lost", "a majority of the voters is lost"))
-        } else if !members().any(|member| member.is_one_of(&member.voters) && can_win(member, true))
-        {
+        } else if !members.clone().any(|member| self.can_win(member, takes_part)) {
             Some(phrase!(
                 "quorum-longest-log",
                 "the controller with the longest log is no longer a voter, and cannot be \
-                     elected"
+                 elected"
             ))
-        } else if members().any(|member| member.is_timer_stalled) && !members().any(can_win_in_time)
+        } else if members.clone().any(|member| member.is_timer_stalled)
+            && !members.clone().any(|member| self.can_win_in_time(member, takes_part))
         {
             Some(phrase!(
                 "quorum-clock",
@@ -477,6 +472,37 @@ impl RaftState {
         } else {
             None
         }
+    }
+
+    fn has_enough_voters(
+        &self,
+        candidate: &RaftReplica,
+        takes_part: &dyn Fn(NodeId) -> bool,
+    ) -> bool {
+        self.is_majority(&candidate.voters, &|node, voter| {
+            takes_part(node) && voter.is_one_of(&candidate.voters)
+        })
+    }
+
+    fn can_win(&self, candidate: &RaftReplica, takes_part: &dyn Fn(NodeId) -> bool) -> bool {
+        candidate.is_one_of(&candidate.voters)
+            && self.is_majority(&candidate.voters, &|node, voter| {
+                takes_part(node)
+                    && voter.is_one_of(&candidate.voters)
+                    && voter.end() <= candidate.end()
+            })
+    }
+
+    /// Whether a candidate can win without any controller whose timer is stalled.
+    fn can_win_in_time(
+        &self,
+        candidate: &RaftReplica,
+        takes_part: &dyn Fn(NodeId) -> bool,
+    ) -> bool {
+        !candidate.is_timer_stalled
+            && self.is_majority(&candidate.voters, &|node, voter| {
+                takes_part(node) && !voter.is_timer_stalled && voter.end() <= candidate.end()
+            })
     }
 
     /// The epoch of the last leader.
@@ -520,10 +546,10 @@ impl RaftState {
 
     /// Whether an undamaged controller has every record that was ever committed.
     pub fn has_intact_copy(&self) -> bool {
-        let is_intact = |replica: &RaftReplica| {
-            !replica.is_damaged && self.contains(replica.end(), self.committed)
-        };
-        !self.was_rewritten && self.controllers().any(|(_, replica)| is_intact(replica))
+        !self.was_rewritten
+            && self.controllers().any(|(_, replica)| {
+                !replica.is_damaged && self.contains(replica.end(), self.committed)
+            })
     }
 
     /// Whether corrupt logs may cause a majority to elect a leader that lacks committed metadata.

@@ -24,7 +24,8 @@ impl History {
                 let controller = controllers
                     .find(|controller| controller.node == node)
                     .expect("the node is a voter");
-                controller.active_epoch = leads.then_some(ControllerEpoch(state.epoch.0));
+                controller.active_epoch =
+                    if leads { Some(ControllerEpoch(state.epoch.0)) } else { None };
             }
             RealEvent::ModeChanged(mode) => self.real_mode_changed(node, *mode),
             RealEvent::LogEndMoved { partition, end } => {

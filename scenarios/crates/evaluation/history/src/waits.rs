@@ -186,9 +186,10 @@ impl WaitLog {
         since: Instant,
         now: Moment,
     ) {
-        if since + RECORDED_MIN < now.at || symptom.is_failure() {
-            let wait = self.open(partition, symptom, since);
-            self.ended.extend(wait.map(|wait| Wait { to: Some(now), ..wait }));
+        if (since + RECORDED_MIN < now.at || symptom.is_failure())
+            && let Some(wait) = self.open(partition, symptom, since)
+        {
+            self.ended.push(Wait { to: Some(now), ..wait });
         }
     }
 
@@ -226,24 +227,30 @@ impl ClientOutage {
     /// The symptom that the application noticed: the most severe symptom that lasted at least half
     /// as long as the longest-lasting one. An exit is always reported.
     pub fn symptom(&self, now: Instant) -> Symptom {
-        let time_of = |symptom: Symptom| {
-            let mut sum = Duration::ZERO;
-            let mut counted_to = self.from;
-            for wait in self.waits.iter().filter(|wait| wait.symptom == symptom) {
-                let end = (wait.from + wait.length(now)).max(counted_to);
-                sum = sum + end.duration_since(wait.from.max(counted_to));
-                counted_to = end;
-            }
-            sum
-        };
         let mut symptoms: Vec<_> = self.waits.iter().map(|wait| wait.symptom).collect();
         symptoms.sort();
         symptoms.dedup();
-        let longest = symptoms.iter().map(|symptom| time_of(*symptom)).max().unwrap_or_default();
-        let is_common = |symptom: &Symptom| {
-            *symptom == Symptom::Exited || time_of(*symptom).saturating_mul(2) >= longest
-        };
-        symptoms.into_iter().find(is_common).expect("an outage has at least one wait")
+        let longest =
+            symptoms.iter().map(|symptom| self.time_with(*symptom, now)).max().unwrap_or_default();
+        symptoms
+            .into_iter()
+            .find(|symptom| {
+                *symptom == Symptom::Exited
+                    || self.time_with(*symptom, now).saturating_mul(2) >= longest
+            })
+            .expect("an outage has at least one wait")
+    }
+
+    /// How long the client had this symptom. Overlapping waits count once.
+    fn time_with(&self, symptom: Symptom, now: Instant) -> Duration {
+        let mut sum = Duration::ZERO;
+        let mut counted_to = self.from;
+        for wait in self.waits.iter().filter(|wait| wait.symptom == symptom) {
+            let end = (wait.from + wait.length(now)).max(counted_to);
+            sum = sum + end.duration_since(wait.from.max(counted_to));
+            counted_to = end;
+        }
+        sum
     }
 }
 
@@ -259,6 +266,7 @@ pub fn outages(
     for wait in waits {
         match all.last_mut() {
             Some(last) if last.to.is_none_or(|to| wait.from < to.at + STABLE_TIME) => {
+                // The outage is ongoing if any of its waits is.
                 last.to = last.to.zip(wait.to).map(|(first, other)| first.max(other));
                 last.waits.push(wait);
             }

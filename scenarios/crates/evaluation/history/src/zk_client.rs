@@ -96,20 +96,24 @@ impl ObservedZkClient {
     }
 
     pub fn open_waits(&self) -> Vec<Wait> {
-        let since = [
-            (
-                Symptom::Stalls,
-                self.starting_since.or(self.first_attempt_at).or(self.waiting_since()),
-            ),
-            (Symptom::Fails, self.failing_since),
-        ];
-        let open = |(symptom, since): (_, Option<_>)| self.waits.open(None, symptom, since?);
-        since.into_iter().filter_map(open).collect()
+        let mut open = Vec::new();
+        let stalled_since = self.starting_since.or(self.first_attempt_at).or(self.waiting_since());
+        if let Some(since) = stalled_since
+            && let Some(wait) = self.waits.open(None, Symptom::Stalls, since)
+        {
+            open.push(wait);
+        }
+        if let Some(since) = self.failing_since
+            && let Some(wait) = self.waits.open(None, Symptom::Fails, since)
+        {
+            open.push(wait);
+        }
+        open
     }
 
     pub fn open_session_waits(&self) -> Vec<Wait> {
-        let open = |since| self.session_waits.open(None, Symptom::Disconnected, since);
-        self.disconnected_since.and_then(open).into_iter().collect()
+        let Some(since) = self.disconnected_since else { return Vec::new() };
+        self.session_waits.open(None, Symptom::Disconnected, since).into_iter().collect()
     }
 
     pub(super) fn process_started(&mut self, now: Instant) {

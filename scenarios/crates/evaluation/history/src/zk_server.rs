@@ -133,8 +133,9 @@ impl ObservedZkServer {
     /// memory.
     pub(super) fn install_snapshot(&mut self, zxid: Zxid, history: TxnHistory) {
         self.last_processed = history.last_zxid();
-        let own = std::mem::replace(&mut self.history, history);
-        let on_disk = self.unsaved_snapshot.take().map_or(own, |(_, own)| own);
+        let replaced = std::mem::replace(&mut self.history, history);
+        // If the previous snapshot was not saved either, the disk still has the history before it.
+        let on_disk = self.unsaved_snapshot.take().map_or(replaced, |(_, on_disk)| on_disk);
         self.unsaved_snapshot = Some((zxid, on_disk));
         self.truncated_entries.clear();
     }
@@ -215,21 +216,21 @@ impl ObservedZkServer {
     /// Called when the server has recovered from disk. Its known transactions are either confirmed
     /// or found to be lost.
     fn recovered(&mut self, snapshot: Zxid, replayed: &[(Zxid, u64)]) {
-        let mut known = std::mem::take(&mut self.history);
+        let mut before = std::mem::take(&mut self.history);
         if let Some((installed, on_disk)) = self.unsaved_snapshot.take()
             && snapshot < installed
         {
-            known = on_disk;
+            before = on_disk;
         }
         for entry in self.truncated_entries.drain(..).filter(|entry| entry.zxid <= snapshot) {
-            known.insert(entry.zxid, entry.digest, None);
+            before.insert(entry.zxid, entry.digest, None);
         }
-        self.history = known.up_to(snapshot);
+        self.history = before.up_to(snapshot);
         for (zxid, digest) in replayed {
-            let same = known.entry(*zxid).filter(|entry| entry.digest == *digest);
+            let same = before.entry(*zxid).filter(|entry| entry.digest == *digest);
             self.history.insert(*zxid, *digest, same.and_then(|entry| entry.log_position.clone()));
         }
-        self.history_before_recovery = known;
+        self.history_before_recovery = before;
     }
 }
 
@@ -281,16 +282,17 @@ impl TxnHistory {
     pub fn insert(&mut self, zxid: Zxid, digest: u64, log_position: Option<(Arc<str>, u64)>) {
         let at = self.0.partition_point(|entry| entry.zxid < zxid);
         match self.0.get_mut(at).filter(|entry| entry.zxid == zxid) {
-            Some(known) if known.digest == digest => {
-                known.log_position = known.log_position.take().or(log_position);
+            Some(existing) if existing.digest == digest => {
+                existing.log_position = existing.log_position.take().or(log_position);
                 return;
             }
-            Some(known) => {
-                known.digest = digest;
-                known.log_position = log_position;
+            Some(existing) => {
+                existing.digest = digest;
+                existing.log_position = log_position;
             }
             None => self.0.insert(at, TxnEntry { zxid, digest, log_position, fingerprint: 0 }),
         }
+        // Every later fingerprint depends on this entry.
         let mut fingerprint = at.checked_sub(1).map_or(0, |before| self.0[before].fingerprint);
         for entry in &mut self.0[at..] {
             fingerprint = extend_fingerprint(fingerprint, entry.zxid, entry.digest);
@@ -310,18 +312,22 @@ impl TxnHistory {
     /// The history that another server receives in a snapshot that ends at `zxid`.
     pub(super) fn as_snapshot(&self, zxid: Zxid) -> Self {
         let Self(mut entries) = self.up_to(zxid);
-        entries.iter_mut().for_each(|entry| entry.log_position = None);
+        for entry in &mut entries {
+            entry.log_position = None;
+        }
         Self(entries)
     }
 }
 
 /// Extends the fingerprint of a history by one transaction.
 pub(super) fn extend_fingerprint(fingerprint: u64, zxid: Zxid, digest: u64) -> u64 {
-    let mix = |value: u64| {
-        let value = (value ^ (value >> 32)).wrapping_mul(0xd6e8_feb8_6659_fd93);
-        value ^ (value >> 32)
-    };
     mix(mix(mix(fingerprint.wrapping_add(1)) ^ zxid.0) ^ digest)
+}
+
+/// An integer hash: an xorshift, a multiplication by an odd constant, and another xorshift.
+fn mix(value: u64) -> u64 {
+    let value = (value ^ (value >> 32)).wrapping_mul(0xd6e8_feb8_6659_fd93);
+    value ^ (value >> 32)
 }
 
 #[cfg(test)]

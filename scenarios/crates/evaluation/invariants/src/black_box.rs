@@ -9,11 +9,11 @@ use guarantees::{Finding, FindingSubject, Guarantee};
 use history::kafka::{BatchInfo, BrokerKey, ClientKey, KafkaState, ReplicaRole, StateChange};
 use kafka_client::Command;
 use kafka_client::cluster_contents::{ClusterContents, Visibility};
-use kafka_wire::id::{Offset, TopicPartition};
+use kafka_wire::id::Offset;
 use machine::{Duration, Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
-use crate::detection::{self, Detection};
+use crate::detection::{self, Detection, Subject};
 use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::kafka::groups::durable_partition;
@@ -25,50 +25,59 @@ fn durable_group<'a>(finding: &'a Finding, cx: &InvariantContext<'_>) -> Option<
 }
 
 /// Returns the subjects that a finding depends on.
-fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<detection::Subject> {
-    use detection::Subject as Needed;
-    let key = |name: &TopicPartition| kafka.find_partition_key(&name.topic, name.partition);
+fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<Subject> {
     let mut subjects = Vec::new();
     // True if a client that the model does not observe could have caused the finding.
     let needs_all_requests = match &finding.subject {
         FindingSubject::Record(name, offset) if finding.guarantee == Guarantee::Records => {
-            subjects.extend(key(name).map(|key| Needed::record(key, *offset)));
+            if let Some(key) = kafka.find_partition_key(&name.topic, name.partition) {
+                subjects.push(Subject::record(key, *offset));
+            }
             finding.is_about_unknown_records
         }
         FindingSubject::Record(name, offset) => {
-            subjects.extend(key(name).map(|key| Needed::records_from(key, *offset)));
+            if let Some(key) = kafka.find_partition_key(&name.topic, name.partition) {
+                subjects.push(Subject::records_from(key, *offset));
+            }
             finding.guarantee != Guarantee::Transactions
         }
         FindingSubject::Group(group) => {
-            let state = Needed::group(group, kafka);
-            // A lost offset commit has lasting effects on the output, so exactly-once findings
-            // depend on the whole log.
-            let whole = state.as_ref().and_then(Needed::partition).map(Needed::whole_log);
-            // A member's session rests on the log since its last accepted heartbeat, even if other
-            // members have formed the group anew since then.
-            let partition = state.as_ref().and_then(Needed::partition);
-            let session = partition.zip(finding.promised_at);
-            subjects.extend(session.map(|(partition, since)| Needed::Log { partition, since }));
-            subjects.extend(if finding.guarantee == Guarantee::ExactlyOnce {
-                whole
-            } else {
-                state
-            });
+            if let Some(state) = Subject::group(group, kafka) {
+                let partition = state.partition().expect("a group is stored in a partition");
+                // A member's session rests on the log since its last accepted heartbeat, even if
+                // other members have formed the group anew since then.
+                if let Some(since) = finding.promised_at {
+                    subjects.push(Subject::Log { partition, since });
+                }
+                // A lost offset commit has lasting effects on the output, so exactly-once findings
+                // depend on the whole log.
+                if finding.guarantee == Guarantee::ExactlyOnce {
+                    subjects.push(Subject::whole_log(partition));
+                } else {
+                    subjects.push(state);
+                }
+            }
             !kafka.readers.iter().any(|reader| reader.is_group && reader.name == *group)
         }
         FindingSubject::Topic(topic) => {
             let numbers = finding.absent_partitions.clone();
-            let absent = Needed::AbsentPartitions { topic: topic.clone(), numbers };
-            return vec![absent, Needed::Requests];
+            let absent = Subject::AbsentPartitions { topic: topic.clone(), numbers };
+            return vec![absent, Subject::Requests];
         }
-        FindingSubject::Config(..) | FindingSubject::Partition(_) => return vec![Needed::Requests],
+        FindingSubject::Config(..) | FindingSubject::Partition(_) => {
+            return vec![Subject::Requests];
+        }
     };
-    subjects.extend(needs_all_requests.then_some(Needed::Requests));
+    if needs_all_requests {
+        subjects.push(Subject::Requests);
+    }
     for (name, offset) in &finding.records {
-        subjects.extend(key(name).map(|key| Needed::records_from(key, *offset)));
+        if let Some(key) = kafka.find_partition_key(&name.topic, name.partition) {
+            subjects.push(Subject::records_from(key, *offset));
+        }
     }
     if !matches!(finding.guarantee, Guarantee::Records | Guarantee::Membership) {
-        subjects.extend(Needed::all_transactional_ids(kafka));
+        subjects.extend(Subject::all_transactional_ids(kafka));
     }
     subjects
 }
@@ -89,7 +98,7 @@ fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut InvariantContext
     let detection = Detection::new(finding.message.clone()).about(subjects(finding, kafka));
     let mut detection = Detection { location: finding.detected_at, ..detection.with(anomaly) };
     if let Some(early) = finding.early_by {
-        let partitions = detection.subjects.iter().filter_map(detection::Subject::partition);
+        let partitions = detection.subjects.iter().filter_map(Subject::partition);
         let mut clocks = detection::clocks_of(partitions, kafka);
         clocks.extend(kafka.clients.iter().map(|client| client.node));
         detection =
@@ -127,13 +136,13 @@ impl Invariant for ReplicationFactor {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::AssignmentChanged { topic, was, now } = change else { return };
         cx.mark_evaluated();
-        let mut changed =
-            now.iter().filter(|(number, replicas)| was.get(*number) != Some(replicas));
-        let evaluate = |(number, replicas): (&i32, &Vec<_>)| {
-            cx.model.evaluate_replicas(topic, *number, replicas)
-        };
-        if let Some(finding) = changed.find_map(evaluate) {
-            self.on_finding(&finding, cx);
+        for (number, replicas) in now.iter() {
+            if was.get(number) != Some(replicas)
+                && let Some(finding) = cx.model.evaluate_replicas(topic, *number, replicas)
+            {
+                self.on_finding(&finding, cx);
+                return;
+            }
         }
     }
 
@@ -464,8 +473,11 @@ impl Invariant for HealthyMemberStays {
             (was_misled, ExemptionReason::ReplacedCoordinator),
         ];
         if !cx.skips(group, &reasons) {
-            let is_rejected = finding.contested.is_none();
-            report(finding, is_rejected.then(|| Anomaly::MemberRejected(group.clone())), cx);
+            let anomaly = match finding.contested {
+                None => Some(Anomaly::MemberRejected(group.clone())),
+                Some(_) => None,
+            };
+            report(finding, anomaly, cx);
         }
     }
 }

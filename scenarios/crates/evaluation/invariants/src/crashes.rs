@@ -50,8 +50,11 @@ impl Invariant for ServerCrashes {
                 reason = crash.reason
             );
             let disk = Subject::Disk { node: crash.node, at: crash.at };
-            let anomaly = COPY_ABORTED.contains(&&*crash.reason).then_some(Anomaly::CopyAborted);
-            cx.report(Detection::new(message).about([disk, Subject::Crash(index)]).with(anomaly));
+            let mut detection = Detection::new(message).about([disk, Subject::Crash(index)]);
+            if COPY_ABORTED.contains(&crash.reason.as_str()) {
+                detection = detection.with(Anomaly::CopyAborted);
+            }
+            cx.report(detection);
         }
         self.checked = state.crashes.len();
     }

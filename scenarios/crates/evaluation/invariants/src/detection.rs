@@ -108,8 +108,8 @@ impl Subject {
             | PositionRejected { partition, .. }
             | CorruptBatch { partition, .. }
             | LedFromOutsideIsr { partition, .. }
-            | PartitionStateChanged { partition, .. }
-            | Filtered { batch: (partition, ..), .. } => *partition,
+            | PartitionStateChanged { partition, .. } => *partition,
+            Filtered { batch, .. } => batch.partition,
             AckReceived(ack) => ack.batch.partition,
             Consumed(batch) => batch.partition,
             GroupChanged { group, .. } | Assigned { group, .. } => {
@@ -129,10 +129,10 @@ impl Subject {
         let (Anomaly::Unavailable(node) | Anomaly::ProducerFailed(node)) = anomaly else {
             return Vec::from_iter(anomaly.partition().and_then(|name| Self::named(name, kafka)));
         };
-        let is_used = |key: &PartitionKey| {
+        let used = kafka.partition_keys().filter(|key| {
             kafka.partition(*key).clients.iter().any(|client| kafka.client(*client).node == *node)
-        };
-        kafka.partition_keys().filter(is_used).map(Self::whole_log).collect()
+        });
+        used.map(Self::whole_log).collect()
     }
 
     pub fn partition(&self) -> Option<PartitionKey> {

@@ -3,7 +3,7 @@
 //! lost. Reports list these periods.
 
 use broker::topic_names::CONSUMER_OFFSETS;
-use history::faults::Work;
+use history::faults::ExchangeWork;
 use history::{History, WorldQuery};
 use world::NodeId;
 
@@ -13,7 +13,7 @@ use crate::exemption_reason::ExemptionReason;
 
 /// The work that one controller does in an election: it opens a connection, requests API versions
 /// and a vote, and twice writes its state file and that file's directory.
-const ELECTION_WORK: Work = Work { inputs: 20, syncs: 4, packets: 6 };
+const ELECTION_WORK: ExchangeWork = ExchangeWork { inputs: 20, syncs: 4, packets: 6 };
 
 /// Returns `true` if a controller is too slow to take part in an election. The combined delay of a
 /// candidate and a voter must be below the quorum's shortest timeout.
@@ -31,11 +31,12 @@ pub(crate) fn is_too_slow_to_vote(node: NodeId, history: &History) -> bool {
     history.faults.delay(node, &peers, ELECTION_WORK) >= timeout.divided_by(2)
 }
 
+fn has_bad_link(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
+    let mut others = history.faults.cluster_nodes().iter().filter(|other| **other != node);
+    others.any(|other| !world.has_healthy_link(node, *other))
+}
+
 fn is_faulted(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
-    let has_bad_link = || {
-        let mut others = history.faults.cluster_nodes().iter().filter(|other| **other != node);
-        others.any(|other| !world.has_healthy_link(node, *other))
-    };
     !world.is_healthy(node)
         || history
             .kafka
@@ -45,7 +46,7 @@ fn is_faulted(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
         || history.kafka.broker_on(node).is_some_and(|broker| history.now < broker.catches_up_until)
         || history.transfers.is_recovering(node)
         || history.raft.replica(node).is_some_and(|replica| replica.is_timer_stalled)
-        || history.faults.active_on(node).next().is_some() && has_bad_link()
+        || history.faults.active_on(node).next().is_some() && has_bad_link(node, history, world)
 }
 
 /// The exempt periods of a run, sampled at each invariant tick.
@@ -73,15 +74,18 @@ impl ExemptPeriodLog {
                 (CatchingUp, history.transfers.is_catching_up(node, None, now)),
                 (IncompatibleNode, history.kafka.is_too_old(node)),
             ] {
-                applying.extend(applies.then_some((cause, Scope::Node(node))));
+                if applies {
+                    applying.push((cause, Scope::Node(node)));
+                }
             }
         }
-        let is_for = |one: &Exemption, (reason, subject): &(ExemptionReason, Scope)| {
-            one.reason == *reason && one.subject == *subject
-        };
-        let ended = self.active.extract_if(.., |one| !applying.iter().any(|key| is_for(one, key)));
-        self.ended.extend(ended.map(|one| Exemption { to: Some(now), ..one }));
-        applying.retain(|key| !self.active.iter().any(|one| is_for(one, key)));
+        let ended = self.active.extract_if(.., |period| {
+            !applying.iter().any(|(reason, subject)| period.is_for(*reason, subject))
+        });
+        self.ended.extend(ended.map(|period| Exemption { to: Some(now), ..period }));
+        applying.retain(|(reason, subject)| {
+            !self.active.iter().any(|period| period.is_for(*reason, subject))
+        });
         for (reason, subject) in applying {
             self.active.push(Exemption { reason, subject, from: now, to: None });
         }
@@ -89,7 +93,7 @@ impl ExemptPeriodLog {
 
     pub fn all(&self) -> Vec<Exemption> {
         let mut all = [&self.ended[..], &self.active].concat();
-        all.sort_by_key(|one| (one.from, one.reason, one.subject.clone()));
+        all.sort_by_key(|period| (period.from, period.reason, period.subject.clone()));
         all
     }
 }

@@ -26,6 +26,12 @@ pub struct Exemption {
     pub to: Option<Instant>,
 }
 
+impl Exemption {
+    pub(crate) fn is_for(&self, reason: ExemptionReason, subject: &Scope) -> bool {
+        self.reason == reason && self.subject == *subject
+    }
+}
+
 /// A sync that was ignored or has failed may complete up to this long after the fault has ended.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(1);
 
@@ -43,9 +49,8 @@ impl ExemptionReason {
                 _ => None,
             }),
             Self::DiskErrors => subjects.find_map(|subject| match *subject {
-                Subject::Disk { node, at } => {
-                    let since = history.faults.running_time_before(node, at, SYNC_TIME_MAX);
-                    history.faults.has_disk_errors_since(node, since).then_some(Scope::Node(node))
+                Subject::Disk { node, at } if had_disk_errors(node, at, history) => {
+                    Some(Scope::Node(node))
                 }
                 _ => None,
             }),
@@ -63,28 +68,38 @@ impl ExemptionReason {
                 .map(Scope::Partition),
             Self::NoLiveReplica => subjects.find_map(|subject| {
                 let Subject::AbsentPartitions { topic, numbers } = subject else { return None };
-                let keys = numbers.iter().map(|number| {
-                    kafka
-                        .find_partition_key(topic, *number)
-                        .filter(|key| cannot_initialize(*key, history))
-                });
-                keys.collect::<Option<Vec<_>>>()?.first().copied().map(Scope::Partition)
+                // The exemption applies only if it explains every absent partition.
+                let mut first = None;
+                for number in numbers {
+                    let key = kafka.find_partition_key(topic, *number)?;
+                    if !cannot_initialize(key, history) {
+                        return None;
+                    }
+                    first.get_or_insert(key);
+                }
+                first.map(Scope::Partition)
             }),
-            Self::IncompatibleNode => subjects.find_map(|subject| {
-                let Subject::Crash(index) = *subject else { return None };
-                let crash = &history.crashes[index];
-                crash.is_incompatible.then_some(Scope::Node(crash.node))
+            Self::IncompatibleNode => subjects.find_map(|subject| match *subject {
+                Subject::Crash(index) if history.crashes[index].is_incompatible => {
+                    Some(Scope::Node(history.crashes[index].node))
+                }
+                _ => None,
             }),
-            Self::DeletedTopic => subjects.find_map(|subject| {
-                let Subject::Positions { reader, partition } = *subject else { return None };
-                kafka.readers[reader].has_read_deleted_topic.then_some(Scope::Partition(partition))
+            Self::DeletedTopic => subjects.find_map(|subject| match *subject {
+                Subject::Positions { reader, partition }
+                    if kafka.readers[reader].has_read_deleted_topic =>
+                {
+                    Some(Scope::Partition(partition))
+                }
+                _ => None,
             }),
-            Self::ForeignBrokers => kafka.has_foreign_brokers.then_some(Scope::Cluster),
-            Self::Guests => {
-                let applies =
-                    history.has_guests && subjects.any(|subject| *subject == Subject::Requests);
-                applies.then_some(Scope::Cluster)
+            Self::ForeignBrokers if kafka.has_foreign_brokers => Some(Scope::Cluster),
+            Self::Guests
+                if history.has_guests && detection.subjects.contains(&Subject::Requests) =>
+            {
+                Some(Scope::Cluster)
             }
+            Self::ForeignBrokers | Self::Guests => None,
             _ => unreachable!("`{}` is not a fault that an invariant can declare", self.name()),
         }
     }
@@ -115,12 +130,23 @@ fn moved_clock(error: &ClockError, history: &History) -> Option<Scope> {
             (sum, shifts(error.since).max()?)
         }
         Some(age) => {
-            let [too_high, too_low] = faults.age_errors(&error.clocks, error.since, *now);
-            let possible = if matches!(age, WrongAge::TooHigh) { too_high } else { too_low };
+            let errors = faults.age_errors(&error.clocks, error.since, *now);
+            let possible = match age {
+                WrongAge::TooHigh => errors.too_high,
+                WrongAge::TooLow => errors.too_low,
+            };
             (possible, shifts(Instant::ZERO).max()?)
         }
     };
-    (possible > Duration::ZERO && possible >= error.size).then_some(Scope::Node(node))
+    if possible == Duration::ZERO || possible < error.size {
+        return None;
+    }
+    Some(Scope::Node(node))
+}
+
+fn had_disk_errors(node: NodeId, at: Instant, history: &History) -> bool {
+    let since = history.faults.running_time_before(node, at, SYNC_TIME_MAX);
+    history.faults.has_disk_errors_since(node, since)
 }
 
 fn ignored_syncs(node: NodeId, at: Instant, history: &History) -> bool {
@@ -181,12 +207,13 @@ fn lacks_only_revived_records(subject: &Subject, kafka: &KafkaState) -> Option<b
 fn cannot_initialize(key: PartitionKey, history: &History) -> bool {
     let kafka = &history.kafka;
     let partition = kafka.partition(key);
-    let is_offline =
-        |node| !kafka.is_registered(node) && history.faults.active_on(node).next().is_some();
     kafka.metadata_owner() == MetadataOwner::ZooKeeper
         && partition.state.is_none()
         && !partition.assigned_replicas.is_empty()
-        && partition.assigned_replicas.iter().all(|id| kafka.node_of(*id).is_some_and(is_offline))
+        && partition.assigned_replicas.iter().all(|id| {
+            let Some(node) = kafka.node_of(*id) else { return false };
+            !kafka.is_registered(node) && history.faults.active_on(node).next().is_some()
+        })
 }
 
 /// With `offsets.commit.required.acks=1`, a clean election can lose commits.
@@ -208,7 +235,7 @@ pub(crate) fn record(
     subject: Scope,
     now: Instant,
 ) {
-    match all.iter_mut().find(|earlier| earlier.reason == reason && earlier.subject == subject) {
+    match all.iter_mut().find(|earlier| earlier.is_for(reason, &subject)) {
         Some(earlier) => earlier.to = Some(now),
         None => all.push(Exemption { reason, subject, from: now, to: Some(now) }),
     }

@@ -44,8 +44,9 @@ pub struct InvariantDescription {
 impl InvariantDescription {
     /// The paragraphs of the explanation, each as one line.
     pub fn paragraphs(&self) -> impl Iterator<Item = String> {
-        let as_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-        self.explanation.split("\n\n").map(as_line)
+        self.explanation
+            .split("\n\n")
+            .map(|text| text.split_whitespace().collect::<Vec<_>>().join(" "))
     }
 }
 
@@ -270,16 +271,22 @@ impl InvariantContext<'_> {
         self.report(Detection::new(message).with(anomaly));
     }
 
+    /// The partition of a violation's anomaly, or else of the state change being evaluated.
+    fn default_subject(&self, detection: &Detection) -> Option<Subject> {
+        let kafka = &self.state.kafka;
+        match detection.anomaly.as_ref().and_then(Anomaly::partition) {
+            Some(name) => Subject::named(name, kafka),
+            None => Subject::of_change(self.change.or(kafka.changes.first())?, kafka),
+        }
+    }
+
     /// Reports a violation. Returns `false` if it is exempted.
     #[cold]
     pub(crate) fn report(&mut self, mut detection: Detection) -> bool {
-        let kafka = &self.state.kafka;
-        if detection.subjects.is_empty() {
-            let named = detection.anomaly.as_ref().and_then(Anomaly::partition);
-            let changed = || Subject::of_change(self.change.or(kafka.changes.first())?, kafka);
-            detection
-                .subjects
-                .extend(named.map_or_else(changed, |name| Subject::named(name, kafka)));
+        if detection.subjects.is_empty()
+            && let Some(subject) = self.default_subject(&detection)
+        {
+            detection.subjects.push(subject);
         }
         let invariant = self.progress[self.index].description;
         if let Some((reason, scope)) = exemption::find(invariant.exemptions, &detection, self.state)
@@ -356,7 +363,10 @@ impl<'a> ClientReply<'a> {
         let client = state.clients.get(&event.node)?;
         let server = state.servers.get(&client.server_node?)?;
         let (completed, pending) = client.last_completed.as_ref()?;
-        (completed == op_id).then(|| Self {
+        if completed != op_id {
+            return None;
+        }
+        Some(Self {
             node: event.node,
             client,
             session: client.session,

@@ -81,15 +81,17 @@ pub struct InvariantSet {
 /// follower.
 type ChangeKind = (Discriminant<StateChange>, bool);
 
+const WORD_BITS: usize = u64::BITS as usize;
+
 /// A bit set of invariant indices.
 #[derive(Clone, Copy, Debug, Default)]
-struct InvariantIndexSet([u64; ALL_INVARIANTS.len().div_ceil(64)]);
+struct InvariantIndexSet([u64; ALL_INVARIANTS.len().div_ceil(WORD_BITS)]);
 
 impl FromIterator<usize> for InvariantIndexSet {
     fn from_iter<T: IntoIterator<Item = usize>>(indices: T) -> Self {
         let mut set = Self::default();
         for index in indices {
-            set.0[index / 64] |= 1 << (index % 64);
+            set.0[index / WORD_BITS] |= 1 << (index % WORD_BITS);
         }
         set
     }
@@ -109,7 +111,8 @@ impl InvariantIndexSet {
     fn for_each(self, mut visit: impl FnMut(usize)) {
         for (word, mut bits) in self.0.into_iter().enumerate() {
             while bits != 0 {
-                visit(word * 64 + bits.trailing_zeros() as usize);
+                visit(word * WORD_BITS + bits.trailing_zeros() as usize);
+                // Clear the lowest set bit.
                 bits &= bits - 1;
             }
         }
@@ -126,11 +129,10 @@ impl InvariantSet {
     }
 
     pub(crate) fn new(definitions: impl IntoIterator<Item = &'static InvariantDefinition>) -> Self {
-        let start = |definition: &'static InvariantDefinition| RunningInvariant {
-            definition,
-            invariant: (definition.new)(),
-        };
-        let invariants: Vec<_> = definitions.into_iter().map(start).collect();
+        let invariants: Vec<_> = definitions
+            .into_iter()
+            .map(|definition| RunningInvariant { definition, invariant: (definition.new)() })
+            .collect();
         let progress = invariants.iter().map(|running| InvariantProgress {
             description: &running.definition.description,
             is_evaluated: Cell::new(false),
@@ -176,16 +178,18 @@ impl InvariantSet {
             Appended { as_leader: false, .. } | HighWatermarkMoved { as_leader: false, .. }
         );
         let kind = (discriminant(change), is_on_follower);
-        if let Some((_, known)) = self.on_change.iter().rfind(|(known, _)| *known == kind) {
-            return *known;
+        if let Some((_, subscribers)) = self.on_change.iter().rfind(|(seen, _)| *seen == kind) {
+            return *subscribers;
         }
         self.add_kind(kind, change)
     }
 
     #[cold]
     fn add_kind(&mut self, kind: ChangeKind, change: &StateChange) -> InvariantIndexSet {
-        let is_subscribed = |subscription: &Subscription| matches!(subscription, Subscription::Kafka(filter) if filter(change));
-        let subscribers = indices(&self.invariants, is_subscribed);
+        let subscribers = indices(&self.invariants, |subscription| match subscription {
+            Subscription::Kafka(filter) => filter(change),
+            _ => false,
+        });
         self.on_change.push((kind, subscribers));
         subscribers
     }
@@ -219,6 +223,15 @@ impl InvariantSet {
         }
     }
 
+    /// Discards the state of the selected invariants after their history was replaced.
+    fn reset_invariants(&mut self, is_selected: fn(&InvariantDefinition) -> bool) {
+        for running in &mut self.invariants {
+            if is_selected(running.definition) {
+                running.invariant = (running.definition.new)();
+            }
+        }
+    }
+
     #[inline(never)]
     fn on_any_event(
         &mut self,
@@ -229,25 +242,13 @@ impl InvariantSet {
     ) -> Vec<InvariantFailure> {
         if self.replacements != state.metadata_wipes.replacements() {
             self.replacements = state.metadata_wipes.replacements();
-            for running in self
-                .invariants
-                .iter_mut()
-                .filter(|running| metadata_loss::restarts(running.definition))
-            {
-                running.invariant = (running.definition.new)();
-            }
+            self.reset_invariants(metadata_loss::restarts);
         }
         if let Some(migration) = &state.kafka.migration
             && self.replaced_quorums != migration.replaced_quorums
         {
             self.replaced_quorums = migration.replaced_quorums;
-            for running in self
-                .invariants
-                .iter_mut()
-                .filter(|running| metadata_loss::remembers_quorum(running.definition))
-            {
-                running.invariant = (running.definition.new)();
-            }
+            self.reset_invariants(metadata_loss::remembers_quorum);
         }
         let on_event = match event {
             NodeEvent::ZooKeeper(_) => self.on_server_event,
@@ -335,9 +336,12 @@ impl InvariantSet {
         if let KafkaClientEvent::JoinGroupSent { .. } = event
             && let Some(joining) = state.kafka.client_on(node)
         {
-            let others = state.kafka.clients.iter().filter(|other| other.node != node);
-            for other in others.filter(|other| other.shares_instance_id(joining)) {
-                if other.waits.is_running() {
+            // Running members with the same instance id may fence each other at any time.
+            for other in &state.kafka.clients {
+                if other.node != node
+                    && other.shares_instance_id(joining)
+                    && other.waits.is_running()
+                {
                     self.model.instance_id_shared(ClientId(node.0));
                     self.model.instance_id_shared(ClientId(other.node.0));
                 }
@@ -345,9 +349,9 @@ impl InvariantSet {
         }
         let mut failures = Vec::new();
         for finding in self.model.observe(state.now, ClientId(node.0), event) {
-            for failure in self
-                .call(self.all(), state, world, |invariant, cx| invariant.on_finding(&finding, cx))
-            {
+            let violations = self
+                .call(self.all(), state, world, |invariant, cx| invariant.on_finding(&finding, cx));
+            for failure in violations {
                 if finding.may_be_outdated {
                     let subject = finding.subject.clone();
                     self.stale_responses.push(StaleResponse { failure, subject });
@@ -373,6 +377,7 @@ impl InvariantSet {
         self.stability.update(state, world);
         let brokers = self.read_brokers.iter().map(|id| state.kafka.node_of(*id));
         let nodes = brokers.chain([state.kafka.controller_node()]);
+        // `None` is less than any duration, so one unavailable node makes the result `None`.
         nodes.map(|node| self.stability.stable_for(node?, state)).min().flatten()
     }
 
@@ -480,34 +485,38 @@ impl InvariantSet {
     pub fn used_exemptions(&self) -> Vec<(&'static str, &Exemption)> {
         let mut all = Vec::new();
         for progress in &self.progress {
-            all.extend(progress.exempted.iter().map(|one| (progress.description.name, one)));
+            all.extend(
+                progress.exempted.iter().map(|exemption| (progress.description.name, exemption)),
+            );
         }
-        all.sort_by_key(|(_, one)| one.from);
+        all.sort_by_key(|(_, exemption)| exemption.from);
         all
     }
 
     /// The exempt periods in order, each with the names of the invariants that it affects.
     pub fn exempt_periods(&self) -> Vec<(Exemption, Vec<&'static str>)> {
-        let with_invariants = |exempt_period: Exemption| {
+        let mut periods = Vec::new();
+        for exempt_period in self.exempt_periods.all() {
             let invariants = self.invariants.iter().map(|running| &running.definition.description);
             let invariants = invariants
                 .filter(|invariant| invariant.exempt_during.contains(&exempt_period.reason));
             let names = invariants.map(|invariant| invariant.name).collect();
-            (exempt_period, names)
-        };
-        self.exempt_periods.all().into_iter().map(with_invariants).collect()
+            periods.push((exempt_period, names));
+        }
+        periods
     }
 
     /// The violations that Kafka's design permits, each with its cause.
     pub fn permissible_losses(&mut self) -> Vec<(InvariantFailure, PermissibleLoss)> {
-        let losses = self.invariants.iter_mut().flat_map(|running| {
+        let mut losses = Vec::new();
+        for running in &mut self.invariants {
             let invariant = &running.definition.description;
-            running.invariant.permissible_losses().into_iter().map(move |loss| {
+            for loss in running.invariant.permissible_losses() {
                 let reason = FailureReason::named(loss.cause.keyword());
-                (InvariantFailure::new(invariant, reason, loss.message.clone()), loss)
-            })
-        });
-        losses.collect()
+                losses.push((InvariantFailure::new(invariant, reason, loss.message.clone()), loss));
+            }
+        }
+        losses
     }
 }
 

@@ -4,7 +4,7 @@
 
 use history::ObservedServerState;
 use history::kafka::{
-    BrokerKey, ObservedPartition, ObservedReplica, PartitionKey, PendingBatch, ReplicaRole,
+    BrokerKey, KafkaState, ObservedPartition, PartitionKey, PendingBatch, ReplicaRole,
 };
 use kafka_wire::id::{BrokerId, ControllerEpoch};
 use locales::{message, phrase};
@@ -42,24 +42,18 @@ impl Invariant for PartitionLeader {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         let stability = cx.stability;
-        let world = cx.world;
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
-        let is_stable = |key: BrokerKey| {
-            stability.broker_stable_for(key, state).is_some_and(|stable| stable > limit)
-        };
-        let is_up = |key: BrokerKey| world.is_up(kafka.broker(key).node);
-        let is_stable_or_down =
-            |id: BrokerId| kafka.broker_by_id(id).is_none_or(|key| is_stable(key) || !is_up(key));
         for (index, partition) in cx.unsettled.iter(kafka) {
             let leader = partition.confirmed_leader;
-            if leader.is_some_and(|leader| kafka.broker(leader).is_serving && is_up(leader)) {
+            if leader.is_some_and(|leader| kafka.broker(leader).is_serving && is_up(leader, cx)) {
                 continue;
             }
             // The ELR may list a broker that a reassignment has removed.
-            let is_replica =
-                |key: &&BrokerKey| partition.assigned_replicas.contains(&kafka.broker(**key).id);
-            let mut candidates =
-                partition.isr.iter().chain(partition.elr.iter().filter(is_replica));
+            let eligible = partition
+                .elr
+                .iter()
+                .filter(|key| partition.assigned_replicas.contains(&kafka.broker(**key).id));
+            let mut candidates = partition.isr.iter().chain(eligible);
             // The timer does not run while only an unclean election is possible.
             if candidates.clone().all(|key| stability.broker_stable_for(*key, state).is_none()) {
                 cx.pause((index, 0), &partition.name);
@@ -67,16 +61,15 @@ impl Invariant for PartitionLeader {
             }
             let elected = partition.state.as_ref().map_or(BrokerId::NONE, |state| state.leader);
             // The timer also does not run while the controller cannot notify the elected broker.
-            let is_cut_off = |key| is_up(key) && stability.broker_stable_for(key, state).is_none();
             let mut involved = kafka.controller().into_iter().chain([elected]);
-            if involved.any(|id| kafka.broker_by_id(id).is_some_and(is_cut_off)) {
+            if involved.any(|id| is_cut_off(id, cx)) {
                 cx.pause((index, 0), &partition.name);
                 continue;
             }
-            let applies = kafka.controller().is_none_or(is_stable_or_down)
-                && is_stable_or_down(elected)
+            let applies = kafka.controller().is_none_or(|id| is_stable_or_down(id, limit, cx))
+                && is_stable_or_down(elected, limit, cx)
                 && stability.partition_stable_for(partition, state) > Some(limit)
-                && candidates.any(|member| is_stable(*member));
+                && candidates.any(|member| is_stable(*member, limit, cx));
             if cx.has_exceeded((index, 0), &partition.name, limit, applies) {
                 let name = &partition.name;
                 cx.fail_with(
@@ -84,7 +77,7 @@ impl Invariant for PartitionLeader {
                     message!(
                         "no-partition-leader",
                         "{name} had no leader for {limit}, although an in-sync replica was \
-                             healthy"
+                         healthy"
                     ),
                 );
             }
@@ -92,13 +85,35 @@ impl Invariant for PartitionLeader {
     }
 }
 
+fn is_up(broker: BrokerKey, cx: &InvariantContext<'_>) -> bool {
+    cx.world.is_up(cx.state.kafka.broker(broker).node)
+}
+
+fn is_stable(broker: BrokerKey, limit: Duration, cx: &InvariantContext<'_>) -> bool {
+    cx.stability.broker_stable_for(broker, cx.state).is_some_and(|stable| stable > limit)
+}
+
+fn is_stable_or_down(id: BrokerId, limit: Duration, cx: &InvariantContext<'_>) -> bool {
+    cx.state.kafka.broker_by_id(id).is_none_or(|key| is_stable(key, limit, cx) || !is_up(key, cx))
+}
+
+/// Whether a broker is running but unavailable.
+fn is_cut_off(id: BrokerId, cx: &InvariantContext<'_>) -> bool {
+    let Some(key) = cx.state.kafka.broker_by_id(id) else { return false };
+    is_up(key, cx) && cx.stability.broker_stable_for(key, cx.state).is_none()
+}
+
 /// The client and partition pairs (with the leader, if relevant) that are healthy, each with the
 /// time at which it became healthy.
 #[derive(Default)]
 struct HealthyPairs(SortedMap<ClientPartitionLeader, Instant>);
 
-/// Indices of the client, the partition and the leader.
-type ClientPartitionLeader = (usize, usize, usize);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ClientPartitionLeader {
+    client: usize,
+    partition: PartitionKey,
+    leader: BrokerKey,
+}
 
 impl HealthyPairs {
     /// Replaces the set of healthy pairs. The timer resets for any pair that is missing from an
@@ -121,22 +136,18 @@ impl HealthyPairs {
     }
 }
 
-/// The pending batches of healthy producers, each with its producer's index and node.
-fn pending_batches(
-    cx: &InvariantContext<'_>,
-) -> impl Iterator<Item = (usize, NodeId, PendingBatch)> {
+/// The pending batches of healthy producers, each with its producer's index.
+fn pending_batches(cx: &InvariantContext<'_>) -> impl Iterator<Item = (usize, PendingBatch)> {
     let kafka = &cx.state.kafka;
     let world = cx.world;
     let healthy =
         kafka.clients.iter().enumerate().filter(|(_, client)| world.is_healthy(client.node));
-    healthy.flat_map(|(index, client)| {
-        client.pending_batches().map(move |batch| (index, client.node, *batch))
-    })
+    healthy.flat_map(|(index, client)| client.pending_batches().map(move |batch| (index, *batch)))
 }
 
 /// The distinct producer and partition pairs in [`pending_batches`].
-fn awaited_partitions(cx: &InvariantContext<'_>) -> SortedSet<(usize, NodeId, PartitionKey)> {
-    pending_batches(cx).map(|(index, client, batch)| (index, client, batch.partition)).collect()
+fn awaited_partitions(cx: &InvariantContext<'_>) -> SortedSet<(usize, PartitionKey)> {
+    pending_batches(cx).map(|(client, batch)| (client, batch.partition)).collect()
 }
 
 fn is_catching_up(
@@ -197,10 +208,10 @@ impl Invariant for BrokerRejoin {
             for &(place, partition) in assigned.get(&broker.id).into_iter().flatten() {
                 let replica = partition.replicas.get(index);
                 let newest = partition.state.as_ref().map(|state| state.leader_epoch);
-                let has_current_role = |replica: &ObservedReplica| {
+                let has_current_role = replica.is_some_and(|replica| {
                     replica.role != ReplicaRole::None && Some(replica.epoch) >= newest
-                };
-                if replica.is_some_and(has_current_role) {
+                });
+                if has_current_role {
                     continue;
                 }
                 let applies =
@@ -216,14 +227,14 @@ impl Invariant for BrokerRejoin {
                                 message!(
                                     "replica-without-role",
                                     "{name} neither leads nor follows {partition} after \
-                                         {limit}"
+                                     {limit}"
                                 )
                             }
                             Some(epoch) => {
                                 message!(
                                     "replica-in-old-epoch",
                                     "{name} is still in epoch {epoch} of {partition} after \
-                                         {limit}"
+                                     {limit}"
                                 )
                             }
                         },
@@ -260,7 +271,11 @@ impl Invariant for IsrMembership {
         let stability = cx.stability;
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         let is_controlled = stability.has_stable_controller(limit, state);
-        for (place, partition) in cx.unsettled.iter(kafka).filter(|(_, one)| one.isr.len() > 1) {
+        for (place, partition) in cx.unsettled.iter(kafka) {
+            // The last member may stay in the ISR even if it is dead.
+            if partition.isr.len() <= 1 {
+                continue;
+            }
             for member in &partition.isr {
                 let broker = kafka.broker(*member);
                 if cx.world.is_up(broker.node) {
@@ -315,10 +330,14 @@ pub struct ProduceResponse {
     /// When each leader was last unable to reach a client's transaction coordinator, keyed by
     /// client and leader.
     coordinator_missed_at: SortedMap<(usize, BrokerKey), Instant>,
-    /// The send time of the oldest pending request and the time at which it became the oldest,
-    /// keyed by client and broker.
-    oldest_requests: SortedMap<(usize, BrokerId), (Instant, Instant)>,
+    /// The oldest pending request, keyed by client and broker.
+    oldest_requests: SortedMap<(usize, BrokerId), OldestRequest>,
     healthy_pairs: HealthyPairs,
+}
+
+struct OldestRequest {
+    sent_at: Instant,
+    oldest_since: Instant,
 }
 
 const RESPONSE_SLACK: Duration = Duration::from_secs(5);
@@ -326,15 +345,42 @@ const RESPONSE_SLACK: Duration = Duration::from_secs(5);
 impl ProduceResponse {
     fn update_oldest_requests(&mut self, cx: &InvariantContext<'_>) {
         let before = std::mem::take(&mut self.oldest_requests);
-        for (client, _, batch) in pending_batches(cx) {
+        for (client, batch) in pending_batches(cx) {
             let Some((sent, to)) = batch.last_sent else { continue };
-            let oldest = self.oldest_requests.entry((client, to)).or_insert((sent, cx.state.now));
-            oldest.0 = oldest.0.min(sent);
+            let request = OldestRequest { sent_at: sent, oldest_since: cx.state.now };
+            let oldest = self.oldest_requests.entry((client, to)).or_insert(request);
+            oldest.sent_at = oldest.sent_at.min(sent);
         }
         for (key, oldest) in &mut self.oldest_requests {
-            *oldest =
-                before.get(key).copied().filter(|(sent, _)| *sent == oldest.0).unwrap_or(*oldest);
+            if let Some(previous) = before.get(key)
+                && previous.sent_at == oldest.sent_at
+            {
+                oldest.oldest_since = previous.oldest_since;
+            }
         }
+    }
+
+    /// Whether a batch has waited for `limit` without a response from a healthy leader.
+    fn is_stuck(
+        &self,
+        client: usize,
+        batch: &PendingBatch,
+        limit: Duration,
+        cx: &InvariantContext<'_>,
+    ) -> bool {
+        let kafka = &cx.state.kafka;
+        let Some((sent, to)) = batch.last_sent else { return false };
+        let Some(oldest) = self.oldest_requests.get(&(client, to)) else { return false };
+        let Some(leader) = kafka.broker_by_id(to) else { return false };
+        let pair = ClientPartitionLeader { client, partition: batch.partition, leader };
+        // A request that a broker received before a power loss can only time out.
+        sent >= kafka.broker(leader).registered_at
+            && self.healthy_pairs.has_waited(
+                pair,
+                sent.max(oldest.oldest_since),
+                limit,
+                cx.state.now,
+            )
     }
 }
 
@@ -350,29 +396,21 @@ impl Invariant for ProduceResponse {
         let failover = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         let mut queued = producers_behind_backlogs(cx);
         let mut without_coordinator = SortedSet::new();
-        let coordinator_of =
-            |client: usize| kafka.transaction_partition(&kafka.clients[client])?.confirmed_leader;
-        let mut blocked_channels = SortedSet::new();
-        for (index, _, batch) in pending_batches(cx) {
-            let channel =
-                kafka.partition(batch.partition).confirmed_leader.zip(coordinator_of(index));
-            blocked_channels.extend(
-                channel.filter(|(leader, _)| is_coordinator_unreachable(index, *leader, cx)),
-            );
-        }
-        for (index, _, batch) in pending_batches(cx) {
+        let blocked_channels = blocked_coordinator_channels(cx);
+        for (index, batch) in pending_batches(cx) {
             let partition = kafka.partition(batch.partition);
-            let is_stable = |member: &BrokerKey| {
-                stability.replica_stable_for(*member, partition, state) > Some(failover)
-                    && !is_catching_up(kafka.broker(*member).node, partition, cx)
-            };
-            let is_below_minimum = partition.isr.len() < kafka.effective_min_isr(partition);
-            if is_below_minimum || !partition.isr.iter().all(is_stable) {
-                queued.extend(partition.confirmed_leader.map(|leader| (index, leader)));
-            }
             let Some(leader) = partition.confirmed_leader else { continue };
+            let can_commit = partition.isr.len() >= kafka.effective_min_isr(partition)
+                && partition.isr.iter().all(|member| {
+                    stability.replica_stable_for(*member, partition, state) > Some(failover)
+                        && !is_catching_up(kafka.broker(*member).node, partition, cx)
+                });
+            if !can_commit {
+                queued.insert((index, leader));
+            }
             if is_coordinator_unreachable(index, leader, cx)
-                || coordinator_of(index).is_some_and(|to| blocked_channels.contains(&(leader, to)))
+                || coordinator_of(index, kafka)
+                    .is_some_and(|to| blocked_channels.contains(&(leader, to)))
             {
                 self.coordinator_missed_at.insert((index, leader), state.now);
             }
@@ -382,22 +420,27 @@ impl Invariant for ProduceResponse {
                 without_coordinator.insert((index, leader));
             }
         }
-        let pairs = awaited_partitions(cx).into_iter().filter_map(|(index, client, key)| {
+        let pairs = awaited_partitions(cx).into_iter().filter_map(|(index, key)| {
+            let client = kafka.clients[index].node;
             let partition = kafka.partition(key);
             let (leader, replica) = stability.stable_leader(partition, failover, state)?;
-            let in_order = !replica.isr_update_pending
+            let is_healthy = !replica.isr_update_pending
                 && !queued.contains(&(index, leader))
                 && !without_coordinator.contains(&(index, leader))
                 && partition.isr.len() >= kafka.effective_min_isr(partition)
                 && world.has_healthy_connection(client, kafka.broker(leader).node)
                 && !world.is_retransmitting(client, kafka.broker(leader).node);
-            in_order.then_some((index, key.index(), leader.index()))
+            if !is_healthy {
+                return None;
+            }
+            Some(ClientPartitionLeader { client: index, partition: key, leader })
         });
 
         self.healthy_pairs.update(state.now, pairs);
         cx.mark_evaluated_if(!self.healthy_pairs.0.is_empty());
         self.update_oldest_requests(cx);
         for (index, client) in kafka.clients.iter().enumerate() {
+            // Late requests that are not evaluated must appear in the report.
             for batch in client.pending_batches() {
                 let partition = kafka.partition(batch.partition);
                 if batch.last_sent.is_some_and(|(sent, _)| sent + limit < state.now)
@@ -418,18 +461,11 @@ impl Invariant for ProduceResponse {
                     );
                 }
             }
-            let stuck = client.pending_batches().filter(|batch| {
-                let Some((sent, to)) = batch.last_sent else { return false };
-                let Some(&(_, since)) = self.oldest_requests.get(&(index, to)) else {
-                    return false;
-                };
-                let Some(leader) = kafka.broker_by_id(to) else { return false };
-                let pair = (index, batch.partition.index(), leader.index());
-                // A request that a broker received before a power loss can only time out.
-                sent >= kafka.broker(leader).registered_at
-                    && self.healthy_pairs.has_waited(pair, sent.max(since), limit, state.now)
-            });
-            for batch in stuck {
+            for batch in client.pending_batches() {
+                if !self.is_stuck(index, batch, limit, cx) {
+                    continue;
+                }
+                // The limit has passed already. The timer only prevents a report at every tick.
                 let condition = (index, batch.partition.index());
                 if cx.has_exceeded(condition, &client.name, Duration::ZERO, true) {
                     let who = &client.name;
@@ -447,6 +483,26 @@ impl Invariant for ProduceResponse {
     }
 }
 
+fn coordinator_of(client: usize, kafka: &KafkaState) -> Option<BrokerKey> {
+    kafka.transaction_partition(&kafka.clients[client])?.confirmed_leader
+}
+
+/// Returns the (leader, transaction coordinator) pairs for which a pending batch depends on a
+/// response that the coordinator cannot give.
+fn blocked_coordinator_channels(cx: &InvariantContext<'_>) -> SortedSet<(BrokerKey, BrokerKey)> {
+    let kafka = &cx.state.kafka;
+    let mut blocked = SortedSet::new();
+    for (client, batch) in pending_batches(cx) {
+        if let Some(leader) = kafka.partition(batch.partition).confirmed_leader
+            && let Some(coordinator) = coordinator_of(client, kafka)
+            && is_coordinator_unreachable(client, leader, cx)
+        {
+            blocked.insert((leader, coordinator));
+        }
+    }
+    blocked
+}
+
 /// Returns `true` if the client is transactional and the leader cannot get a response from its
 /// transaction coordinator. To add a partition to a transaction, the coordinator needs enough
 /// in-sync replicas for its own log.
@@ -456,15 +512,16 @@ fn is_coordinator_unreachable(client: usize, leader: BrokerKey, cx: &InvariantCo
     let Some(coordinator) = partition.confirmed_leader else { return true };
     let from = kafka.broker(leader).node;
     let to = kafka.broker(coordinator).node;
-    let is_unreachable = |from, to| {
-        !cx.world.is_healthy(to)
-            || !cx.world.has_healthy_connection(from, to)
-            || cx.world.is_retransmitting(from, to)
-    };
     let mut followers = partition.isr.iter().filter(|member| **member != coordinator);
     partition.isr.len() < kafka.effective_min_isr(partition)
-        || is_unreachable(from, to)
-        || followers.any(|follower| is_unreachable(to, kafka.broker(*follower).node))
+        || is_unreachable(from, to, cx)
+        || followers.any(|follower| is_unreachable(to, kafka.broker(*follower).node, cx))
+}
+
+fn is_unreachable(from: NodeId, to: NodeId, cx: &InvariantContext<'_>) -> bool {
+    !cx.world.is_healthy(to)
+        || !cx.world.has_healthy_connection(from, to)
+        || cx.world.is_retransmitting(from, to)
 }
 
 /// Returns the (client, leader) pairs for which a pending batch depends on a follower with a
@@ -475,7 +532,7 @@ fn producers_behind_backlogs(cx: &InvariantContext<'_>) -> SortedSet<(usize, Bro
     if backlogs.is_empty() {
         return found;
     }
-    for (client, _, batch) in pending_batches(cx) {
+    for (client, batch) in pending_batches(cx) {
         let partition = cx.state.kafka.partition(batch.partition);
         if let Some(leader) = partition.confirmed_leader
             && partition.isr.iter().any(|member| backlogs.contains(&(leader, member.index())))
@@ -547,21 +604,24 @@ impl Invariant for PreferredLeader {
             cx.timers().restart();
         }
         for (index, broker) in kafka.brokers.iter().enumerate() {
-            let prefers = |partition: &&ObservedPartition| {
-                partition.assigned_replicas.first() == Some(&broker.id)
-            };
-            let preferred =
-                cx.unsettled.iter(kafka).map(|(_, partition)| partition).filter(prefers);
-            let states = preferred
-                .filter_map(|partition| Some((&partition.name, partition.state.as_deref()?)));
-            let elsewhere: Vec<_> = states.filter(|(_, state)| state.leader != broker.id).collect();
+            let mut elsewhere = Vec::new();
+            for (_, partition) in cx.unsettled.iter(kafka) {
+                if prefers(partition, broker.id)
+                    && let Some(stored) = &partition.state
+                    && stored.leader != broker.id
+                {
+                    elsewhere.push((&partition.name, stored));
+                }
+            }
             let Some((first, _)) =
                 elsewhere.iter().find(|(_, state)| state.isr.contains(&broker.id))
             else {
                 continue;
             };
-            let all =
-                kafka.active_partitions().map(|(_, partition)| partition).filter(prefers).count();
+            let all = kafka
+                .active_partitions()
+                .filter(|(_, partition)| prefers(partition, broker.id))
+                .count();
             let unbalanced =
                 elsewhere.len() * 100 > all * kafka.limits.imbalance_percentage as usize;
             let stable =
@@ -582,6 +642,10 @@ impl Invariant for PreferredLeader {
             }
         }
     }
+}
+
+fn prefers(partition: &ObservedPartition, broker: BrokerId) -> bool {
+    partition.assigned_replicas.first() == Some(&broker)
 }
 
 declare_invariant! {

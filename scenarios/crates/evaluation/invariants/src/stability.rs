@@ -37,7 +37,8 @@ struct AvailabilityClock {
 
 impl AvailabilityClock {
     fn update(&mut self, is_available: bool, incarnation: u64, brief: Duration, now: Instant) {
-        let is_new = std::mem::replace(&mut self.incarnation, incarnation) != incarnation;
+        let is_new = self.incarnation != incarnation;
+        self.incarnation = incarnation;
         if is_available && !is_new && self.faulted_at.is_none() {
             return;
         }
@@ -56,7 +57,10 @@ impl AvailabilityClock {
     }
 
     fn available_for(&self, now: Instant) -> Option<Duration> {
-        self.faulted_at.is_none().then(|| now.duration_since(self.since))
+        if self.faulted_at.is_some() {
+            return None;
+        }
+        Some(now.duration_since(self.since))
     }
 
     /// Returns the time since the start of the last fault that other nodes may need to recover
@@ -75,11 +79,12 @@ impl StabilityTracker {
         let now = state.now;
         let leader = state.quorum_leader(world);
         let controller = kafka.controller_node();
-        if leader.is_some() && std::mem::replace(&mut self.quorum_leader, leader) != leader {
+        if leader.is_some() && leader != self.quorum_leader {
+            self.quorum_leader = leader;
             self.led_since = now;
         }
-        if controller.is_some() && std::mem::replace(&mut self.controller, controller) != controller
-        {
+        if controller.is_some() && controller != self.controller {
+            self.controller = controller;
             self.led_since = now;
         }
         let is_neglected =
@@ -101,11 +106,10 @@ impl StabilityTracker {
             let clock = self.nodes.entry(node).or_default();
             clock.update(available.contains(&node), incarnation, brief, now);
         }
-        let brokers = || {
-            kafka.brokers.iter().map(|broker| broker.node).filter(|node| available.contains(node))
-        };
-        for first in brokers() {
-            for second in brokers().filter(|second| first < *second) {
+        let available_brokers =
+            kafka.brokers.iter().map(|broker| broker.node).filter(|node| available.contains(node));
+        for first in available_brokers.clone() {
+            for second in available_brokers.clone().filter(|second| first < *second) {
                 if !world.has_healthy_connection(first, second) {
                     self.links.entry((first, second)).or_default();
                 }
@@ -119,10 +123,10 @@ impl StabilityTracker {
     /// Returns how long a node has been available under the current controller, or `None` if it is
     /// currently unavailable.
     pub fn stable_for(&self, node: NodeId, state: &History) -> Option<Duration> {
-        let own = self.nodes.get(&node)?.available_for(state.now)?;
+        let available = self.nodes.get(&node)?.available_for(state.now)?;
         let controller = self.controller.and_then(|controller| self.nodes.get(&controller));
-        let controller = controller.map_or(own, |clock| clock.since_failure(state.now));
-        Some(own.min(controller).min(state.now.duration_since(self.led_since)))
+        let controller = controller.map_or(available, |clock| clock.since_failure(state.now));
+        Some(available.min(controller).min(state.now.duration_since(self.led_since)))
     }
 
     pub fn broker_stable_for(&self, broker: BrokerKey, state: &History) -> Option<Duration> {
@@ -137,16 +141,16 @@ impl StabilityTracker {
         state: &History,
     ) -> Option<Duration> {
         let now = state.now;
-        let replicas =
-            || partition.assigned_replicas.iter().filter_map(|id| state.kafka.node_of(*id));
+        let replicas = partition.assigned_replicas.iter().filter_map(|id| state.kafka.node_of(*id));
         let mut stable = now.duration_since(self.led_since);
-        for clock in replicas().filter_map(|node| self.nodes.get(&node)) {
+        for clock in replicas.clone().filter_map(|node| self.nodes.get(&node)) {
             stable = stable.min(clock.since_failure(now));
         }
-        for (ends, clock) in &self.links {
-            let is_used =
-                |end| replicas().any(|node| node == end) && self.stable_for(end, state).is_some();
-            if is_used(ends.0) && is_used(ends.1) {
+        for (&(first, second), clock) in &self.links {
+            let is_used = |end| {
+                replicas.clone().any(|node| node == end) && self.stable_for(end, state).is_some()
+            };
+            if is_used(first) && is_used(second) {
                 stable = stable.min(clock.available_for(now)?);
             }
         }
@@ -174,7 +178,9 @@ impl StabilityTracker {
         state: &History,
     ) -> Option<(BrokerKey, &'a ObservedReplica)> {
         let leader = partition.confirmed_leader?;
-        self.replica_stable_for(leader, partition, state).filter(|stable| *stable > limit)?;
+        if self.replica_stable_for(leader, partition, state)? <= limit {
+            return None;
+        }
         Some((leader, partition.replica(leader)?))
     }
 
@@ -189,12 +195,8 @@ impl StabilityTracker {
 /// connected to all of them and to the controller.
 fn available_nodes(leader: NodeId, state: &History, world: &dyn WorldQuery) -> Vec<NodeId> {
     let kafka = &state.kafka;
-    let connected = |a: NodeId, b: NodeId| a == b || world.has_healthy_connection(a, b);
-    // A Raft client may stall for a long time after its clock is set back.
-    let is_stalled =
-        |node| state.raft.replica(node).is_some_and(|replica| replica.is_timer_stalled);
-    let is_usable = |node: NodeId| world.is_healthy(node) && connected(node, leader);
-    if !world.is_healthy(leader) || is_stalled(leader) {
+    let is_usable = |node: NodeId| world.is_healthy(node) && are_connected(node, leader, world);
+    if !world.is_healthy(leader) || is_stalled(leader, state) {
         return Vec::new();
     }
     let servers = state.members(kafka.ensemble).map(|(node, _)| node);
@@ -211,13 +213,25 @@ fn available_nodes(leader: NodeId, state: &History, world: &dyn WorldQuery) -> V
             && broker.catches_up_until <= state.now
             && is_usable(node)
             && !state.transfers.is_recovering(node)
-            && !is_stalled(node)
-            && available[..quorum].iter().chain(&controller).all(|other| connected(node, *other))
+            && !is_stalled(node, state)
+            && available[..quorum]
+                .iter()
+                .chain(&controller)
+                .all(|other| are_connected(node, *other, world))
         {
             available.push(node);
         }
     }
     available
+}
+
+fn are_connected(first: NodeId, second: NodeId, world: &dyn WorldQuery) -> bool {
+    first == second || world.has_healthy_connection(first, second)
+}
+
+/// A Raft client may stall for a long time after its clock is set back.
+fn is_stalled(node: NodeId, state: &History) -> bool {
+    state.raft.replica(node).is_some_and(|replica| replica.is_timer_stalled)
 }
 
 /// The partitions that need evaluation: all existing partitions, except those that are fully
@@ -235,19 +249,24 @@ pub struct UnsettledPartitions {
 impl UnsettledPartitions {
     pub(crate) fn update(&mut self, kafka: &KafkaState, world: &dyn WorldQuery) {
         let all_up = kafka.brokers.iter().all(|broker| world.is_up(broker.node));
-        let compute = || {
-            let active = kafka.active_partitions();
-            let unsettled = active.filter(|(_, partition)| !all_up || !kafka.is_settled(partition));
-            unsettled.map(|(index, _)| index).collect()
-        };
         let version = Some((kafka.topology_version(), all_up));
         if self.computed_for != version {
             self.computed_for = version;
-            self.indices = compute();
+            self.indices = Self::compute(kafka, all_up);
         }
         if cfg!(test) {
-            assert_eq!(self.indices, compute(), "the topology version did not change");
+            assert_eq!(
+                self.indices,
+                Self::compute(kafka, all_up),
+                "the topology version did not change"
+            );
         }
+    }
+
+    fn compute(kafka: &KafkaState, all_up: bool) -> Vec<usize> {
+        let active = kafka.active_partitions();
+        let unsettled = active.filter(|(_, partition)| !all_up || !kafka.is_settled(partition));
+        unsettled.map(|(index, _)| index).collect()
     }
 
     /// All unsettled partitions, with their indices in [`KafkaState::partitions`].

@@ -78,7 +78,9 @@ impl ConditionTimers {
         now: Instant,
     ) -> bool {
         let timer = self.seen(key, subject, now);
-        if let Some(paused_at) = timer.paused_at.filter(|_| timer.restarts) {
+        if timer.restarts
+            && let Some(paused_at) = timer.paused_at
+        {
             timer.discarded = timer.discarded + paused_at.duration_since(timer.since);
         }
         timer.limit = limit;
@@ -104,7 +106,8 @@ impl ConditionTimers {
         now: Instant,
     ) {
         let timer = self.seen(key, subject, now);
-        timer.restarts |= now.duration_since(*timer.paused_at.get_or_insert(now)) > brief;
+        let paused_at = *timer.paused_at.get_or_insert(now);
+        timer.restarts |= now.duration_since(paused_at) > brief;
         timer.is_blocked = true;
     }
 
@@ -119,7 +122,9 @@ impl ConditionTimers {
     /// Rearms a condition whose violation was exempted, so that it is reported again at the next
     /// tick.
     pub fn rearm(&mut self, key: ConditionKey) {
-        self.0.get_mut(&key).into_iter().for_each(|timer| timer.is_reported = false);
+        if let Some(timer) = self.0.get_mut(&key) {
+            timer.is_reported = false;
+        }
     }
 
     /// Returns how long a condition has been true, excluding pauses.

@@ -50,23 +50,24 @@ impl BatchInfo {
 
     /// Whether the two batches differ. A batch with unknown contents matches any batch.
     pub fn contradicts(&self, other: &Self) -> bool {
-        let known = self.epoch != LeaderEpoch::UNKNOWN && other.epoch != LeaderEpoch::UNKNOWN;
-        known && self != other
+        let are_both_known =
+            self.epoch != LeaderEpoch::UNKNOWN && other.epoch != LeaderEpoch::UNKNOWN;
+        are_both_known && self != other
     }
 }
 
-/// How a batch was acknowledged.
+/// How a batch was acknowledged. This is a bit set, because a batch can be acknowledged repeatedly.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AckLevel(u8);
 
 impl AckLevel {
     pub const UNACKED: Self = Self(0);
     /// acks=1: the batch is in the leader's log.
-    pub const LEADER: Self = Self(1);
+    pub const LEADER: Self = Self(0b001);
     /// acks=all: the batch is in the logs of all in-sync replicas.
-    pub const ALL: Self = Self(2);
+    pub const ALL: Self = Self(0b010);
     /// acks=all, while the leader was the only in-sync replica.
-    pub const ALL_WITH_SINGLE_ISR: Self = Self(6);
+    pub const ALL_WITH_SINGLE_ISR: Self = Self(0b110);
 
     pub fn from_acks(acks: i16, in_sync: u32) -> Self {
         match (acks, in_sync) {
@@ -180,12 +181,12 @@ impl Batches {
     /// Marks a batch as acknowledged. Returns `false` if it is missing.
     pub fn mark_acked(&mut self, batch: &BatchInfo, level: AckLevel) -> bool {
         let index = self.index_of(batch.base_offset);
-        let Some(known) =
+        let Some(stored) =
             Arc::make_mut(&mut self.batches).get_mut(index).filter(|stored| *stored == batch)
         else {
             return false;
         };
-        known.acked = known.acked.union(level);
+        stored.acked = stored.acked.union(level);
         true
     }
 

@@ -116,6 +116,7 @@ impl ObservedBroker {
 
     pub(super) fn disk_damaged(&mut self, how: DiskDamage) {
         self.disk_damage = self.disk_damage.max(how);
+        // Corruption outlasts a power loss, but not a wipe.
         if how >= DiskDamage::Corrupted {
             self.was_disk_corrupted = how == DiskDamage::Corrupted;
         }
@@ -206,18 +207,15 @@ impl KafkaState {
                 broker_epoch,
                 api,
             } => {
+                // The broker epoch sent by a KRaft controller belongs to a separate
+                // registration.
+                let is_from_kraft = self.controllers.iter().any(|kraft| kraft.id == *controller);
                 let request = ControlRequest {
                     by,
                     from: *controller,
                     epoch: *controller_epoch,
                     previous_epoch: broker.last_controller_epoch,
-                    // The broker epoch sent by a KRaft controller belongs to a separate
-                    // registration.
-                    broker_epoch: if self.controllers.iter().any(|known| known.id == *controller) {
-                        BrokerEpoch::UNKNOWN
-                    } else {
-                        *broker_epoch
-                    },
+                    broker_epoch: if is_from_kraft { BrokerEpoch::UNKNOWN } else { *broker_epoch },
                     api,
                 };
                 if request.epoch > broker.last_controller_epoch {

@@ -133,9 +133,9 @@ struct ProducerPartition {
     pending: SortedMap<u64, PendingBatch>,
 
     /// The highest acknowledged batch number.
-    last_acknowledged: Option<u64>,
-    /// The number, base offset and CRC of the most recently acknowledged batch.
-    last_acked: Option<(u64, Offset, u32)>,
+    highest_acked_number: Option<u64>,
+    /// The most recently acknowledged batch.
+    last_acked: Option<BatchAck>,
     /// The send time of the oldest batch that has failed since the last acknowledgement.
     failing_since: Option<Instant>,
     /// The record count of each acknowledged batch that was not lost, keyed by base offset and CRC
@@ -156,7 +156,7 @@ pub(super) struct UnansweredBatch {
 
 /// The information that a producer gets from a batch acknowledgement.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct BatchAck {
+pub struct BatchAck {
     pub number: u64,
     pub base: Offset,
     pub crc: u32,
@@ -324,7 +324,7 @@ impl ObservedKafkaClient {
         }
         let now = now.at;
         self.waits.runs(now);
-        self.starting_since = self.reader.map(|_| now);
+        self.starting_since = if self.is_consumer() { Some(now) } else { None };
         for partition in partitions {
             self.consuming_mut(*partition, now);
         }
@@ -355,7 +355,7 @@ impl ObservedKafkaClient {
         for partition in self.producing.values_mut() {
             partition.pending.clear();
             partition.failing_since = None;
-            partition.last_acknowledged = None;
+            partition.highest_acked_number = None;
             partition.last_acked = None;
         }
         self.call_since = None;
@@ -370,15 +370,23 @@ impl ObservedKafkaClient {
 
     /// The oldest open wait of each kind for each partition.
     pub fn open_waits(&self, now: Instant) -> Vec<Wait> {
-        self.crash.map_or_else(|| self.waits_of_process(now), |crash| vec![crash])
+        match self.crash {
+            Some(crash) => vec![crash],
+            None => self.waits_of_process(now),
+        }
     }
 
     fn waits_of_process(&self, now: Instant) -> Vec<Wait> {
         let mut waits = Vec::new();
         let mut add = |partition: Option<&PartitionKey>, symptom, since: Option<Instant>| {
-            let since = since.filter(|since| *since <= now);
-            let partition = partition.map(|key| key.index());
-            waits.extend(since.and_then(|since| self.waits.open(partition, symptom, since)));
+            // A fetch that is not due yet has a start time in the future.
+            if let Some(since) = since
+                && since <= now
+                && let Some(wait) =
+                    self.waits.open(partition.map(|key| key.index()), symptom, since)
+            {
+                waits.push(wait);
+            }
         };
         add(None, Symptom::Stalls, self.call_since);
         add(None, Symptom::SendBlocks, self.blocked_since);
@@ -391,9 +399,10 @@ impl ObservedKafkaClient {
         for (key, since) in &self.orphans {
             add(Some(key), Symptom::NoMemberReads, Some(*since));
         }
-        for (key, partition) in
-            self.consuming.iter().filter(|(_, partition)| !partition.is_taken_over)
-        {
+        for (key, partition) in &self.consuming {
+            if partition.is_taken_over {
+                continue;
+            }
             add(Some(key), Symptom::CannotRead, Some(partition.fetch_due_at));
             if let Some((symptom, since)) = partition.oldest_unread() {
                 add(Some(key), symptom, Some(since));
@@ -405,14 +414,18 @@ impl ObservedKafkaClient {
     /// The longest time that a record has waited, including records still waiting at `now`, or that
     /// the client was unable to make progress after its first success.
     pub fn longest_wait(&self, now: Instant) -> Duration {
-        let pending = self.pending_batches().map(|batch| batch.offered_at);
-        let of_records = pending.map(|since| now.duration_since(since));
-        let waits = self.waits.ended().iter().copied().chain(self.open_waits(now));
-        // The wait for the partitions of an absent member is that of the group.
-        let own = waits.filter(|wait| wait.symptom != Symptom::NoMemberReads);
-        let others = own.filter(|wait| !wait.is_startup && !wait.symptom.is_failure());
-        let lengths = of_records.chain(others.map(|wait| wait.length(now)));
-        lengths.fold(self.longest_wait, Duration::max)
+        let mut longest = self.longest_wait;
+        for batch in self.pending_batches() {
+            longest = longest.max(now.duration_since(batch.offered_at));
+        }
+        for wait in self.waits.ended().iter().copied().chain(self.open_waits(now)) {
+            // The wait for the partitions of an absent member is that of the group.
+            let is_group_wait = wait.symptom == Symptom::NoMemberReads;
+            if !is_group_wait && !wait.is_startup && !wait.symptom.is_failure() {
+                longest = longest.max(wait.length(now));
+            }
+        }
+        longest
     }
 
     /// Whether the client's wait on `partition`, if any, is for a request sent to a broker other
@@ -531,15 +544,15 @@ impl ObservedKafkaClient {
     /// The offset and checksum of the most recently acknowledged batch, if batch `number` directly
     /// follows it, with no pending or failed batch in between.
     pub fn acked_predecessor(&self, partition: PartitionKey, number: u64) -> Option<(Offset, u32)> {
-        let known = self.producing.get(&partition)?;
-        let (acked, base, crc) = known.last_acked?;
-        let is_next = acked < number
-            && known.pending.keys().next() == Some(&number)
+        let producing = self.producing.get(&partition)?;
+        let acked = producing.last_acked?;
+        let is_next = acked.number < number
+            && producing.pending.keys().next() == Some(&number)
             && self.counts.rejected + self.counts.given_up == 0;
-        is_next.then_some((base, crc))
+        if is_next { Some((acked.base, acked.crc)) } else { None }
     }
 
-    pub(super) fn last_acked(&self, partition: PartitionKey) -> Option<(u64, Offset, u32)> {
+    pub(super) fn last_acked(&self, partition: PartitionKey) -> Option<BatchAck> {
         self.producing.get(&partition)?.last_acked
     }
 
@@ -567,9 +580,10 @@ impl ObservedKafkaClient {
         }
         let partition = self.producing.get_mut(&partition)?;
 
-        self.reordered_batches +=
-            u64::from(partition.last_acked.is_some_and(|(last, at, _)| last > number && at < base));
-        partition.last_acked = Some((number, base, crc));
+        if partition.last_acked.is_some_and(|last| last.number > number && last.base < base) {
+            self.reordered_batches += 1;
+        }
+        partition.last_acked = Some(ack);
         if base == Offset::UNKNOWN {
             partition.unanswered.push(UnansweredBatch {
                 crc,
@@ -579,8 +593,9 @@ impl ObservedKafkaClient {
         } else if !is_lost {
             partition.recently_acknowledged.push(((base, crc), batch.records));
         }
-        let last = partition.last_acknowledged.max(Some(number));
-        std::mem::replace(&mut partition.last_acknowledged, last).filter(|last| *last > number)
+        let highest = partition.highest_acked_number;
+        partition.highest_acked_number = highest.max(Some(number));
+        highest.filter(|highest| *highest > number)
     }
 
     pub(super) fn batch_failed(
@@ -596,7 +611,7 @@ impl ObservedKafkaClient {
             RequestFailure::Error(_) => self.counts.rejected += records,
             _ => self.counts.given_up += records,
         }
-        match self.failed_records.iter_mut().find(|(known, _)| *known == reason) {
+        match self.failed_records.iter_mut().find(|(failure, _)| *failure == reason) {
             Some((_, count)) => *count += records,
             None => self.failed_records.push((reason, records)),
         }
@@ -684,8 +699,8 @@ impl ObservedKafkaClient {
 
     /// Records a new assignment. The group has given all other partitions to other members.
     pub(super) fn assigned(&mut self, partitions: &[PartitionKey], generation: i32, now: Moment) {
-        let revoked: Vec<_> = self.consuming.keys().copied().collect();
-        for key in revoked.into_iter().filter(|key| !partitions.contains(key)) {
+        let previous: Vec<_> = self.consuming.keys().copied().collect();
+        for key in previous.into_iter().filter(|key| !partitions.contains(key)) {
             self.stop_consuming(key, now);
         }
         self.consuming.retain(|_, partition| !partition.is_taken_over);
@@ -721,9 +736,10 @@ impl ObservedKafkaClient {
         if generation <= self.generation {
             return;
         }
-        for key in
-            partitions.iter().filter(|key| self.consuming.contains_key(key)).collect::<Vec<_>>()
-        {
+        for key in partitions {
+            if !self.consuming.contains_key(key) {
+                continue;
+            }
             let mut waits = self.waits_of_process(now.at);
             waits.retain(|wait| {
                 wait.partition == Some(key.index()) && wait.symptom != Symptom::NoMemberReads
@@ -762,6 +778,7 @@ impl ObservedKafkaClient {
     }
 
     fn stop_consuming(&mut self, key: PartitionKey, now: Moment) {
+        // End the open waits for a fetch and for unread records, so that they are recorded.
         self.fetch_succeeded(key, now);
         self.move_to(key, Offset(i64::MAX), now);
         self.positions.remove(&key);
@@ -826,7 +843,7 @@ impl ObservedKafkaClient {
     /// The follower from which the consumer fetches this partition, if any.
     pub fn read_replica(&self, key: PartitionKey, now: Instant) -> Option<BrokerId> {
         let (replica, until) = self.consuming.get(&key)?.read_replica?;
-        (now < until).then_some(replica)
+        if now < until { Some(replica) } else { None }
     }
 
     pub(super) fn fetched_nothing(&mut self, key: PartitionKey, now: Moment) {

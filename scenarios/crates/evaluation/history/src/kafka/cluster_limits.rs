@@ -4,6 +4,10 @@ use broker::config::KafkaConfig;
 use broker::mechanism::{HighWatermarkUnderMinIsr, IsrWrite, ProducerRetention};
 use machine::{Duration, SortedMap};
 
+const WEEK: Duration = Duration::from_secs(7 * 24 * 3600);
+/// The time allowed for electing a new leader once a failure has been detected.
+const ELECTION_TIME: Duration = Duration::from_secs(5);
+
 /// Limits derived from all brokers' configs (the maximum, unless stated otherwise) and from
 /// ZooKeeper's `tickTime`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,8 +81,8 @@ impl Default for ClusterLimits {
             retention_bytes: None,
 
             replicates_commits: true,
-            producer_expiration: Duration::from_secs(7 * 24 * 3600),
-            offsets_retention: Duration::from_secs(7 * 24 * 3600),
+            producer_expiration: WEEK,
+            offsets_retention: WEEK,
             dynamic_configs: Vec::new(),
             has_broker_config: false,
             has_controller_config: false,
@@ -90,6 +94,7 @@ impl ClusterLimits {
     /// Adds the config of a broker or controller. The first config for each role replaces the
     /// defaults.
     pub fn add_broker_config(&mut self, config: &KafkaConfig) {
+        // A ZooKeeper-mode broker has no `process.roles`, and can act in both roles.
         if config.roles.is_none_or(|roles| roles.controller) {
             self.add_controller_role(config);
         }
@@ -101,10 +106,12 @@ impl ClusterLimits {
     /// Called after a node restarts with a different config. Time limits keep the longest value
     /// seen so far, but durability settings are taken from the nodes' current configs.
     pub fn replace_topic_defaults<'c>(&mut self, configs: impl Iterator<Item = &'c KafkaConfig>) {
-        let mut now = Self::default();
-        configs.for_each(|config| now.add_broker_config(config));
-        self.min_insync_replicas = now.min_insync_replicas;
-        self.unclean_leader_election = now.unclean_leader_election;
+        let mut current = Self::default();
+        for config in configs {
+            current.add_broker_config(config);
+        }
+        self.min_insync_replicas = current.min_insync_replicas;
+        self.unclean_leader_election = current.unclean_leader_election;
         self.include_dynamic_configs();
     }
 
@@ -117,7 +124,7 @@ impl ClusterLimits {
 
     /// The value that an admin tool has most recently requested for a dynamic broker config.
     pub fn dynamic_config(&self, key: &str) -> Option<&str> {
-        self.dynamic_configs.iter().rfind(|(own, _)| own == key).map(|(_, value)| &**value)
+        self.dynamic_configs.iter().rfind(|(name, _)| name == key).map(|(_, value)| &**value)
     }
 
     fn include_dynamic_configs(&mut self) {
@@ -150,7 +157,8 @@ impl ClusterLimits {
             Some(_) => (config.broker_session_timeout, 0),
             None => (config.zookeeper_session_timeout, config.imbalance_percentage),
         };
-        if !std::mem::replace(&mut self.has_controller_config, true) {
+        if !self.has_controller_config {
+            self.has_controller_config = true;
             self.session_timeout = Duration::ZERO;
             self.imbalance_percentage = 0;
             self.rebalance_interval = Some(Duration::ZERO);
@@ -188,6 +196,7 @@ impl ClusterLimits {
             has_broker_config: true,
             ..self.clone()
         };
+        // The first config is merged with itself, so that it replaces the defaults.
         let old = if self.has_broker_config { self.clone() } else { new.clone() };
         *self = Self {
             replica_fetch_wait_max: old.replica_fetch_wait_max.max(new.replica_fetch_wait_max),
@@ -215,7 +224,7 @@ impl ClusterLimits {
     /// The maximum time to fail over from a broker that fails silently: the session expiry, which
     /// ZooKeeper checks once per tick, plus 5 s for the election.
     pub fn max_failover_time(&self) -> Duration {
-        self.session_timeout + self.tick_time.saturating_mul(2) + Duration::from_secs(5)
+        self.session_timeout + self.tick_time.saturating_mul(2) + ELECTION_TIME
     }
 
     /// The longest that a fault can last without expiring any session. Such a fault delays the

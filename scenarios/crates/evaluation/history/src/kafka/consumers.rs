@@ -4,7 +4,8 @@ use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_wire::id::Offset;
 
 use super::{
-    ClientKey, ConsumedBatch, KafkaState, PartitionKey, ReplicaKey, ReplicaRole, StateChange,
+    BatchKey, ClientKey, ConsumedBatch, KafkaState, PartitionKey, ReplicaKey, ReplicaRole,
+    StateChange,
 };
 
 impl KafkaState {
@@ -29,7 +30,7 @@ impl KafkaState {
                 let first = Offset(next.0 - i64::from(*records));
                 self.groups.consumed(client, partition, first, next);
                 let position = self.clients[index].consumed(partition, first, next, now);
-                self.members_with(index).for_each(|member| member.orphan_adopted(partition, now));
+                self.orphan_adopted(index, partition);
                 if let Some(reader) = self.clients[index].reader {
                     let reader = &mut self.readers[reader];
                     reader.consumed(partition, base..next);
@@ -44,7 +45,7 @@ impl KafkaState {
                     ConsumedBatch { client, partition, base, last, position, skipped, differs_at };
                 self.changes.push(StateChange::Consumed(batch));
                 if *records == 0 || self.clients[index].reads_committed {
-                    let batch = (partition, base, crc);
+                    let batch = BatchKey { partition, base, crc };
                     let is_dropped = *records == 0;
                     self.changes.push(StateChange::Filtered { client, batch, is_dropped });
                 }
@@ -77,8 +78,7 @@ impl KafkaState {
                 for partition in partitions.iter() {
                     let partition = self.key_or_insert(partition);
                     self.clients[index].fetch_deferred(partition, *busy_for, now);
-                    self.members_with(index)
-                        .for_each(|member| member.orphan_adopted(partition, now));
+                    self.orphan_adopted(index, partition);
                 }
             }
             KafkaClientEvent::CorruptBatch { partition, base } => {
@@ -106,19 +106,28 @@ impl KafkaState {
                     return;
                 }
                 self.clients[index].fetched_nothing(partition, now);
-                self.members_with(index).for_each(|member| member.orphan_adopted(partition, now));
+                self.orphan_adopted(index, partition);
             }
             _ => unreachable!("not a consumer event"),
+        }
+    }
+
+    /// Ends the wait of a client's group for a member to consume this partition.
+    #[inline]
+    fn orphan_adopted(&mut self, client: usize, partition: PartitionKey) {
+        let now = self.moment();
+        for member in self.members_with(client) {
+            member.orphan_adopted(partition, now);
         }
     }
 
     /// Whether consumers may receive records from a deleted topic with the same name. A KRaft
     /// broker keeps leading until it learns of the deletion.
     fn may_serve_deleted_topic(&self, key: PartitionKey) -> bool {
-        let known = self.partition(key);
+        let current = self.partition(key);
         let mut retired = self.retired_replicas.iter();
-        known.deletions > 0
-            && (known.state.is_none()
+        current.deletions > 0
+            && (current.state.is_none()
                 || retired.any(|(&(broker, of), &partition)| {
                     let replica = self.replica(ReplicaKey { broker, partition });
                     of == key && replica.is_some_and(|replica| replica.role == ReplicaRole::Leading)

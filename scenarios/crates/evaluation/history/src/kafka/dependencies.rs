@@ -10,8 +10,10 @@ impl KafkaState {
     /// that must receive a marker before its transaction can end.
     pub fn partitions_blocking(&self, client: &ObservedKafkaClient) -> Vec<&ObservedPartition> {
         let mut partitions = Vec::new();
-        if let Some(group) = &client.group {
-            partitions.extend(self.offsets_partition(group));
+        if let Some(group) = &client.group
+            && let Some(offsets) = self.offsets_partition(group)
+        {
+            partitions.push(offsets);
         }
         if let Some(id) = &client.transactional_id {
             let keys = self.partitions_of_transaction(id);
@@ -23,7 +25,7 @@ impl KafkaState {
     /// Every partition whose failure can make a client wait.
     pub fn partitions_needed_by(&self, client: &ObservedKafkaClient) -> Vec<&ObservedPartition> {
         // An open transaction blocks the consumer until its coordinator can write the outcome.
-        let transactions = client.reads_committed.then_some(TRANSACTION_STATE);
+        let transactions = if client.reads_committed { Some(TRANSACTION_STATE) } else { None };
         // An undeliverable batch also blocks the batches for the topic's other partitions.
         let topics = [client.topic.as_deref(), client.output_topic.as_deref(), transactions];
         let mut partitions = self.partitions_blocking(client);

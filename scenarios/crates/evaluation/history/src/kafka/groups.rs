@@ -36,12 +36,20 @@ struct ObservedGroup {
     rejected_commits: u64,
 }
 
+impl ObservedGroup {
+    fn lag(&self, partition: &ObservedPartition) -> u64 {
+        let start = partition.leader_replica().map(|leader| &leader.log_start);
+        let from = self.committed.get(&partition.name).or(start);
+        distance(from.copied().unwrap_or_default(), partition.committed.end())
+    }
+}
+
 impl ObservedGroups {
     /// The time since which the group has committed offsets at least twice for each of its
     /// partitions. Any earlier loss of the group's state no longer matters.
     pub fn rewritten_at(&self, group: &str) -> Instant {
-        let own = self.commit_times.iter().filter(|((id, _), _)| **id == *group);
-        own.map(|(_, [before_last, _])| *before_last).min().unwrap_or_default()
+        let commits = self.commit_times.iter().filter(|((id, _), _)| **id == *group);
+        commits.map(|(_, [before_last, _])| *before_last).min().unwrap_or_default()
     }
 
     pub fn have_offsets_expired(&self, group: &str) -> bool {
@@ -65,15 +73,11 @@ impl ObservedGroups {
     ) -> Option<u64> {
         let unknown = ObservedGroup::default();
         let group = self.groups.get(group).unwrap_or(&unknown);
-        let lag = |key: &PartitionKey| {
-            let partition = &partitions[key.index()];
-            let start = partition.leader_replica().map(|leader| &leader.log_start);
-            let from = group.committed.get(&partition.name).or(start);
-            distance(from.copied().unwrap_or_default(), partition.committed.end())
-        };
         Some(match metric {
             GroupMetric::Lag if group.reached.is_empty() => return None,
-            GroupMetric::Lag => group.reached.keys().map(lag).sum(),
+            GroupMetric::Lag => {
+                group.reached.keys().map(|key| group.lag(&partitions[key.index()])).sum()
+            }
             GroupMetric::Generation => group.generation.unsigned_abs().into(),
             GroupMetric::Members => group.members.into(),
             GroupMetric::Redelivered => group.redelivered,
@@ -207,10 +211,16 @@ impl KafkaState {
     pub(super) fn on_group_coordinator_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
         match event {
             BrokerEvent::GroupsLoaded { partition, groups } => {
-                let is_here = |id: &&Arc<str>| {
-                    self.offsets_partition(id).is_some_and(|offsets| offsets.name == *partition)
-                };
-                for id in self.groups.ids().filter(is_here).cloned().collect::<Vec<_>>() {
+                let stored_here: Vec<_> = self
+                    .groups
+                    .ids()
+                    .filter(|id| {
+                        self.offsets_partition(id).is_some_and(|offsets| offsets.name == *partition)
+                    })
+                    .cloned()
+                    .collect();
+                // A group that the coordinator did not find has lost its state.
+                for id in stored_here {
                     self.groups.loaded(id.clone(), groups.iter().find(|group| group.id == id));
                 }
                 let at = self.replica_key(by, partition);

@@ -70,9 +70,12 @@ impl KafkaState {
     }
 
     pub(super) fn registrations_changed(&mut self) {
-        let rack = |id: &BrokerId| self.racks.get(id).cloned().flatten();
-        let now = self.registered_brokers.iter().map(|id| (*id, rack(id))).collect();
-        self.registration_history.push((self.now, now));
+        let brokers = self
+            .registered_brokers
+            .iter()
+            .map(|id| (*id, self.racks.get(id).cloned().flatten()))
+            .collect();
+        self.registration_history.push((self.now, brokers));
     }
 
     /// Applies a new partition state. `is_eligible` means that the leader may be elected even if it
@@ -89,23 +92,27 @@ impl KafkaState {
             self.note_late_expansion(partition, &isr);
         }
         let is_allowed = self.allows_unclean_election(&self.partition(partition).name);
-        let known = &mut self.partitions[partition.index()];
-        let was_in_sync = known.state.as_ref().is_none_or(|was| was.isr.contains(&now.leader));
+        let observed = &mut self.partitions[partition.index()];
+        let was_in_sync = observed.state.as_ref().is_none_or(|was| was.isr.contains(&now.leader));
         let is_unclean = now.leader.is_some() && !was_in_sync && !is_eligible;
-        let was = known.state_changed(now.clone(), leader, isr, is_unclean && is_allowed);
+        let was = observed.state_changed(now.clone(), leader, isr, is_unclean && is_allowed);
         if is_unclean && let Some(was) = was.clone() {
             self.changes.push(StateChange::LedFromOutsideIsr { partition, was, now: now.clone() });
         }
-        let known = self.partition(partition);
+        let observed = self.partition(partition);
         let redundancy = if !now.leader.is_some() {
             Some(Redundancy::Offline)
-        } else if now.isr.len() < self.effective_min_isr(known) {
+        } else if now.isr.len() < self.effective_min_isr(observed) {
             Some(Redundancy::UnderMinIsr)
+        } else if now.isr.len() == 1 && observed.assigned_replicas.len() > 2 {
+            Some(Redundancy::OneReplica)
         } else {
-            (now.isr.len() == 1 && known.assigned_replicas.len() > 2)
-                .then_some(Redundancy::OneReplica)
+            None
         };
-        if let (Some(state), Some(_)) = (redundancy, &was) {
+        // A new partition has not lost any redundancy.
+        if let Some(state) = redundancy
+            && was.is_some()
+        {
             self.note_redundancy(state, Some(partition));
         }
         self.changes.push(StateChange::PartitionStateChanged { partition, was, now });
@@ -146,17 +153,17 @@ impl KafkaState {
         }
         let topic: Arc<str> = topic.into();
         let now = Arc::new(now);
-        let known = self.topics.entry(topic.clone()).or_default();
-        known.exists = true;
-        let was = std::mem::replace(&mut known.assignment, now.clone());
+        let observed = self.topics.entry(topic.clone()).or_default();
+        observed.exists = true;
+        let was = std::mem::replace(&mut observed.assignment, now.clone());
         self.changes.push(StateChange::AssignmentChanged { topic, was, now });
     }
 
     pub(super) fn topic_removed(&mut self, topic: &str) {
-        let Some(known) = self.topics.get_mut(topic) else { return };
-        known.exists = false;
-        known.deletions += 1;
-        known.deleted_at = Some(self.now);
+        let Some(observed) = self.topics.get_mut(topic) else { return };
+        observed.exists = false;
+        observed.deletions += 1;
+        observed.deleted_at = Some(self.now);
         if let Some(migration) = &mut self.migration
             && migration.is_claimed
             && !migration.zk_brokers.is_empty()
@@ -164,15 +171,19 @@ impl KafkaState {
             let fenced = self.metadata.brokers.iter().filter(|(_, broker)| broker.fenced);
             migration.hybrid_deletions.insert(topic.into(), fenced.map(|(id, _)| *id).collect());
         }
-        known.deleted_assignment = known.assignment.clone();
-        for number in std::mem::take(&mut known.assignment).keys() {
+        observed.deleted_assignment = observed.assignment.clone();
+        for number in std::mem::take(&mut observed.assignment).keys() {
             let key = self.key_or_insert(&TopicPartition::new(topic, *number));
             self.topology_version += 1;
             self.partitions[key.index()].topic_removed();
             self.groups.partition_removed(key);
-            self.readers.iter_mut().for_each(|reader| reader.partition_removed(key));
+            for reader in &mut self.readers {
+                reader.partition_removed(key);
+            }
             let now = self.moment();
-            self.clients.iter_mut().for_each(|client| client.partition_removed(key, now));
+            for client in &mut self.clients {
+                client.partition_removed(key, now);
+            }
         }
         self.changes.push(StateChange::TopicRemoved(topic.into()));
     }

@@ -46,8 +46,9 @@ impl KafkaState {
     /// `metadata.version`.
     pub fn is_too_old(&self, node: NodeId) -> bool {
         let max = self.broker_on(node).and_then(|broker| broker.metadata_version_max);
-        let version = || self.metadata.features.get(kraft::controller::METADATA_VERSION);
-        max.is_some_and(|max| version() > Some(&max))
+        max.is_some_and(|max| {
+            self.metadata.features.get(kraft::controller::METADATA_VERSION) > Some(&max)
+        })
     }
 
     /// Whether a controller is incompatible with the committed metadata: either its release is too
@@ -211,9 +212,11 @@ impl KafkaState {
             let records = partitions.map(|partition| {
                 let retained = partition.committed.end().0 - partition.deleted_before.0;
                 let retained = u64::try_from(retained).unwrap_or(0);
+                // `apply_delta` counts the records that had no copy left.
                 retained.saturating_sub(self.records_without_copy(partition))
             });
-            if let lost @ 1.. = records.sum::<u64>() {
+            let lost: u64 = records.sum();
+            if lost > 0 {
                 *self.lost_with_metadata.entry(topic.clone()).or_default() += lost;
             }
         }
@@ -226,36 +229,38 @@ impl KafkaState {
         for (topic, image) in &delta.deleted_topics {
             for partition in &image.partitions {
                 let name = TopicPartition::new(topic.clone(), partition.partition_id);
-                let known = self.find_partition(topic, name.partition);
+                let observed = self.find_partition(topic, name.partition);
                 if let Some(lost @ 1..) =
-                    known.map(|partition| self.records_without_copy(partition))
+                    observed.map(|partition| self.records_without_copy(partition))
                 {
                     *self.lost_before_deletion.entry(topic.clone()).or_default() += lost;
                 }
                 self.retire_replicas(&name, image.id);
             }
             self.topic_removed(topic);
-            let known = self.topics.entry(topic.clone()).or_default();
-            known.config = None;
-            known.reassignments.clear();
+            let observed = self.topics.entry(topic.clone()).or_default();
+            observed.config = None;
+            observed.reassignments.clear();
         }
         for id in &delta.brokers {
             let broker = self.metadata.brokers.get(id);
-            self.racks.extend(broker.map(|broker| (*id, broker.rack.as_deref().map(Into::into))));
+            if let Some(broker) = broker {
+                self.racks.insert(*id, broker.rack.as_deref().map(Into::into));
+            }
             if broker.is_none_or(|broker| broker.fenced) {
-                self.registered_brokers.remove(id)
+                self.registered_brokers.remove(id);
             } else {
-                self.registered_brokers.insert(*id)
-            };
+                self.registered_brokers.insert(*id);
+            }
             self.registrations_changed();
         }
         for topic in &delta.configs {
-            let known = self.topics.entry(topic.clone()).or_default();
-            known.config_changed_at = known.exists.then_some(self.now);
-            known.config_offset = Some(offset);
-            known.is_config_announced = true;
+            let observed = self.topics.entry(topic.clone()).or_default();
+            observed.config_changed_at = if observed.exists { Some(self.now) } else { None };
+            observed.config_offset = Some(offset);
+            observed.is_config_announced = true;
             self.changes.push(StateChange::ConfigAnnounced);
-            known.config = Some(self.metadata.topics[topic].config.clone());
+            observed.config = Some(self.metadata.topics[topic].config.clone());
         }
         for names in delta.partitions.chunk_by(|first, other| first.topic == other.topic) {
             for name in names {
@@ -331,14 +336,15 @@ impl KafkaState {
             ongoing.remove(&name.partition)
         };
         let previous = previous.unwrap_or_default();
-        let known = self.partition(key);
+        let observed = self.partition(key);
         // The record that completes a reassignment may elect the replica that has just caught up.
         let has_joined = !previous.removing.is_empty()
             && !now.replicas.iter().any(|id| previous.removing.contains(id))
-            && known.state.as_ref().is_some_and(|was| previous.removing.contains(&was.leader));
+            && observed.state.as_ref().is_some_and(|was| previous.removing.contains(&was.leader));
         let is_eligible = has_joined
-            || self.broker_by_id(now.leader).is_some_and(|leader| known.is_electable(leader));
-        if known.state.is_some() && (previous != change || known.assigned_replicas != now.replicas)
+            || self.broker_by_id(now.leader).is_some_and(|leader| observed.is_electable(leader));
+        if observed.state.is_some()
+            && (previous != change || observed.assigned_replicas != now.replicas)
         {
             let kept = now.replicas.iter().filter(|id| !change.removing.contains(id));
             let target = kept.copied().collect();
@@ -347,9 +353,9 @@ impl KafkaState {
         }
         let elr = self.broker_keys(&now.elr);
         let last_leader = self.broker_keys(&now.last_known_elr);
-        let known = &mut self.partitions[key.index()];
-        known.elr = elr;
-        known.last_known_elr = last_leader;
+        let observed = &mut self.partitions[key.index()];
+        observed.elr = elr;
+        observed.last_known_elr = last_leader;
         let state = TopicPartitionState {
             controller_epoch: self.controller_epoch(),
             leader: now.leader,

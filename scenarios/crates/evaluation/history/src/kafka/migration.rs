@@ -130,10 +130,8 @@ impl ObservedMigration {
                 .is_some_and(|was| was.is_copied() && was.kraft_metadata_offset != offset);
             self.unwritten.take_if(|(first, _)| first.0 <= offset);
         } else if path == znode::CONTROLLER {
-            let was_claimed = std::mem::replace(
-                &mut self.is_claimed,
-                znode::kraft_epoch_from_json(&data).is_some(),
-            );
+            let was_claimed = self.is_claimed;
+            self.is_claimed = znode::kraft_epoch_from_json(&data).is_some();
             self.is_dual_writing = false;
             if self.is_claimed && !was_claimed {
                 self.has_skipped_copy = self.znode().is_some_and(|stored| {
@@ -178,12 +176,12 @@ impl ObservedMigration {
                 ));
             }
         }
-        for (topic, known) in image.partitions() {
-            let name = TopicPartition::new(topic.clone(), known.partition_id);
-            let stored =
-                self.stored_state(&name).map(|state| (state.leader, state.leader_epoch, state.isr));
-            if stored
-                .is_some_and(|state| state != (known.leader, known.leader_epoch, known.isr.clone()))
+        for (topic, partition) in image.partitions() {
+            let name = TopicPartition::new(topic.clone(), partition.partition_id);
+            let Some(stored) = self.stored_state(&name) else { continue };
+            if stored.leader != partition.leader
+                || stored.leader_epoch != partition.leader_epoch
+                || stored.isr != partition.isr
             {
                 return Some(message!(
                     "differs-leader",
@@ -193,11 +191,12 @@ impl ObservedMigration {
         }
         let next_id =
             znode::next_producer_id_block_start(self.data(znode::LATEST_PRODUCER_ID_BLOCK));
-        (next_id.unwrap_or(0) < image.next_producer_id).then(|| {
-            message!(
+        if next_id.unwrap_or(0) < image.next_producer_id {
+            return Some(message!(
                 "differs-producer-ids",
                 "ZooKeeper lacks producer ids that KRaft has allocated"
-            )
-        })
+            ));
+        }
+        None
     }
 }

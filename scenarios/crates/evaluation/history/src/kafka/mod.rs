@@ -46,7 +46,7 @@ use world::NodeId;
 use super::waits::Moment;
 pub use batches::BatchInfo;
 pub use brokers::ObservedBroker;
-pub use clients::{ClientRecordCounts, ObservedKafkaClient, PendingBatch};
+pub use clients::{BatchAck, ClientRecordCounts, ObservedKafkaClient, PendingBatch};
 pub use cluster_limits::ClusterLimits;
 pub use metadata::{MetadataOwner, ObservedTopic};
 pub use metadata_log::ObservedController;
@@ -56,11 +56,11 @@ pub use partition::{ObservedPartition, ObservedReplica, ReplicaRole};
 pub use queries::{PartitionSummary, TopicSummary};
 pub use readers::{Reader, ReaderCounts};
 pub use state_change::{
-    Assignment, ClientBatch, ClientBatchId, ConsumedBatch, ControlRequest, ControllerChange,
-    DiskDamage, OpenedReplica, ReceivedAck, ReplicaKey, RoleChange, StateChange, StoredTransaction,
-    ZkState,
+    Assignment, BatchKey, ClientBatch, ClientBatchId, ConsumedBatch, ControlRequest,
+    ControllerChange, DiskDamage, OpenedReplica, ReceivedAck, ReplicaKey, RoleChange, StateChange,
+    StoredTransaction, ZkState,
 };
-pub use transactions::{BatchKey, BatchOutcome, ObservedTransactionalId, ObservedTransactions};
+pub use transactions::{BatchOutcome, ObservedTransactionalId, ObservedTransactions};
 
 /// The path fragments that are common to the files of every partition.
 const LOG_FILE_NAMES: &str =
@@ -216,11 +216,12 @@ impl KafkaState {
         let mut client = ObservedKafkaClient::new(node, config);
         if let ClientKind::Consumer(consumer) = &config.kind {
             let new = Reader::new(&config.id, consumer);
-            let is_same = |reader: &Reader| {
+            // The members of a group share one reader for each topic.
+            let existing = self.readers.iter().position(|reader| {
                 reader.is_group && reader.name == new.name && reader.topic == new.topic
-            };
-            client.reader = self.readers.iter().position(is_same).or(Some(self.readers.len()));
-            if client.reader == Some(self.readers.len()) {
+            });
+            client.reader = Some(existing.unwrap_or(self.readers.len()));
+            if existing.is_none() {
                 self.readers.push(new);
             }
         }
@@ -266,7 +267,9 @@ impl KafkaState {
             NodeRole::Broker(key) => {
                 self.brokers[key.index()].process_exited();
                 self.topology_version += 1;
-                self.partitions.iter_mut().for_each(|partition| partition.broker_exited(key));
+                for partition in &mut self.partitions {
+                    partition.broker_exited(key);
+                }
             }
             NodeRole::Client(key) => {
                 let now = self.moment();
@@ -298,22 +301,16 @@ impl KafkaState {
         if how != DiskDamage::Corrupted {
             return;
         }
-        // A partition's directory is named after the partition.
-        let is_named = |partition: &ObservedPartition| {
-            let directory = format!("/{}/", partition.name);
-            directory.contains(path) || path.contains(&directory[1..])
-        };
+        // Unless the path identifies certain partitions, any log on the disk may be corrupt.
         let is_in_any_directory = LOG_FILE_NAMES.contains(path) || path.parse::<u64>().is_ok();
-        let names_any = self.partitions.iter().any(is_named) && !is_in_any_directory;
-        for partition in
-            self.partitions.iter_mut().filter(|partition| partition.replica(key).is_some())
-        {
-            if !names_any || is_named(partition) {
+        let names_any = self.partitions.iter().any(|partition| partition.matches_path(path))
+            && !is_in_any_directory;
+        for partition in &mut self.partitions {
+            let Some(replica) = partition.replica(key) else { continue };
+            if !names_any || partition.matches_path(path) {
+                partition.corrupt_before = partition.corrupt_before.max(replica.max_log_end);
                 partition.may_be_corrupt = true;
                 partition.corrupt_replicas.insert(key);
-                let end =
-                    partition.replica(key).map_or(Offset::ZERO, |replica| replica.max_log_end);
-                partition.corrupt_before = partition.corrupt_before.max(end);
             }
         }
     }
@@ -409,19 +406,18 @@ impl KafkaState {
     pub fn is_settled(&self, partition: &ObservedPartition) -> bool {
         let preferred = partition.assigned_replicas.first().copied();
         let leader = partition.state.as_ref().map(|state| state.leader);
-        let takes_part = |id: &BrokerId| {
-            self.broker_by_id(*id).is_some_and(|key| {
-                let replica = partition.replica(key);
-                self.broker(key).is_serving
-                    && partition.isr.contains(&key)
-                    && replica.is_some_and(|replica| replica.role != ReplicaRole::None)
-            })
-        };
         leader.is_some()
             && leader == preferred
             && partition.confirmed_leader.is_some()
             && partition.isr.len() == partition.assigned_replicas.len()
-            && partition.assigned_replicas.iter().all(takes_part)
+            && partition.assigned_replicas.iter().all(|id| self.is_serving_in_sync(*id, partition))
+    }
+
+    fn is_serving_in_sync(&self, id: BrokerId, partition: &ObservedPartition) -> bool {
+        let Some(key) = self.broker_by_id(id) else { return false };
+        self.broker(key).is_serving
+            && partition.isr.contains(&key)
+            && partition.replica(key).is_some_and(|replica| replica.role != ReplicaRole::None)
     }
 
     /// Whether disk corruption may have changed the epoch of this batch. The checksum does not
@@ -530,6 +526,7 @@ impl KafkaState {
         self.topology_version += 1;
         let broker = &mut self.brokers[by.index()];
         let disk_damage = match std::mem::take(&mut broker.disk_damage) {
+            // Recovery after a power loss may discover earlier corruption.
             DiskDamage::PowerLoss if broker.was_disk_corrupted => DiskDamage::Corrupted,
             damage => damage,
         };
@@ -537,7 +534,9 @@ impl KafkaState {
             && broker.was_disk_corrupted
             && (broker.has_unchecked_corruption || disk_damage == DiskDamage::Corrupted);
         if disk_damage != DiskDamage::Undamaged {
-            recovered.iter().for_each(|log| self.match_topic_id(by, log));
+            for log in recovered {
+                self.match_topic_id(by, log);
+            }
         }
         let recovered: SortedMap<PartitionKey, &RecoveredLog> = recovered
             .iter()
@@ -556,17 +555,23 @@ impl KafkaState {
         }
     }
 
+    /// The broker that leads in the stored leader epoch, with its high watermark.
+    fn agreed_leader(&self, partition: &ObservedPartition) -> Option<(BrokerKey, Offset)> {
+        let state = partition.state.as_ref()?;
+        let leader = self.broker_by_id(state.leader)?;
+        let replica = partition.replica(leader)?;
+        let leads = replica.role == ReplicaRole::Leading && replica.epoch == state.leader_epoch;
+        if !leads || !self.broker(leader).has_joined() {
+            return None;
+        }
+        Some((leader, replica.high_watermark))
+    }
+
     /// Called when replica roles or the stored partition state change. Finds the leader on which
     /// the roles and the stored state agree, which must have all committed records.
     fn update_confirmed_leader(&mut self, key: PartitionKey) {
         self.topology_version += 1;
-        let partition = self.partition(key);
-        let leader = partition.state.as_ref().and_then(|state| {
-            let leader = self.broker_by_id(state.leader)?;
-            let replica = partition.replica(leader)?;
-            let leads = replica.role == ReplicaRole::Leading && replica.epoch == state.leader_epoch;
-            (leads && self.broker(leader).has_joined()).then_some((leader, replica.high_watermark))
-        });
+        let leader = self.agreed_leader(self.partition(key));
         let partition = &mut self.partitions[key.index()];
         let before =
             std::mem::replace(&mut partition.confirmed_leader, leader.map(|(broker, _)| broker));
@@ -579,7 +584,9 @@ impl KafkaState {
             let committed = partition.committed.end();
             let log_end = partition.replicas[leader.index()].log.end();
             if committed < committed_before {
-                self.readers.iter_mut().for_each(|reader| reader.truncated(key, committed, &lost));
+                for reader in &mut self.readers {
+                    reader.truncated(key, committed, &lost);
+                }
                 self.groups.truncated(key, committed);
             }
             let now = self.moment();
@@ -613,7 +620,7 @@ impl KafkaState {
             && !self.partition(key).loss_events.iter().any(|event| event.is_disk_replaced);
         let leader = self.broker(leader).id;
         let has_duplicate_id = self.brokers.iter().filter(|broker| broker.id == leader).count() > 1;
-        let external = self.may_have_lost_metadata || has_duplicate_id;
+        let has_external_damage = self.may_have_lost_metadata || has_duplicate_id;
         let topic = &self.partitions[key.index()].name.topic;
         let partition = self.partition(key).name.partition;
         for LostBatch { batch, is_committed, cause } in lost {
@@ -622,15 +629,19 @@ impl KafkaState {
             }
             let is_lost_data =
                 matches!(cause, Some(LossCause::LostDiskData | LossCause::LastReplica));
-            let cause = if is_lost_data && is_flushed { None } else { cause };
-            let cause = cause.or(external.then_some(LossCause::ExternalDamage));
+            let mut cause = if is_lost_data && is_flushed { None } else { cause };
+            if cause.is_none() && has_external_damage {
+                cause = Some(LossCause::ExternalDamage);
+            }
             let records = u64::from(batch.count);
-            let same = (partition, cause, is_committed, leader);
-            let continues = |loss: &&mut LostRecords| {
-                same == (loss.partition, loss.cause, loss.is_committed, loss.leader)
-                    && loss.topic == *topic
-            };
-            if let Some(loss) = self.losses.last_mut().filter(continues) {
+            // Consecutive batches that were lost in the same way are reported as one loss.
+            if let Some(loss) = self.losses.last_mut()
+                && loss.partition == partition
+                && loss.cause == cause
+                && loss.is_committed == is_committed
+                && loss.leader == leader
+                && loss.topic == *topic
+            {
                 loss.first_offset = loss.first_offset.min(batch.base_offset);
                 loss.last_offset = loss.last_offset.max(batch.last_offset());
                 loss.records += records;
@@ -661,17 +672,6 @@ impl KafkaState {
 
     pub(super) fn client_started(&mut self, node: NodeId) {
         let NodeRole::Client(client) = self.role_of(node) else { return };
-        // A deposed leader may still respond if it does not know that it was replaced.
-        let lowest = |partition: &ObservedPartition| {
-            let leaders =
-                partition.replicas.iter().filter(|replica| replica.role == ReplicaRole::Leading);
-            match (leaders.clone().count(), partition.leader_replica()) {
-                // A leader must not return an offset below what its predecessors committed
-                // (KIP-207).
-                (1, Some(leader)) => leader.high_watermark.max(partition.committed.end()),
-                _ => leaders.map(|leader| leader.high_watermark).min().unwrap_or_default(),
-            }
-        };
         let index = usize::from(client.0);
         self.clients[index].started_at = self.now;
         let ObservedKafkaClient { reader, topic, .. } = &self.clients[index];
@@ -680,12 +680,13 @@ impl KafkaState {
         let readable = partitions
             .filter(|(_, partition)| topic.is_none_or(|name| *name == *partition.name.topic));
         self.clients[index].committed_at_start =
-            readable.map(|(key, partition)| (key, lowest(partition))).collect();
+            readable.map(|(key, partition)| (key, partition.lowest_visible_end())).collect();
         let mut assigned = Vec::new();
         if let Some(reader) = self.clients[index].reader {
             let keys = self.partitions_of(&self.readers[reader]);
             let reader = &mut self.readers[reader];
-            if !std::mem::replace(&mut reader.has_started, true) {
+            if !reader.has_started {
+                reader.has_started = true;
                 for key in &keys {
                     let ObservedPartition { committed, deleted_before, .. } =
                         &self.partitions[key.index()];

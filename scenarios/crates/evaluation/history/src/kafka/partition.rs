@@ -114,6 +114,22 @@ pub(super) struct LostBatch {
     pub(super) cause: Option<LossCause>,
 }
 
+/// What an acknowledgement reveals about the acknowledged records.
+pub(super) struct AckedRecords {
+    /// Whether the acknowledging broker has the records.
+    pub is_in_log: bool,
+    /// The batches that are already lost, and the leader that lacks them.
+    pub lost: Vec<LostBatch>,
+    pub leader: BrokerKey,
+}
+
+/// How far a replica's log has been compared with the committed batches.
+#[derive(Clone, Copy, Debug, Default)]
+struct ComparisonCursor {
+    committed_index: usize,
+    log_index: usize,
+}
+
 /// A partition's replica on one broker. The role and epoch refer to the broker's current
 /// incarnation.
 #[derive(Clone, Debug, Default)]
@@ -142,9 +158,7 @@ pub struct ObservedReplica {
     pub gaps_before_epochs: Vec<Range<Offset>>,
     /// The batches removed by the last truncation in this incarnation.
     truncated: Vec<BatchInfo>,
-    /// How far the replica's log has been compared with the committed batches: the number of
-    /// committed batches compared, and the index reached in the log.
-    compared: (usize, usize),
+    compared: ComparisonCursor,
     is_divergence_reported: bool,
 }
 
@@ -225,6 +239,24 @@ impl ObservedPartition {
         self.replica(self.confirmed_leader?)
     }
 
+    /// The lowest end offset that any leader may report to a client.
+    pub(super) fn lowest_visible_end(&self) -> Offset {
+        // A deposed leader may still respond if it does not know that it was replaced.
+        let leaders = self.replicas.iter().filter(|replica| replica.role == ReplicaRole::Leading);
+        match (leaders.clone().count(), self.leader_replica()) {
+            // A leader must not return an offset below what its predecessors committed
+            // (KIP-207).
+            (1, Some(leader)) => leader.high_watermark.max(self.committed.end()),
+            _ => leaders.map(|leader| leader.high_watermark).min().unwrap_or_default(),
+        }
+    }
+
+    /// Whether a path fragment matches the directory that is named after this partition.
+    pub(super) fn matches_path(&self, path: &str) -> bool {
+        let directory = format!("/{}/", self.name);
+        directory.contains(path) || path.contains(&directory[1..])
+    }
+
     /// Whether a broker has all records that `leader` has below `end`.
     #[inline(always)]
     pub fn has_all_of(&self, broker: BrokerKey, leader: &ObservedReplica, end: Offset) -> bool {
@@ -254,7 +286,7 @@ impl ObservedPartition {
     /// until their brokers delete them.
     pub(super) fn topic_removed(&mut self) {
         for replica in &mut self.replicas {
-            replica.compared = (0, 0);
+            replica.compared = ComparisonCursor::default();
         }
         *self = Self {
             replicas: std::mem::take(&mut self.replicas),
@@ -287,7 +319,9 @@ impl ObservedPartition {
 
     /// Whether the controller may elect this broker even if unclean leader election is disabled.
     pub fn is_electable(&self, broker: BrokerKey) -> bool {
-        [&self.isr, &self.elr, &self.last_known_elr].iter().any(|list| list.contains(&broker))
+        self.isr.contains(&broker)
+            || self.elr.contains(&broker)
+            || self.last_known_elr.contains(&broker)
     }
 
     /// Called when the stored state changes. `leader` and `isr` are the brokers in the new state.
@@ -301,10 +335,16 @@ impl ObservedPartition {
         is_unclean: bool,
     ) -> Option<Arc<TopicPartitionState>> {
         let was = self.state.replace(now.clone());
-        self.leaders.extend(leader);
+        if let Some(leader) = leader {
+            self.leaders.insert(leader);
+        }
         if let Some(was) = &was {
-            self.isr_shrinks += u64::from(now.isr.len() < was.isr.len());
-            self.leader_changes += u64::from(now.leader != was.leader);
+            if now.isr.len() < was.isr.len() {
+                self.isr_shrinks += 1;
+            }
+            if now.leader != was.leader {
+                self.leader_changes += 1;
+            }
         }
         self.highest_epoch = self.highest_epoch.max(now.leader_epoch);
         if was.as_ref().is_some_and(|was| was.leader_epoch < now.leader_epoch) {
@@ -350,15 +390,18 @@ impl ObservedPartition {
 
     /// Confirms a leader. Returns the committed and acknowledged batches that it does not have.
     pub(super) fn leader_confirmed(&mut self, leader: BrokerKey) -> Vec<LostBatch> {
+        assert_eq!(self.confirmed_leader, Some(leader), "the caller has set the confirmed leader");
         let epoch = self.replicas[leader.index()].epoch;
         self.add_lossy_leader(leader, LeaderEpoch(epoch.0.saturating_add(1)));
         let (skipped, start) = self.committed_before_log_of(leader);
+        // This moves the cursor to the first committed batch that the leader lacks.
         self.find_divergence(leader, Offset(i64::MAX));
-        let common = self.replicas[leader.index()].compared.0;
+        let common = self.replicas[leader.index()].compared.committed_index;
         let truncated = self.committed.truncate_at_index(common);
         for replica in &mut self.replicas {
-            if replica.compared.0 > common {
-                replica.compared = (common, replica.log.index_of(self.committed.end()));
+            if replica.compared.committed_index > common {
+                let log_index = replica.log.index_of(self.committed.end());
+                replica.compared = ComparisonCursor { committed_index: common, log_index };
             }
         }
         let log = &self.replicas[leader.index()].log;
@@ -438,6 +481,7 @@ impl ObservedPartition {
             if batch.base_offset < self.committed.end() {
                 continue;
             }
+            // Several leaders may have acknowledged a batch at this offset. Only one survives.
             let here = (batch.base_offset, 0)..=(batch.base_offset, u32::MAX);
             while let Some(key) =
                 self.acked_uncommitted.range(here.clone()).next().map(|(key, _)| *key)
@@ -454,39 +498,41 @@ impl ObservedPartition {
         self.batches_lost(lost, false)
     }
 
-    /// Called when a leader acknowledges records. Returns whether that leader has the records. If
-    /// some of them are already lost, also returns those records and the leader that lacks them.
+    /// Called when a leader acknowledges records.
     pub(super) fn ack_sent(
         &mut self,
         broker: BrokerKey,
         base: Offset,
         last: Offset,
         level: AckLevel,
-    ) -> (bool, BrokerKey, Vec<LostBatch>) {
+    ) -> AckedRecords {
         let other_leader = self.confirmed_leader.filter(|leader| *leader != broker);
+        let leader = other_leader.unwrap_or(broker);
         let Some(replica) = self.replicas.get(broker.index()) else {
-            return (true, broker, Vec::new());
+            return AckedRecords { is_in_log: true, lost: Vec::new(), leader: broker };
         };
         if !level.is_all() && replica.role != ReplicaRole::Leading {
             // The response was delayed by another partition's flush, and the broker has since
             // become a follower of this partition.
-            let is_acked = |batch: &&BatchInfo| (base..=last).contains(&batch.base_offset);
-            let truncated = replica.truncated.iter().filter(is_acked);
+            let truncated =
+                replica.truncated.iter().filter(|batch| (base..=last).contains(&batch.base_offset));
             let lost: Vec<_> =
                 truncated.map(|batch| BatchInfo { acked: level, ..*batch }).collect();
             if !lost.is_empty() {
-                return (true, other_leader.unwrap_or(broker), self.batches_lost(lost, false));
+                let lost = self.batches_lost(lost, false);
+                return AckedRecords { is_in_log: true, lost, leader };
             }
         }
         let mut lost = Vec::new();
-        let has_them = [base, last].iter().all(|offset| replica.log.containing(*offset).is_some());
-        if !has_them && last < self.deleted_before.min(replica.log_start) {
+        let is_in_log =
+            replica.log.containing(base).is_some() && replica.log.containing(last).is_some();
+        if !is_in_log && last < self.deleted_before.min(replica.log_start) {
             // Another partition in the request delayed the response for longer than the retention
             // time.
             let committed = self.committed.containing(base).copied();
             let is_committed =
                 committed.is_some_and(|batch| self.committed.mark_acked(&batch, level));
-            return (is_committed, broker, Vec::new());
+            return AckedRecords { is_in_log: is_committed, lost: Vec::new(), leader: broker };
         }
         let mut index = replica.log.index_of(base);
         while let Some(batch) = replica.log.get(index).filter(|batch| batch.base_offset <= last) {
@@ -510,7 +556,7 @@ impl ObservedPartition {
                 pending.acked = pending.acked.union(level);
             }
         }
-        (has_them, other_leader.unwrap_or(broker), self.batches_lost(lost, false))
+        AckedRecords { is_in_log, lost: self.batches_lost(lost, false), leader }
     }
 
     /// Whether any leader acknowledged a batch with this checksum at this offset.
@@ -561,12 +607,12 @@ impl ObservedPartition {
         if batch.next_offset() <= self.deleted_before {
             return Some(LossCause::RetentionOrDeletion);
         }
-        let applies = |event: &&LossEvent| {
+        let event = self.loss_events.iter().find(|event| {
             batch.epoch < event.before_epoch
                 && batch.last_offset() >= event.from_offset
                 && batch.count > 0
-        };
-        match self.loss_events.iter().find(applies)?.cause {
+        })?;
+        match event.cause {
             LossCause::LostDiskData if batch.acked.is_all_with_single_isr() => {
                 Some(LossCause::LastReplica)
             }
@@ -578,7 +624,8 @@ impl ObservedPartition {
     pub(super) fn first_committed(&self, from: Offset, to: Offset) -> Option<Offset> {
         let from = from.max(self.deleted_before).max(self.cleaned_before);
         let batch = self.committed.get(self.committed.index_of(from))?;
-        Some(batch.base_offset.max(from)).filter(|offset| *offset < to)
+        let offset = batch.base_offset.max(from);
+        if offset < to { Some(offset) } else { None }
     }
 
     /// Called when a batch is consumed. If different records were previously consumed at the same
@@ -603,8 +650,8 @@ impl ObservedPartition {
             }
             None => {
                 let now = (batch.count, crc);
-                let before = self.consumed_out_of_order.insert(base, now);
-                before.filter(|before| *before != now).map(|_| base)
+                let before = self.consumed_out_of_order.insert(base, now)?;
+                if before == now { None } else { Some(base) }
             }
         }
     }
@@ -712,7 +759,8 @@ impl ObservedPartition {
         let max_log_end = replica.max_log_end;
         let start = recovered.start;
         let end = recovered.end;
-        let inside = replica.log.containing(end).is_some_and(|batch| batch.base_offset != end);
+        let ends_inside_batch =
+            replica.log.containing(end).is_some_and(|batch| batch.base_offset != end);
         if end < previous_log_end {
             self.mark_lost_from(broker, disk_damage, end);
         }
@@ -736,7 +784,7 @@ impl ObservedPartition {
             was_known,
             previous_log_end,
             max_log_end,
-            ends_at_batch_boundary: end >= previous_log_end || !inside,
+            ends_at_batch_boundary: end >= previous_log_end || !ends_inside_batch,
             recovered: recovered.clone(),
             epochs,
         }
@@ -758,7 +806,9 @@ impl ObservedPartition {
         {
             self.mark_lost_from(broker, how, base_offset);
             let log = &mut self.replica_mut(broker).log;
-            truncated.into_iter().for_each(|batch| log.push(batch));
+            for batch in truncated {
+                log.push(batch);
+            }
         }
     }
 
@@ -798,40 +848,46 @@ impl ObservedPartition {
     /// first offset at which they diverge, but only reports it once.
     pub(super) fn new_divergence(&mut self, broker: BrokerKey, end: Offset) -> Option<Offset> {
         let from = self.find_divergence(broker, end)?;
-        let reported = &mut self.replica_mut(broker).is_divergence_reported;
-        (!std::mem::replace(reported, true)).then_some(from)
+        let replica = self.replica_mut(broker);
+        if replica.is_divergence_reported {
+            return None;
+        }
+        replica.is_divergence_reported = true;
+        Some(from)
     }
 
     fn find_divergence(&mut self, broker: BrokerKey, end: Offset) -> Option<Offset> {
         let committed = &self.committed;
         let replica = self.replicas.get_mut(broker.index())?;
-        let (mut common, mut index) = replica.compared;
+        let ComparisonCursor { mut committed_index, mut log_index } = replica.compared;
         // Once retention has deleted records, a follower cannot compare its own with them. It keeps
         // them below its log start offset, where no client can read them.
         let deleted_before = replica.log_start.min(self.deleted_before);
-        let is_deleted = |batch: &BatchInfo| batch.next_offset() <= deleted_before;
         let found = loop {
-            let (Some(ours), Some(theirs)) = (committed.get(common), replica.log.get(index)) else {
+            let (Some(expected), Some(stored)) =
+                (committed.get(committed_index), replica.log.get(log_index))
+            else {
                 break None;
             };
-            if ours.next_offset() > end {
+            if expected.next_offset() > end {
                 break None;
             }
-            if ours == theirs {
-                common += 1;
-                index += 1;
-            } else if ours.next_offset() <= theirs.base_offset {
-                common += 1;
-            } else if theirs.next_offset() <= ours.base_offset {
-                index += 1;
-            } else if theirs.contradicts(ours) && !is_deleted(theirs) {
-                break Some(ours.base_offset);
+            if expected == stored {
+                committed_index += 1;
+                log_index += 1;
+            } else if expected.next_offset() <= stored.base_offset {
+                committed_index += 1;
+            } else if stored.next_offset() <= expected.base_offset {
+                log_index += 1;
+            } else if stored.contradicts(expected) && stored.next_offset() > deleted_before {
+                break Some(expected.base_offset);
             } else {
-                common = committed.index_of(theirs.next_offset());
-                index += 1;
+                // The stored batch is unknown or deleted, so skip the offsets that it covers.
+                committed_index = committed.index_of(stored.next_offset());
+                log_index += 1;
             }
         };
-        replica.compared = (common, index);
+        replica.compared = ComparisonCursor { committed_index, log_index };
         found
     }
 
@@ -839,10 +895,10 @@ impl ObservedPartition {
     /// committed batches again.
     fn reset_comparison(&mut self, broker: BrokerKey) {
         let Some(replica) = self.replicas.get_mut(broker.index()) else { return };
-        let index = replica.compared.1.min(replica.log.len());
-        let from = replica.log.get(index).map_or(replica.log.end(), |batch| batch.base_offset);
-        let common = self.committed.index_of(from).min(replica.compared.0);
-        replica.compared = (common, index);
+        let log_index = replica.compared.log_index.min(replica.log.len());
+        let from = replica.log.get(log_index).map_or(replica.log.end(), |batch| batch.base_offset);
+        let committed_index = self.committed.index_of(from).min(replica.compared.committed_index);
+        replica.compared = ComparisonCursor { committed_index, log_index };
         replica.is_divergence_reported = false;
     }
 }

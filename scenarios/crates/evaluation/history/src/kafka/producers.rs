@@ -4,7 +4,8 @@ use kafka_client::event::{KafkaClientEvent, RequestFailure};
 
 use super::clients::BatchAck;
 use super::{
-    ClientBatch, ClientKey, KafkaState, PartitionKey, ReceivedAck, ReplicaKey, StateChange,
+    BatchKey, ClientBatch, ClientKey, KafkaState, PartitionKey, ReceivedAck, ReplicaKey,
+    StateChange,
 };
 
 /// The number of batches at the end of a log that are searched for duplicates of a retried batch.
@@ -66,7 +67,8 @@ impl KafkaState {
                 let number = *batch;
                 let base = *base;
                 let partition = self.key_or_insert(partition);
-                self.transactions.batch_acked(client, (partition, base, *crc), number, *records);
+                let key = BatchKey { partition, base, crc: *crc };
+                self.transactions.batch_acked(client, key, number, *records);
                 let copies = self.copies_of_retried_batch(client, partition, number);
                 let is_lost = self.partition(partition).was_lost(base, *crc);
                 let previous = self.clients[index].last_acked(partition);
@@ -118,12 +120,11 @@ impl KafkaState {
         let Some(pending) = pending.copied().filter(|batch| batch.attempts > 1) else { return 1 };
         let receiver = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to));
         let replica = receiver.and_then(|broker| self.partition(partition).replica(broker));
-        let copies = replica.map_or(1, |replica| {
-            let batches = replica.log.from_index(0).iter().rev().take(RETRY_SEARCH_MAX);
-            batches.filter(|batch| [pending.crc, pending.first_crc].contains(&batch.crc)).count()
-                as u64
-        });
-        copies.max(1)
+        let Some(replica) = replica else { return 1 };
+        let batches = replica.log.from_index(0).iter().rev().take(RETRY_SEARCH_MAX);
+        let copies =
+            batches.filter(|batch| batch.crc == pending.crc || batch.crc == pending.first_crc);
+        copies.count().max(1) as u64
     }
 
     /// Records a failed attempt to send a batch, and the broker's error if there is one.

@@ -13,8 +13,8 @@ use super::DiskDamage;
 use super::partition::{ObservedPartition, ObservedReplica};
 use super::readers::{ReadPartition, Reader, ReaderCounts};
 use super::{
-    BatchOutcome, BrokerKey, ClientKey, KafkaState, MetadataOwner, NodeRole, ObservedBroker,
-    ObservedController, ObservedKafkaClient, PartitionKey,
+    BatchKey, BatchOutcome, BrokerKey, ClientKey, KafkaState, MetadataOwner, NodeRole,
+    ObservedBroker, ObservedController, ObservedKafkaClient, PartitionKey,
 };
 use crate::waits::OUTAGE_MIN;
 
@@ -175,12 +175,13 @@ impl KafkaState {
     }
 
     pub fn allows_unclean_election(&self, partition: &TopicPartition) -> bool {
-        let own = self.topic_config(&partition.topic, "unclean.leader.election.enable");
+        let configured = self.topic_config(&partition.topic, "unclean.leader.election.enable");
         let is_requested = self.unclean_requests.iter().any(|(_, command)| {
             matches!(&**command, Command::ElectLeaders { partitions, .. }
                 if partitions.as_ref().is_none_or(|named| named.contains(partition)))
         });
-        is_requested || own.map_or(self.limits.unclean_leader_election, |value| value == "true")
+        is_requested
+            || configured.map_or(self.limits.unclean_leader_election, |value| value == "true")
     }
 
     pub fn min_insync_replicas(&self, topic: &str) -> usize {
@@ -196,10 +197,10 @@ impl KafkaState {
     }
 
     fn min_insync_replicas_or(&self, topic: &str, default: u32) -> usize {
-        let own = self.topic_config(topic, "min.insync.replicas");
-        let own = own.or_else(|| Some(self.metadata.cluster_config.get("min.insync.replicas")?));
-        let own = own.and_then(|value| value.parse().ok());
-        own.unwrap_or(default) as usize
+        self.topic_config(topic, "min.insync.replicas")
+            .or_else(|| Some(self.metadata.cluster_config.get("min.insync.replicas")?))
+            .and_then(|value| value.parse().ok())
+            .unwrap_or(default) as usize
     }
 
     /// The number of in-sync replicas that a partition needs for acks=all.
@@ -218,32 +219,33 @@ impl KafkaState {
     /// Whether records are flushed on all in-sync replicas before they are acknowledged with
     /// acks=all (`flush.messages=1`).
     pub fn flushes_every_batch(&self, topic: &str) -> bool {
-        let own = self.topic_config(topic, "flush.messages");
-        self.limits.flushes_every_batch && own.is_none_or(|value| value == "1")
+        let configured = self.topic_config(topic, "flush.messages");
+        self.limits.flushes_every_batch && configured.is_none_or(|value| value == "1")
     }
 
     /// The topic's `retention.ms`, or `None` if it is unlimited.
     pub fn retention(&self, topic: &str) -> Option<Duration> {
-        let own = self.topic_config(topic, "retention.ms");
-        own.map_or(self.limits.retention, |ms| ms.parse().ok().map(Duration::from_millis))
+        let configured = self.topic_config(topic, "retention.ms");
+        configured.map_or(self.limits.retention, |ms| ms.parse().ok().map(Duration::from_millis))
     }
 
     /// The topic's `retention.bytes`, or `None` if it is unlimited.
     pub fn retention_bytes(&self, topic: &str) -> Option<u64> {
-        let own = self.topic_config(topic, "retention.bytes");
-        own.map_or(self.limits.retention_bytes, |bytes| bytes.parse().ok())
+        let configured = self.topic_config(topic, "retention.bytes");
+        configured.map_or(self.limits.retention_bytes, |bytes| bytes.parse().ok())
     }
 
     /// Whether a broker must have learnt a topic's current config by now, either through ZooKeeper
     /// or from the metadata log.
     pub fn knows_topic_config(&self, broker: BrokerKey, topic: &str) -> bool {
-        let is_old = |since: Instant| self.now.duration_since(since) > CONFIG_CHANGE_TIME;
-        let changed_at = self.topics.get(topic).and_then(|topic| topic.config_changed_at);
-        if let Some(offset) = changed_at.and_then(|_| self.topics[topic].config_offset) {
-            return self.broker(broker).metadata_offset >= offset;
+        let Some(topic) = self.topics.get(topic) else { return true };
+        let Some(changed_at) = topic.config_changed_at else { return true };
+        let broker = self.broker(broker);
+        if let Some(offset) = topic.config_offset {
+            return broker.metadata_offset >= offset;
         }
-        let connected_at = self.broker(broker).zk_connected_at;
-        changed_at.is_none_or(|at| is_old(at) && connected_at.is_some_and(is_old))
+        let Some(connected_at) = broker.zk_connected_at else { return false };
+        self.now.duration_since(changed_at.max(connected_at)) > CONFIG_CHANGE_TIME
     }
 
     /// The number of committed records in a leaderless partition that no replica has any more.
@@ -360,11 +362,12 @@ impl KafkaState {
 
     /// The number of committed offsets beyond the highest positions that the reader has reached.
     pub fn reader_lag(&self, reader: &Reader) -> i64 {
-        let lag = |key: PartitionKey| {
+        let mut lag = 0;
+        for key in self.partitions_of(reader) {
             let reached = reader.partition(key).map_or(0, |partition| partition.reached.0);
-            (self.partition(key).committed.end().0 - reached).max(0)
-        };
-        self.partitions_of(reader).into_iter().map(lag).sum()
+            lag += (self.partition(key).committed.end().0 - reached).max(0);
+        }
+        lag
     }
 
     pub fn reader_counts(&self, reader: &Reader) -> ReaderCounts {
@@ -402,9 +405,11 @@ impl KafkaState {
             let logs = partition.leader_replica().map(|replica| &replica.log).into_iter();
             let stored = logs.chain([&partition.committed]).flat_map(|log| log.from_index(0));
             let stored: SortedSet<u32> = stored.map(|batch| batch.crc).collect();
-            let old = batches.iter().filter(|batch| batch.sent_at + OUTAGE_MIN < now);
-            let absent = old.filter(|batch| !stored.contains(&batch.crc));
-            missing += absent.map(|batch| u64::from(batch.records)).sum::<u64>();
+            for batch in batches {
+                if batch.sent_at + OUTAGE_MIN < now && !stored.contains(&batch.crc) {
+                    missing += u64::from(batch.records);
+                }
+            }
         }
         missing
     }
@@ -427,15 +432,17 @@ impl KafkaState {
         since: Instant,
         now: Instant,
     ) -> Vec<PartitionKey> {
-        let losing = client.unanswered_batches().filter(|(key, batches)| {
-            let last = batches.iter().rfind(|batch| batch.sent_at + OUTAGE_MIN < now);
-            let last = last.filter(|batch| batch.sent_at >= since);
-            let leader = self.partition(*key).leader_replica();
-            last.zip(leader).is_some_and(|(last, leader)| {
-                leader.log.from_index(0).iter().rfind(|batch| batch.crc == last.crc).is_none()
-            })
-        });
-        losing.map(|(key, _)| key).collect()
+        let mut losing = Vec::new();
+        for (key, batches) in client.unanswered_batches() {
+            if let Some(last) = batches.iter().rfind(|batch| batch.sent_at + OUTAGE_MIN < now)
+                && last.sent_at >= since
+                && let Some(leader) = self.partition(key).leader_replica()
+                && !leader.log.from_index(0).iter().rev().any(|batch| batch.crc == last.crc)
+            {
+                losing.push(key);
+            }
+        }
+        losing
     }
 
     fn skipped_records(&self, reader: &Reader) -> u64 {
@@ -498,15 +505,16 @@ impl KafkaState {
         let batches = partition.committed.from_index(partition.committed.index_of(offsets.start));
         let mut records = 0;
         for batch in batches.iter().take_while(|batch| batch.base_offset < offsets.end) {
-            let outcome = self.transactions.outcome((key, batch.base_offset, batch.crc), partition);
-            let is_meant = match outcome {
+            let batch_key = BatchKey { partition: key, base: batch.base_offset, crc: batch.crc };
+            let outcome = self.transactions.outcome(batch_key, partition);
+            let is_visible = match outcome {
                 BatchOutcome::Committed => true,
                 BatchOutcome::Open | BatchOutcome::Aborted => !reader.reads_committed,
                 BatchOutcome::Marker => false,
             };
             let from = batch.base_offset.max(offsets.start);
             let to = batch.next_offset().min(offsets.end);
-            if is_meant && from < to {
+            if is_visible && from < to {
                 records += to.0.abs_diff(from.0);
             }
         }

@@ -47,12 +47,12 @@ impl KafkaState {
         let mut started = Vec::new();
         for change in &self.changes {
             let StateChange::AssignmentChanged { topic, was, now } = change else { continue };
-            let known = &self.topics[topic];
+            let observed = &self.topics[topic];
             for (number, replicas) in now.iter() {
                 let Some(before) = was.get(number).filter(|before| *before != replicas) else {
                     continue;
                 };
-                let change = known.reassignments.get(number).cloned();
+                let change = observed.reassignments.get(number).cloned();
                 // With no reassignment in progress, a valid change adds no replica: it reorders the
                 // replicas, or completes or cancels a reassignment.
                 if change.is_some() || replicas.iter().all(|id| before.contains(id)) {
@@ -60,12 +60,13 @@ impl KafkaState {
                         at: self
                             .find_partition_key(topic, *number)
                             .expect("the partition is assigned"),
-                        target: known.target_replicas(*number).into(),
+                        target: observed.target_replicas(*number).into(),
                         change: change.unwrap_or_default().into(),
                     });
                 }
             }
         }
+        // Invariants must learn of a reassignment before they see the assignment change.
         self.changes.splice(0..0, started);
     }
 
@@ -73,10 +74,14 @@ impl KafkaState {
         let key = self.key_or_insert(partition);
         let now = self.moment();
         if self.real_logs().ends.insert(key, end).unwrap_or_default() < end {
-            self.clients.iter_mut().for_each(|client| client.appended(key, end, now.at));
+            for client in &mut self.clients {
+                client.appended(key, end, now.at);
+            }
             self.note_orphan(key);
         } else {
-            self.clients.iter_mut().for_each(|client| client.truncated(key, end, now));
+            for client in &mut self.clients {
+                client.truncated(key, end, now);
+            }
         }
     }
 
@@ -129,14 +134,17 @@ impl KafkaState {
     ) {
         // Records above the high watermark exist but cannot be read.
         let log_end = self.real_logs().ends.get(&key).map_or(log.end, |end| log.end.max(*end));
-        let is_lost = |batch: &BatchInfo| {
+        let mut lost = Vec::new();
+        for (_, batch) in acks {
             let offset = batch.base_offset;
-            match log.batches.binary_search_by_key(&offset, |found| found.base) {
+            let is_lost = match log.batches.binary_search_by_key(&offset, |found| found.base) {
                 Ok(index) if log.batches[index].records > 0 => log.batches[index].crc != batch.crc,
                 _ => offset >= log_end || !is_compacted && (log.start..log.end).contains(&offset),
+            };
+            if is_lost {
+                lost.push(*batch);
             }
-        };
-        let lost = acks.iter().map(|(_, batch)| *batch).filter(is_lost).collect();
+        }
         let leader =
             self.partition(key).state.as_ref().and_then(|state| self.broker_by_id(state.leader));
         let partition = &mut self.partitions[key.index()];

@@ -4,6 +4,7 @@ use broker::event::BrokerEvent;
 use kafka_wire::id::{LeaderEpoch, Offset};
 
 use super::batches::{AckLevel, BatchInfo};
+use super::partition::AckedRecords;
 use super::{BrokerKey, KafkaState, ReplicaKey, ReplicaRole, RoleChange, StateChange};
 
 impl KafkaState {
@@ -50,7 +51,8 @@ impl KafkaState {
                 let last = *last;
                 let level = AckLevel::from_acks(*acks, *in_sync);
                 let partition = &mut self.partitions[at.partition.index()];
-                let (is_in_log, leader, lost) = partition.ack_sent(by, base, last, level);
+                let AckedRecords { is_in_log, lost, leader } =
+                    partition.ack_sent(by, base, last, level);
                 self.record_losses(at.partition, leader, lost);
                 let is_all = *acks == -1;
                 self.changes.push(StateChange::AckSent { at, base, last, is_all, is_in_log });
@@ -132,9 +134,9 @@ impl KafkaState {
             BrokerEvent::IsrUpdateRequested { partition, isr, .. } => {
                 let at = self.replica_key(by, partition);
                 let isr = self.broker_keys(isr);
-                let known = self.replica(at).map(|replica| &replica.isr_keys[..]);
-                let is_new = |key: &BrokerKey| !known.unwrap_or_default().contains(key);
-                if let Some(joining) = isr.into_iter().find(is_new) {
+                let current =
+                    self.replica(at).map(|replica| &replica.isr_keys[..]).unwrap_or_default();
+                if let Some(joining) = isr.into_iter().find(|key| !current.contains(key)) {
                     self.changes.push(StateChange::IsrExpansionRequested { at, joining });
                 } else {
                     self.changes.push(StateChange::IsrShrinkRequested(at));

@@ -19,8 +19,8 @@ use kraft::metadata::MetadataRecord;
 use machine::{Duration, SortedMap};
 use world::NodeId;
 
-use super::batches::BatchInfo;
-use super::clients::PendingBatch;
+use super::batches::{BatchInfo, Batches};
+use super::clients::{BatchAck, PendingBatch};
 use super::{BrokerKey, ClientKey, PartitionKey};
 
 /// A partition's replica on one broker.
@@ -28,6 +28,25 @@ use super::{BrokerKey, ClientKey, PartitionKey};
 pub struct ReplicaKey {
     pub broker: BrokerKey,
     pub partition: PartitionKey,
+}
+
+/// Identifies a batch. The checksum is needed because two leaders may use the same offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BatchKey {
+    pub partition: PartitionKey,
+    pub base: Offset,
+    pub crc: u32,
+}
+
+impl BatchKey {
+    /// The lowest key at this offset, for use as the bound of a range.
+    pub(super) fn lowest_at(partition: PartitionKey, base: Offset) -> Self {
+        Self { partition, base, crc: 0 }
+    }
+
+    pub(super) fn is_in(self, log: &Batches) -> bool {
+        log.containing(self.base).is_some_and(|stored| stored.crc == self.crc)
+    }
 }
 
 /// A topic's replicas, keyed by partition number.
@@ -235,7 +254,7 @@ pub enum StateChange {
     // A consumer dropped a batch, or received it with `read_committed`.
     Filtered {
         client: ClientKey,
-        batch: (PartitionKey, Offset, u32),
+        batch: BatchKey,
         is_dropped: bool,
     },
 
@@ -306,11 +325,16 @@ pub struct ClientBatch {
 }
 
 /// Identifies a batch by client, partition and the client's batch number.
-pub type ClientBatchId = (ClientKey, PartitionKey, u64);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClientBatchId {
+    pub client: ClientKey,
+    pub partition: PartitionKey,
+    pub number: u64,
+}
 
 impl ClientBatch {
     pub fn id(&self) -> ClientBatchId {
-        (self.client, self.partition, self.number)
+        ClientBatchId { client: self.client, partition: self.partition, number: self.number }
     }
 }
 
@@ -322,8 +346,8 @@ pub struct ReceivedAck {
     pub is_idempotent: bool,
     /// The number of times that the batch appears in the leader's log.
     pub copies: u64,
-    /// The number, base offset and CRC of the previously acknowledged batch.
-    pub previous: Option<(u64, Offset, u32)>,
+    /// The previously acknowledged batch.
+    pub previous: Option<BatchAck>,
     /// The highest number of a later batch that was acknowledged before this one.
     pub overtaken_by: Option<u64>,
 }

@@ -13,25 +13,25 @@ use machine::{Duration, Instant, SortedMap};
 use super::batches::Batches;
 use super::partition::ObservedPartition;
 use super::{
-    BrokerKey, ClientKey, KafkaState, PartitionKey, ReplicaKey, StateChange, StoredTransaction,
+    BatchKey, BrokerKey, ClientKey, KafkaState, PartitionKey, ReplicaKey, StateChange,
+    StoredTransaction,
 };
-
-/// Identifies a batch by partition, base offset and checksum, since two leaders may use the same
-/// offset.
-pub type BatchKey = (PartitionKey, Offset, u32);
 
 /// An input record of a consume-transform-produce client, and the topic to which the client wrote
 /// the result.
-type ProcessedRecord = (PartitionKey, Offset, Arc<str>);
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ProcessedRecord {
+    partition: PartitionKey,
+    offset: Offset,
+    output_topic: Arc<str>,
+}
 
 #[derive(Clone, Debug, Default)]
 pub struct ObservedTransactions {
     pub ids: SortedMap<Arc<str>, ObservedTransactionalId>,
     /// The partitions in the latest transaction of each transactional id.
     pub(super) partitions: SortedMap<Arc<str>, Vec<PartitionKey>>,
-    /// For each transactional id, the highest producer id and epoch ever stored, and the times at
-    /// which the previous highest and the current highest were first stored.
-    highest: SortedMap<Arc<str>, (ProducerIdAndEpoch, [Instant; 2])>,
+    highest: SortedMap<Arc<str>, HighestProducer>,
     /// The transactions of all producers.
     pub transactions: Vec<ObservedTransaction>,
     producers: SortedMap<ClientKey, ObservedProducer>,
@@ -46,6 +46,15 @@ pub struct ObservedTransactions {
     unmarked: SortedMap<(i64, PartitionKey), Vec<(BatchKey, usize)>>,
     /// The input records whose output has been acknowledged and, if transactional, committed.
     processed: BTreeSet<ProcessedRecord>,
+}
+
+/// The highest producer id and epoch ever stored for a transactional id.
+#[derive(Clone, Debug)]
+struct HighestProducer {
+    producer: ProducerIdAndEpoch,
+    stored_at: Instant,
+    /// When the previous highest was first stored.
+    previous_stored_at: Instant,
 }
 
 /// The state of a transactional id according to its latest coordinator.
@@ -78,11 +87,18 @@ pub struct ObservedTransaction {
 
 #[derive(Clone, Debug, Default)]
 struct ObservedProducer {
-    /// The transactional id, the producer id and epoch, and the index of the current transaction.
-    session: Option<(Arc<str>, ProducerIdAndEpoch, usize)>,
+    session: Option<ProducerSession>,
     /// The input record for each unacknowledged output, keyed by the output's partition and number.
     input: SortedMap<(PartitionKey, u64), ProcessedRecord>,
     reprocessed: u64,
+}
+
+#[derive(Clone, Debug)]
+struct ProducerSession {
+    transactional_id: Arc<str>,
+    producer: ProducerIdAndEpoch,
+    /// The index of the current transaction.
+    transaction: usize,
 }
 
 /// The status of a batch as seen by a `read_committed` consumer.
@@ -104,17 +120,13 @@ impl ObservedTransactions {
             Some(None) => return BatchOutcome::Marker,
             Some(Some(producer)) => *producer,
         };
-        let has = |log: &Batches, (_, base, crc): BatchKey| {
-            log.containing(base).is_some_and(|batch| batch.crc == crc)
-        };
         let logs = [&partition.committed]
             .into_iter()
             .chain(partition.replicas.iter().map(|replica| &replica.log));
-        let later =
-            self.markers.range((producer, batch)..(producer, (batch.0, Offset(i64::MAX), 0)));
+        let later = self.markers_from(producer, batch);
         let marker = logs
-            .filter(|log| has(log, batch))
-            .find_map(|log| later.clone().find(|((_, marker), _)| has(log, *marker)));
+            .filter(|log| batch.is_in(log))
+            .find_map(|log| later.clone().find(|(marker, _)| marker.is_in(log)));
         match marker {
             Some((_, TransactionResult::Commit)) => BatchOutcome::Committed,
             Some((_, TransactionResult::Abort)) => BatchOutcome::Aborted,
@@ -122,33 +134,43 @@ impl ObservedTransactions {
         }
     }
 
+    /// A producer's markers from `first` to the end of that partition, on any replica.
+    fn markers_from(
+        &self,
+        producer: i64,
+        first: BatchKey,
+    ) -> impl Iterator<Item = (BatchKey, TransactionResult)> + Clone {
+        let end = BatchKey::lowest_at(first.partition, Offset(i64::MAX));
+        self.markers
+            .range((producer, first)..(producer, end))
+            .map(|((_, marker), result)| (*marker, *result))
+    }
+
     /// The offset of the first marker that followed a transactional batch on any replica.
     pub fn marker_after(&self, batch: BatchKey) -> Option<Offset> {
         let producer = (*self.batches.get(&batch)?)?;
-        let mut later =
-            self.markers.range((producer, batch)..(producer, (batch.0, Offset(i64::MAX), 0)));
-        later.next().map(|((_, (_, offset, _)), _)| *offset)
+        let (marker, _) = self.markers_from(producer, batch).next()?;
+        Some(marker.base)
     }
 
     /// The index of a producer's current transaction.
     pub fn current(&self, producer: ProducerIdAndEpoch) -> Option<usize> {
         let mut sessions = self.producers.values().filter_map(|observed| observed.session.as_ref());
-        sessions.find(|(_, of, _)| *of == producer).map(|(.., index)| *index)
+        sessions.find(|session| session.producer == producer).map(|session| session.transaction)
     }
 
     /// The producers with open transactions in this log, each with the transaction's first offset.
     pub fn open_in(&self, partition: PartitionKey, log: &Batches) -> SortedMap<i64, Offset> {
-        let has = |base, crc| log.containing(base).is_some_and(|batch| batch.crc == crc);
         let mut open = SortedMap::new();
-        for (&(of, base, crc), producer) in &self.batches {
+        for (batch, producer) in &self.batches {
             let Some(producer) = *producer else { continue };
-            if of != partition || !has(base, crc) {
+            if batch.partition != partition || !batch.is_in(log) {
                 continue;
             }
-            let key = |offset| (producer, (partition, offset, 0));
-            let mut markers = self.markers.range(key(base)..key(Offset(i64::MAX)));
-            if !markers.any(|((_, (_, at, crc)), _)| has(*at, *crc)) {
-                open.entry(producer).or_insert(base);
+            let mut markers =
+                self.markers_from(producer, BatchKey::lowest_at(partition, batch.base));
+            if !markers.any(|(marker, _)| marker.is_in(log)) {
+                open.entry(producer).or_insert(batch.base);
             }
         }
         open
@@ -161,8 +183,9 @@ impl ObservedTransactions {
         partition: PartitionKey,
         from: Offset,
     ) -> Option<Offset> {
-        let key = |offset| (producer, (partition, offset, 0));
-        self.markers.range(key(from)..key(Offset(i64::MAX))).next().map(|((_, at), _)| at.1)
+        let (marker, _) =
+            self.markers_from(producer, BatchKey::lowest_at(partition, from)).next()?;
+        Some(marker.base)
     }
 
     /// The offset of a marker in this log with a later epoch than `producer`.
@@ -174,13 +197,14 @@ impl ObservedTransactions {
     ) -> Option<Offset> {
         let markers = self.fences.get(&(producer.id, partition))?.iter().rev();
         let mut later = markers.take_while(|(epoch, _)| *epoch > producer.epoch);
-        later.find_map(|&(_, (_, base, crc))| (log.containing(base)?.crc == crc).then_some(base))
+        let (_, marker) = later.find(|(_, marker)| marker.is_in(log))?;
+        Some(marker.base)
     }
 
     /// When the previous highest producer epoch was first stored. A higher one has been stored
     /// since. Any earlier loss of the transactional id's state no longer matters.
     pub fn rewritten_at(&self, id: &str) -> Instant {
-        self.highest.get(id).map_or(Instant::ZERO, |(_, [before_last, _])| *before_last)
+        self.highest.get(id).map_or(Instant::ZERO, |highest| highest.previous_stored_at)
     }
 
     /// The number of input records for which a consume-transform-produce client wrote duplicate
@@ -198,10 +222,13 @@ impl ObservedTransactions {
         marker: Option<TransactionResult>,
         partition: &ObservedPartition,
     ) -> Vec<usize> {
-        self.batches.insert(batch, marker.is_none().then_some(producer));
-        let Some(result) = marker else { return Vec::new() };
+        let Some(result) = marker else {
+            self.batches.insert(batch, Some(producer));
+            return Vec::new();
+        };
+        self.batches.insert(batch, None);
         self.markers.insert((producer, batch), result);
-        let key = (producer, batch.0);
+        let key = (producer, batch.partition);
         let mut ended = Vec::new();
         self.fences.entry(key).or_default().insert((epoch, batch));
         for (batch, index) in self.unmarked.remove(&key).unwrap_or_default() {
@@ -230,26 +257,34 @@ impl ObservedTransactions {
         now: ObservedTransactionalId,
     ) -> Option<ProducerIdAndEpoch> {
         if let Some(producer) = now.producer {
-            let first = (producer, [now.changed_at; 2]);
-            let (highest, times) = self.highest.entry(id.clone()).or_insert(first);
-            if (producer.id, producer.epoch) > (highest.id, highest.epoch) {
-                *highest = producer;
-                *times = [times[1], now.changed_at];
+            let highest = self.highest.entry(id.clone()).or_insert(HighestProducer {
+                producer,
+                stored_at: now.changed_at,
+                previous_stored_at: now.changed_at,
+            });
+            if (producer.id, producer.epoch) > (highest.producer.id, highest.producer.epoch) {
+                highest.producer = producer;
+                highest.previous_stored_at = highest.stored_at;
+                highest.stored_at = now.changed_at;
             }
         }
-        let known = self.ids.entry(id.clone()).or_insert(now);
-        let was = (known.coordinator_epoch <= now.coordinator_epoch).then_some(known.producer)?;
+        let latest = self.ids.entry(id.clone()).or_insert(now);
+        if now.coordinator_epoch < latest.coordinator_epoch {
+            return None;
+        }
+        let was = latest.producer;
         let is_open =
-            matches!(known.state, TransactionState::Ongoing | TransactionState::Prepare(_));
-        let began_at = if is_open { known.began_at.min(now.began_at) } else { now.began_at };
-        *known = ObservedTransactionalId { producer: now.producer.or(was), began_at, ..now };
+            matches!(latest.state, TransactionState::Ongoing | TransactionState::Prepare(_));
+        let began_at = if is_open { latest.began_at.min(now.began_at) } else { now.began_at };
+        *latest = ObservedTransactionalId { producer: now.producer.or(was), began_at, ..now };
         was
     }
 
     /// Starts a new transaction, which covers everything that this client sends from now on.
     pub(super) fn begin(&mut self, client: ClientKey, id: Arc<str>, producer: ProducerIdAndEpoch) {
+        let transaction = self.transactions.len();
         self.producers.entry(client).or_default().session =
-            Some((id, producer, self.transactions.len()));
+            Some(ProducerSession { transactional_id: id, producer, transaction });
         self.transactions.push(ObservedTransaction {
             client,
             requested: None,
@@ -262,20 +297,15 @@ impl ObservedTransactions {
     }
 
     pub(super) fn ending(&mut self, client: ClientKey, result: TransactionResult) {
-        let Some((id, own, index)) =
+        let Some(session) =
             self.producers.get(&client).and_then(|producer| producer.session.as_ref())
         else {
             return;
         };
-        let stored = self.ids.get(id).and_then(|known| known.producer);
-        let is_later = |stored: &ProducerIdAndEpoch| {
-            // With transaction version 2, a producer id that has exhausted its epochs is kept until
-            // its markers are written.
-            let is_exhausted = stored.epoch == i16::MAX && own.epoch == 0;
-            if stored.id == own.id { stored.epoch > own.epoch } else { !is_exhausted }
-        };
-        self.transactions[*index].requested = Some(result);
-        self.transactions[*index].fenced_by = stored.filter(is_later);
+        let stored = self.ids.get(&session.transactional_id).and_then(|latest| latest.producer);
+        let transaction = &mut self.transactions[session.transaction];
+        transaction.requested = Some(result);
+        transaction.fenced_by = stored.filter(|stored| supersedes(*stored, session.producer));
     }
 
     /// Records the end of a transaction and returns its index. `next` is the new producer id and
@@ -285,10 +315,10 @@ impl ObservedTransactions {
         client: ClientKey,
         next: Option<ProducerIdAndEpoch>,
     ) -> Option<usize> {
-        let (id, producer, index) = self.producers.get_mut(&client)?.session.take()?;
-        self.transactions[index].is_confirmed = true;
-        self.begin(client, id, next.unwrap_or(producer));
-        Some(index)
+        let session = self.producers.get_mut(&client)?.session.take()?;
+        self.transactions[session.transaction].is_confirmed = true;
+        self.begin(client, session.transactional_id, next.unwrap_or(session.producer));
+        Some(session.transaction)
     }
 
     pub(super) fn process_exited(&mut self, client: ClientKey) {
@@ -314,23 +344,37 @@ impl ObservedTransactions {
         records: u32,
     ) {
         let Some(producer) = self.producers.get_mut(&client) else { return };
-        let outputs = producer.input.range((batch.0, number)..=(batch.0, u64::MAX));
+        let outputs = producer.input.range((batch.partition, number)..=(batch.partition, u64::MAX));
         let outputs: Vec<_> = outputs.take(records as usize).map(|(output, _)| *output).collect();
         let input: Vec<_> =
             outputs.iter().filter_map(|output| producer.input.remove(output)).collect();
-        let Some((_, producer, index)) = producer.session else {
+        let Some(ProducerSession { producer, transaction, .. }) = producer.session else {
+            // Without transactions, the acknowledgement alone publishes the output.
             return self.output_published(client, input);
         };
-        self.transactions[index].input.extend(input);
-        self.unmarked.entry((producer.id, batch.0)).or_default().push((batch, index));
+        self.transactions[transaction].input.extend(input);
+        self.unmarked.entry((producer.id, batch.partition)).or_default().push((batch, transaction));
     }
 
     fn output_published(&mut self, client: ClientKey, input: Vec<ProcessedRecord>) {
         let producer = self.producers.entry(client).or_default();
         for record in input {
-            producer.reprocessed += u64::from(!self.processed.insert(record));
+            if !self.processed.insert(record) {
+                producer.reprocessed += 1;
+            }
         }
     }
+}
+
+/// Whether the coordinator's `stored` producer is newer than the one that a client uses.
+fn supersedes(stored: ProducerIdAndEpoch, used: ProducerIdAndEpoch) -> bool {
+    if stored.id == used.id {
+        return stored.epoch > used.epoch;
+    }
+    // With transaction version 2, a producer id that has exhausted its epochs is kept until
+    // its markers are written.
+    let is_exhausted = stored.epoch == i16::MAX && used.epoch == 0;
+    !is_exhausted
 }
 
 impl KafkaState {
@@ -340,7 +384,7 @@ impl KafkaState {
         match event {
             BrokerEvent::TransactionalAppend { partition, base, crc, producer, marker } => {
                 let key = self.key_or_insert(partition);
-                let batch = (key, *base, *crc);
+                let batch = BatchKey { partition: key, base: *base, crc: *crc };
                 let partition = &self.partitions[key.index()];
                 let at = ReplicaKey { broker: by, partition: key };
                 self.changes.push(StateChange::TransactionalAppend { at, producer: *producer });
@@ -356,8 +400,9 @@ impl KafkaState {
                 coordinator_epoch,
                 is_loaded,
             } => {
-                let known = ObservedTransactionalId {
-                    producer: (!is_loaded).then_some(*producer),
+                let observed = ObservedTransactionalId {
+                    // A loaded record may not be committed.
+                    producer: if *is_loaded { None } else { Some(*producer) },
                     coordinator_epoch: *coordinator_epoch,
                     state: *state,
                     changed_at: now,
@@ -373,7 +418,7 @@ impl KafkaState {
                         .iter()
                         .map(|partition| self.look_up_or_insert(partition))
                         .collect(),
-                    timeout: known.timeout,
+                    timeout: observed.timeout,
                     coordinator_epoch: *coordinator_epoch,
                     is_loaded: *is_loaded,
                 };
@@ -382,7 +427,7 @@ impl KafkaState {
                     self.transactions.partitions.insert(id.clone(), stored.partitions.clone());
                 }
                 self.changes.push(StateChange::TransactionStored(Box::new(stored)));
-                if let Some(was) = self.transactions.state_changed(id, known)
+                if let Some(was) = self.transactions.state_changed(id, observed)
                     && was != *producer
                 {
                     self.changes.push(StateChange::ProducerReplaced {
@@ -417,7 +462,11 @@ impl KafkaState {
         let index = usize::from(client.0);
         match event {
             KafkaClientEvent::Processed { source, offset, to, number } => {
-                let input = (self.key_or_insert(source), *offset, to.topic.clone());
+                let input = ProcessedRecord {
+                    partition: self.key_or_insert(source),
+                    offset: *offset,
+                    output_topic: to.topic.clone(),
+                };
                 let output = (self.key_or_insert(to), *number);
                 self.transactions.record_processed(client, output, input);
             }
@@ -430,9 +479,9 @@ impl KafkaState {
             }
             KafkaClientEvent::TransactionEnded { result, next } => {
                 self.clients[index].transaction_ended(*result, now);
-                self.changes.extend(
-                    self.transactions.ended(client, *next).map(StateChange::TransactionEnded),
-                );
+                if let Some(transaction) = self.transactions.ended(client, *next) {
+                    self.changes.push(StateChange::TransactionEnded(transaction));
+                }
             }
             KafkaClientEvent::TransactionsFailed { producer, code, ending } => {
                 let producer = *producer;

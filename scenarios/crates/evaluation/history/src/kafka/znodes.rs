@@ -68,7 +68,9 @@ impl KafkaState {
                 self.ephemerals.brokers.retain(|_, owner| *owner != session)
             }
             Txn::Multi(parts) if !parts.iter().any(|part| matches!(part, Txn::Error { .. })) => {
-                parts.iter().for_each(|part| self.mirror_txn(session, part))
+                for part in parts {
+                    self.mirror_txn(session, part);
+                }
             }
             _ => {}
         }
@@ -78,11 +80,10 @@ impl KafkaState {
     /// one occurred.
     fn maybe_hand_to_zookeeper(&mut self) -> bool {
         let is_behind_kraft = self.metadata_owner() == MetadataOwner::KRaft;
-        let Some(migration) =
-            self.migration.as_mut().filter(|migration| is_behind_kraft && !migration.is_claimed)
-        else {
+        let Some(migration) = &mut self.migration else { return false };
+        if !is_behind_kraft || migration.is_claimed {
             return false;
-        };
+        }
         migration.brokers_of_rollback = migration.zk_brokers.clone();
         let znodes = migration.znodes.clone();
         self.controller_epoch = migration.zk_epoch();
@@ -131,7 +132,8 @@ impl KafkaState {
         if self.metadata_owner() != MetadataOwner::ZooKeeper {
             return;
         }
-        (self.ephemerals, self.controller_epoch) = Default::default();
+        self.ephemerals = EphemeralZnodes::default();
+        self.controller_epoch = None;
         self.registered_brokers.clear();
         self.registrations_changed();
         self.topics_to_be_deleted.clear();
@@ -140,7 +142,9 @@ impl KafkaState {
             self.topic_removed(&name);
             self.topics.insert(name, ObservedTopic::default());
         }
-        records.for_each(|record| self.apply_committed(record));
+        for record in records {
+            self.apply_committed(record);
+        }
         self.keep_only_losses();
     }
 
@@ -161,7 +165,9 @@ impl KafkaState {
             }
             Txn::CloseSession => self.session_closed(record.header.session),
             Txn::Multi(parts) if !parts.iter().any(|part| matches!(part, Txn::Error { .. })) => {
-                parts.iter().for_each(|part| self.apply_txn(record, part, controller));
+                for part in parts {
+                    self.apply_txn(record, part, controller);
+                }
             }
             _ => {}
         }
@@ -179,7 +185,7 @@ impl KafkaState {
             KafkaZnode::Controller => {
                 if let Some(id) = znode::controller_from_json(data) {
                     self.ephemerals.controller = Some((id, session));
-                    controller.elected = is_new.then_some(id);
+                    controller.elected = if is_new { Some(id) } else { None };
                 }
             }
             KafkaZnode::ControllerEpoch => {
@@ -214,7 +220,7 @@ impl KafkaState {
             KafkaZnode::Config(topic) => {
                 let config = znode::config_from_json(data).unwrap_or_default();
                 let topic = self.topics.entry(topic.into()).or_default();
-                topic.config_changed_at = topic.exists.then_some(self.now);
+                topic.config_changed_at = if topic.exists { Some(self.now) } else { None };
                 topic.config = Some(config);
                 topic.is_config_announced = false;
             }
@@ -239,7 +245,9 @@ impl KafkaState {
             KafkaZnode::ControllerEpoch => {}
             // A broker that has not read the notification before its deletion will never see it.
             KafkaZnode::ConfigChange => {
-                self.topics.values_mut().for_each(|topic| topic.is_config_announced = false);
+                for topic in self.topics.values_mut() {
+                    topic.is_config_announced = false;
+                }
             }
             KafkaZnode::Broker(id) => {
                 self.ephemerals.brokers.remove(&id);

@@ -82,8 +82,10 @@ impl Invariant for CommandEffects {
                 let before = kafka.topics.get(topic).cloned().unwrap_or_default();
                 let mut skip = if kafka.topics_to_be_deleted.contains(topic) {
                     Some(ExemptionReason::BeingRemoved)
+                } else if has_stale_controller(kafka) {
+                    Some(ExemptionReason::ReplacedController)
                 } else {
-                    has_stale_controller(kafka).then_some(ExemptionReason::ReplacedController)
+                    None
                 };
                 for other in &mut self.unacknowledged {
                     if changed_topic(&other.command) == Some(topic) {
@@ -104,7 +106,8 @@ impl Invariant for CommandEffects {
                 cx.mark_evaluated_if(started.skip.is_none());
                 let Some((what, anomaly)) = started.missing_effect(kafka) else { return };
                 let who = &kafka.client(*client).name;
-                if cx.skips(who, started.skip.map(|reason| (true, reason)).as_slice()) {
+                if let Some(reason) = started.skip {
+                    cx.skips(who, &[(true, reason)]);
                     return;
                 }
                 let message = message!("command-without-effect", "{who} succeeded, but {@what}");
@@ -134,33 +137,36 @@ impl StartedCommand {
         let topic = changed_topic(&self.command)?;
         let before = &self.before;
         let Some(now) = kafka.topics.get(topic).filter(|observed| observed.exists) else {
-            let creates = matches!(*self.command, Command::CreateTopic { .. });
-            return creates.then(|| (message!("topic-missing", "{topic} does not exist"), None));
+            if matches!(*self.command, Command::CreateTopic { .. }) {
+                return Some((message!("topic-missing", "{topic} does not exist"), None));
+            }
+            return None;
         };
         if now.deletions > before.deletions || kafka.topics_to_be_deleted.contains(topic) {
             return None;
         }
         match &*self.command {
-            Command::DeleteTopic { .. } => before
-                .exists
-                .then(|| (message!("topic-still-exists", "{topic} still exists"), None)),
+            Command::DeleteTopic { .. } if before.exists => {
+                Some((message!("topic-still-exists", "{topic} still exists"), None))
+            }
             Command::CreateTopic { assignment, .. } if !assignment.is_empty() => None,
             Command::CreateTopic { partitions, .. } | Command::AddPartitions { partitions, .. } => {
                 let count = now.assignment.len();
-                (count != usize::try_from(*partitions).ok()?).then(|| {
-                    (
-                        message!(
-                            "wrong-partition-count",
-                            "{topic} has {count} partitions instead of {partitions}"
-                        ),
-                        None,
-                    )
-                })
+                if count == usize::try_from(*partitions).ok()? {
+                    return None;
+                }
+                let what = message!(
+                    "wrong-partition-count",
+                    "{topic} has {count} partitions instead of {partitions}"
+                );
+                Some((what, None))
             }
-            Command::AlterConfig { config, .. } => config.iter().find_map(|(key, value)| {
-                (kafka.topic_config(topic, key) != Some(value.trim()))
-                    .then(|| (message!("config-not-set", "{key} of {topic} is not {value}"), None))
-            }),
+            Command::AlterConfig { config, .. } => {
+                let (key, value) = config
+                    .iter()
+                    .find(|(key, value)| kafka.topic_config(topic, key) != Some(value.trim()))?;
+                Some((message!("config-not-set", "{key} of {topic} is not {value}"), None))
+            }
             Command::ReassignPartitions { replicas, .. } => {
                 replicas.iter().find_map(|(number, wanted)| {
                     let target = now.target_replicas(*number);
@@ -168,13 +174,16 @@ impl StartedCommand {
                         Some(wanted) => target.iter().map(|id| &id.0).eq(wanted),
                         None => is_cancelled(*number, before, now),
                     };
+                    if is_done {
+                        return None;
+                    }
                     let name = TopicPartition::new(topic, *number);
                     let what = message!(
                         "wrong-assignment",
                         "{name} is assigned to {brokers}",
                         brokers = BrokerIds(&target)
                     );
-                    (!is_done).then_some((what, Some(Anomaly::ReassignmentUnfinished(name))))
+                    Some((what, Some(Anomaly::ReassignmentUnfinished(name))))
                 })
             }
             _ => None,
@@ -213,6 +222,9 @@ pub struct OperationCompletion {
     controller_epoch: ControllerEpoch,
 }
 
+/// Takes the place of the partition number in the key of a topic deletion's timer.
+const WHOLE_TOPIC: usize = usize::MAX;
+
 impl Invariant for OperationCompletion {
     fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
@@ -239,24 +251,21 @@ impl Invariant for OperationCompletion {
                         message!(
                             "reassignment-stuck",
                             "{name}-{number} is still being reassigned, although its new \
-                                 replicas have been in sync for {limit}"
+                             replicas have been in sync for {limit}"
                         ),
                     );
                 }
             }
-            if kafka.topics_to_be_deleted.contains(name)
-                && topic.exists
-                && topic.reassignments.is_empty()
-            {
+            if kafka.topics_to_be_deleted.contains(name) && topic.reassignments.is_empty() {
                 let limit = time_limit(kafka);
                 let applies = topic.assignment.values().flatten().all(|id| {
                     kafka.broker_by_id(*id).is_some_and(|key| is_controlled(key, limit, cx))
                 });
-                if cx.has_exceeded((index, usize::MAX), name, limit, applies) {
+                if cx.has_exceeded((index, WHOLE_TOPIC), name, limit, applies) {
                     cx.fail(message!(
                         "deletion-stuck",
                         "{name} has not been deleted, although its brokers have been healthy for \
-                             {limit}"
+                         {limit}"
                     ));
                 }
             }
@@ -466,6 +475,16 @@ pub struct ConfigPropagation {
     outdated: Option<Vec<(PartitionKey, BrokerKey)>>,
 }
 
+/// The config that a partition's brokers have been notified of, unless its topic is being deleted.
+fn announced_config(
+    partition: PartitionKey,
+    kafka: &KafkaState,
+) -> Option<&SortedMap<String, String>> {
+    let name = &kafka.partition(partition).name.topic;
+    let topic = kafka.topics.get(name).filter(|topic| topic.is_config_announced)?;
+    if kafka.topics_to_be_deleted.contains(name) { None } else { topic.config.as_ref() }
+}
+
 impl Invariant for ConfigPropagation {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         match change {
@@ -480,20 +499,24 @@ impl Invariant for ConfigPropagation {
 
     fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
-        let announced = |partition: PartitionKey| {
-            let name = &kafka.partition(partition).name.topic;
-            let topic = kafka.topics.get(name).filter(|topic| topic.is_config_announced)?;
-            if kafka.topics_to_be_deleted.contains(name) { None } else { topic.config.as_ref() }
-        };
         let outdated = self.outdated.get_or_insert_with(|| {
-            let outdated = self.in_effect.iter().filter_map(|(key, config)| {
-                let own = announced(key.0).filter(|own| !own.is_empty())?;
+            let mut outdated = Vec::new();
+            for (&(partition, broker), config) in &self.in_effect {
+                let Some(overrides) = announced_config(partition, kafka) else { continue };
+                if overrides.is_empty() {
+                    continue;
+                }
                 cx.mark_evaluated();
-                (config.with_overrides(own).ok()? != **config).then_some(*key)
-            });
-            outdated.collect()
+                if config.with_overrides(overrides).is_ok_and(|expected| expected != **config) {
+                    outdated.push((partition, broker));
+                }
+            }
+            outdated
         });
-        for &(key, broker) in outdated.iter().filter(|(key, _)| announced(*key).is_some()) {
+        for &(key, broker) in outdated.iter() {
+            if announced_config(key, kafka).is_none() {
+                continue;
+            }
             let partition = kafka.partition(key);
             let limit = time_limit(kafka);
             let applies = is_controlled(broker, limit, cx);
@@ -547,22 +570,25 @@ struct Handover {
 /// The time within which a stable controller learns of a stable broker's registration.
 const REGISTRATION_TIME: Duration = Duration::from_secs(5);
 
+fn can_take_over(key: BrokerKey, cx: &InvariantContext<'_>) -> bool {
+    let broker = cx.state.kafka.broker(key);
+    !broker.is_stopping
+        && broker.registered_at + REGISTRATION_TIME < cx.state.now
+        && is_controlled(key, REGISTRATION_TIME, cx)
+}
+
 impl Invariant for LeadershipHandover {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         match *change {
             StateChange::ShutdownBegan(from) => {
                 self.possible.retain(|handover| handover.from != from && handover.to != from);
-                let is_ready = |key: BrokerKey| {
-                    !kafka.broker(key).is_stopping
-                        && kafka.broker(key).registered_at + REGISTRATION_TIME < cx.state.now
-                        && is_controlled(key, REGISTRATION_TIME, cx)
-                };
-                for (partition, known) in kafka.active_partitions() {
-                    if known.confirmed_leader == Some(from)
+                for (partition, observed) in kafka.active_partitions() {
+                    if observed.confirmed_leader == Some(from)
                         && !has_stale_controller(kafka)
-                        && let Some(to) = known.isr.iter().copied().find(|key| is_ready(*key))
-                        && let Some(state) = known.state.clone()
+                        && let Some(to) =
+                            observed.isr.iter().copied().find(|key| can_take_over(*key, cx))
+                        && let Some(state) = observed.state.clone()
                     {
                         let epochs = control_epochs(to, kafka);
                         self.possible.push(Handover { partition, state, from, to, epochs });
@@ -575,6 +601,7 @@ impl Invariant for LeadershipHandover {
                     let partition = &kafka.partitions[handover.partition];
                     let successor = kafka.broker(handover.to);
                     let name = &partition.name;
+                    // Any write to the partition's state replaces the `Arc`.
                     if partition
                         .state
                         .as_ref()
@@ -590,7 +617,7 @@ impl Invariant for LeadershipHandover {
                             message!(
                                 "shutdown-without-handover",
                                 "{who} shuts down as the leader of {name}, although {other} \
-                                     is in sync"
+                                 is in sync"
                             ),
                         );
                     }

@@ -1,9 +1,10 @@
 //! Guarantees to producers and consumers: acknowledged records are at the reported offset, and
 //! consumed records do not change.
 
+use broker::topic_names::TRANSACTION_STATE;
 use history::kafka::{
-    BrokerKey, ClientBatch, ClientKey, ConsumedBatch, KafkaState, ObservedKafkaClient,
-    PartitionKey, ReceivedAck, StateChange,
+    BatchAck, BrokerKey, ClientBatch, ClientKey, ConsumedBatch, KafkaState, ObservedKafkaClient,
+    ObservedReplica, PartitionKey, PendingBatch, ReceivedAck, ReplicaKey, StateChange,
 };
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::Offset;
@@ -31,7 +32,14 @@ declare_invariant! {
 pub struct AckedOffset {
     /// The producers that have received an acknowledgement from a recreated topic, with the topic's
     /// deletion count. Until then, a response may come from the deleted topic.
-    on_new_topic: SortedSet<(ClientKey, PartitionKey, u32)>,
+    on_new_topic: SortedSet<RecreatedPartitionUse>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RecreatedPartitionUse {
+    client: ClientKey,
+    partition: PartitionKey,
+    deletions: u32,
 }
 
 impl Invariant for AckedOffset {
@@ -40,11 +48,17 @@ impl Invariant for AckedOffset {
         match change {
             StateChange::AckReceived(ReceivedAck { batch, crc, .. }) => {
                 let partition = kafka.partition(batch.partition);
-                let key = (batch.client, batch.partition, partition.deletions);
+                let key = RecreatedPartitionUse {
+                    client: batch.client,
+                    partition: batch.partition,
+                    deletions: partition.deletions,
+                };
                 let is_recreated = partition.deletions > 0;
                 if partition.was_acked(batch.base, *crc) {
                     cx.mark_evaluated();
-                    self.on_new_topic.extend(is_recreated.then_some(key));
+                    if is_recreated {
+                        self.on_new_topic.insert(key);
+                    }
                     return;
                 }
                 let may_be_of_deleted_topic =
@@ -55,7 +69,7 @@ impl Invariant for AckedOffset {
                 ) {
                     return;
                 }
-                let (who, number, at) = describe(batch, kafka);
+                let BatchDescription { who, number, at } = describe(batch, kafka);
                 let message = message!(
                     "ack-without-leader",
                     "{who} reports that its batch {number} was stored at {at}, but no leader has \
@@ -102,7 +116,7 @@ impl Invariant for ProducerOrder {
         }
         cx.mark_evaluated();
         if let Some(later) = overtaken_by {
-            let (who, number, at) = describe(batch, &cx.state.kafka);
+            let BatchDescription { who, number, at } = describe(batch, &cx.state.kafka);
             cx.fail(message!(
                 "batch-reordered",
                 "batch {number} from {who} is stored at {at}, after the later batch {later}"
@@ -135,7 +149,7 @@ impl Invariant for OnceInOrder {
         if !ack.is_idempotent || *copies == 1 && !is_out_of_order(ack, cx) {
             return;
         }
-        let (who, number, at) = describe(batch, &cx.state.kafka);
+        let BatchDescription { who, number, at } = describe(batch, &cx.state.kafka);
         let (anomaly, what) = match copies {
             2.. => (
                 Anomaly::Duplicate(batch.id()),
@@ -160,7 +174,7 @@ impl Invariant for OnceInOrder {
 /// that batch is still in the log.
 fn is_out_of_order(ack: &ReceivedAck, cx: &mut InvariantContext<'_>) -> bool {
     let ReceivedAck { batch, previous, .. } = ack;
-    let Some((number, base, crc)) = *previous else { return false };
+    let Some(BatchAck { number, base, crc }) = *previous else { return false };
     if (batch.number > number) == (batch.base > base) {
         return false;
     }
@@ -216,7 +230,7 @@ impl Invariant for RefusedBatches {
         let Some(found) = since.iter().find(|appended| appended.crc == batch.crc) else { return };
         let batch =
             ClientBatch { client, partition: by.partition, number, base: found.base_offset };
-        let (who, number, at) = describe(&batch, &cx.state.kafka);
+        let BatchDescription { who, number, at } = describe(&batch, &cx.state.kafka);
 
         cx.fail(message!(
             "error-for-stored-batch",
@@ -250,6 +264,43 @@ pub struct RefusalReasons {
 /// `ProducerStateEntry.NumBatchesToRetain`
 const BATCHES_RETAINED: usize = 5;
 
+impl RefusalReasons {
+    /// Whether the replica must still recognise this batch as a duplicate.
+    fn is_remembered(
+        &self,
+        batch: &PendingBatch,
+        by: ReplicaKey,
+        replica: &ObservedReplica,
+    ) -> bool {
+        let recent =
+            replica.log.len().saturating_sub(BATCHES_RETAINED)..batch.receiver_batches_before;
+        let mut recent = recent.map_while(|index| replica.log.get(index));
+        recent.any(|stored| stored.crc == batch.crc && stored.base_offset >= replica.log_start)
+            && self.loaded_at.get(&(by.partition, by.broker)) < batch.closed_at.as_ref()
+    }
+}
+
+/// Whether batch `number` directly follows the producer's last batch in this replica's log.
+fn is_next_in_sequence(
+    client: &ObservedKafkaClient,
+    number: u64,
+    batch: &PendingBatch,
+    replica: &ObservedReplica,
+) -> bool {
+    let Some((base, crc)) = client.acked_predecessor(batch.partition, number) else { return false };
+    let index = replica.log.index_of(base);
+    base >= replica.log_start
+        && index < batch.receiver_batches_before
+        && replica.log.get(index).is_some_and(|stored| stored.crc == crc)
+        && !replica.log.from_index(index + 1).iter().any(|stored| {
+            let mut pending = client.pending_batches_of(batch.partition);
+            // A batch with unknown contents has the checksum 0, and may be from this producer.
+            stored.crc == 0
+                || stored.crc == crc
+                || pending.any(|(_, other)| other.crc == stored.crc)
+        })
+}
+
 impl Invariant for RefusalReasons {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::ReplicaOpened(at, _) | StateChange::Truncated { at, .. } = change {
@@ -260,29 +311,6 @@ impl Invariant for RefusalReasons {
         let client = kafka.client(*client);
         let Some(replica) = kafka.replica(*by) else { return };
         cx.mark_evaluated();
-        let is_remembered = || {
-            let recent =
-                replica.log.len().saturating_sub(BATCHES_RETAINED)..batch.receiver_batches_before;
-            let mut recent = recent.map_while(|index| replica.log.get(index));
-            recent.any(|stored| stored.crc == batch.crc && stored.base_offset >= replica.log_start)
-                && self.loaded_at.get(&(by.partition, by.broker)) < batch.closed_at.as_ref()
-        };
-        let is_next =
-            || {
-                let Some((base, crc)) = client.acked_predecessor(by.partition, *number) else {
-                    return false;
-                };
-                let index = replica.log.index_of(base);
-                let is_pending = |crc| {
-                    client.pending_batches_of(by.partition).any(|(_, pending)| pending.crc == crc)
-                };
-                base >= replica.log_start
-                    && index < batch.receiver_batches_before
-                    && replica.log.get(index).is_some_and(|stored| stored.crc == crc)
-                    && !replica.log.from_index(index + 1).iter().any(|stored| {
-                        stored.crc == 0 || stored.crc == crc || is_pending(stored.crc)
-                    })
-            };
         // Producer ids expire according to the wall clock.
         let clocks = [client.node, kafka.broker(by.broker).node];
         let until_expiry = kafka
@@ -296,14 +324,16 @@ impl Invariant for RefusalReasons {
             {
                 phrase!("acks-not-all", "the producer does not use acks=all")
             }
-            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_remembered() => {
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if self.is_remembered(batch, *by, replica) => {
                 may_have_expired = true;
                 phrase!(
                     "batch-is-retry",
                     "the batch is a retry of one of the producer's last five batches"
                 )
             }
-            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_next() => {
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
+                if is_next_in_sequence(client, *number, batch, replica) =>
+            {
                 phrase!("batch-is-next", "the batch has the next sequence number")
             }
             _ => return,
@@ -321,10 +351,22 @@ impl Invariant for RefusalReasons {
     }
 }
 
-/// The producer, the batch number and the batch's position (`orders-0:7`).
-fn describe<'a>(batch: &ClientBatch, kafka: &'a KafkaState) -> (&'a str, u64, String) {
+/// The arguments with which messages refer to a batch.
+struct BatchDescription<'a> {
+    /// The producer's name.
+    who: &'a str,
+    number: u64,
+    /// The batch's position, such as `orders-0:7`.
+    at: String,
+}
+
+fn describe<'a>(batch: &ClientBatch, kafka: &'a KafkaState) -> BatchDescription<'a> {
     let name = &kafka.partition(batch.partition).name;
-    (&kafka.client(batch.client).name, batch.number, format!("{name}:{}", batch.base))
+    BatchDescription {
+        who: &kafka.client(batch.client).name,
+        number: batch.number,
+        at: format!("{name}:{}", batch.base),
+    }
 }
 
 declare_invariant! {
@@ -366,7 +408,7 @@ impl Invariant for ReadBelowHighWatermark {
             cx.fail(message!(
                 "read-above-watermark",
                 "{who} {@what} {name}:{last}, but the high watermark never exceeded \
-                     {committed}"
+                 {committed}"
             ));
         }
     }
@@ -486,7 +528,7 @@ impl Invariant for ConsumerPositions {
                 "{who} resets its position, although {name}:{offset} is a valid offset"
             );
             Detection::new(message).about([Subject::record(key, Offset(offset.0 - 1))])
-        } else if offset < end && !kafka.topic_exists("__transaction_state") {
+        } else if offset < end && !kafka.topic_exists(TRANSACTION_STATE) {
             // With transactions, the end may be the last stable offset.
             let message = message!(
                 "stale-end-offset",
@@ -536,10 +578,9 @@ const FETCH_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
 impl Invariant for FetchWait {
     fn finish(&mut self, cx: &mut InvariantContext<'_>) {
-        let is_watched =
-            |client: &&ObservedKafkaClient| client.request_timeout >= FETCH_TIMEOUT_MIN;
-        let mut clients = cx.state.kafka.clients.iter().filter(is_watched);
-        cx.mark_evaluated_if(clients.any(|client| client.positions().next().is_some()));
+        cx.mark_evaluated_if(cx.state.kafka.clients.iter().any(|client| {
+            client.request_timeout >= FETCH_TIMEOUT_MIN && client.positions().next().is_some()
+        }));
     }
 
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
@@ -550,14 +591,13 @@ impl Invariant for FetchWait {
         let who = &client.name;
         let timeout = client.request_timeout;
         let limit = timeout + kafka.limits.max_failover_time();
-        let is_stable = |(key, _): (PartitionKey, Offset)| {
-            cx.stability.stable_leader(kafka.partition(key), limit, state).is_some()
-        };
         let since = self.connected_since.entry(key).or_insert(state.now);
         if timeout >= FETCH_TIMEOUT_MIN
             && state.now.duration_since(*since) > timeout + FETCH_TIMEOUT_MIN
             && client.positions().next().is_some()
-            && client.positions().all(is_stable)
+            && client.positions().all(|(key, _)| {
+                cx.stability.stable_leader(kafka.partition(key), limit, state).is_some()
+            })
             && client.positions().all(|(of, offset)| offset >= kafka.partition(of).committed.end())
         {
             *since = state.now;
@@ -631,7 +671,10 @@ impl Invariant for RepeatableReads {
 
 /// Returns the cause of the latest loss that may have replaced the records up to offset `last`.
 fn loss_cause(partition: PartitionKey, last: Offset, kafka: &KafkaState) -> Option<LossCause> {
-    let events = kafka.partition(partition).loss_events.iter().rev();
-    let cause = events.filter(|event| event.from_offset <= last).map(|event| event.cause).next();
-    cause.or(kafka.may_have_lost_metadata.then_some(LossCause::ExternalDamage))
+    let mut events = kafka.partition(partition).loss_events.iter();
+    match events.rfind(|event| event.from_offset <= last) {
+        Some(event) => Some(event.cause),
+        None if kafka.may_have_lost_metadata => Some(LossCause::ExternalDamage),
+        None => None,
+    }
 }

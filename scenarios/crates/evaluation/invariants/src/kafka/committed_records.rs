@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use history::MetadataOwner;
 use history::kafka::{
-    BrokerKey, ClientKey, KafkaState, ObservedPartition, ObservedReplica, PartitionKey, ReplicaKey,
+    BrokerKey, KafkaState, ObservedPartition, ObservedReplica, PartitionKey, ReplicaKey,
     ReplicaRole, StateChange,
 };
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
@@ -24,7 +24,8 @@ pub(super) struct PermissibleLosses(SortedMap<(Arc<str>, LossCause), (u64, Insta
 
 impl PermissibleLosses {
     pub(super) fn add(&mut self, topic: &Arc<str>, cause: LossCause, records: u64, at: Instant) {
-        self.0.entry((topic.clone(), cause)).or_insert((0, at)).0 += records;
+        let (total, _) = self.0.entry((topic.clone(), cause)).or_insert((0, at));
+        *total += records;
     }
 
     /// `what` completes a sentence that starts with "3 records of orders".
@@ -130,9 +131,9 @@ pub struct AcksOne {
 impl Invariant for AcksOne {
     fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
-        let mut elected = kafka.partitions.iter().filter(|partition| has_had_election(partition));
-        let has_acks_one = |client: &ClientKey| kafka.client(*client).needs_only_leader;
-        cx.mark_evaluated_if(elected.any(|partition| partition.clients.iter().any(has_acks_one)));
+        let elected = kafka.partitions.iter().filter(|partition| has_had_election(partition));
+        let mut clients = elected.flat_map(|partition| &partition.clients);
+        cx.mark_evaluated_if(clients.any(|client| kafka.client(*client).needs_only_leader));
     }
 
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
@@ -181,10 +182,14 @@ pub struct IsrCompleteness;
 impl Invariant for IsrCompleteness {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
-        let Some((at, to, _)) = committed_up_to(change, kafka) else { return };
+        let Some(CommittedEnd { at, to, .. }) = committed_up_to(change, kafka) else { return };
         let partition = kafka.partition(at.partition);
-        let is_assigned = |key: &&_| partition.assigned_replicas.contains(&kafka.broker(**key).id);
-        for member in partition.isr.iter().chain(partition.elr.iter().filter(is_assigned)) {
+        // The ELR may list a broker that a reassignment has removed.
+        let eligible = partition
+            .elr
+            .iter()
+            .filter(|key| partition.assigned_replicas.contains(&kafka.broker(**key).id));
+        for member in partition.isr.iter().chain(eligible) {
             let replica = partition.replicas.get(member.index());
             let lost = replica.and_then(|replica| replica.lost_range);
             check_records(*member, at, to, lost.is_some_and(|lost| lost.still_in_isr), cx);
@@ -214,7 +219,7 @@ pub struct LeaderIsrCompleteness;
 impl Invariant for LeaderIsrCompleteness {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
-        let Some((at, to, leader)) = committed_up_to(change, kafka) else { return };
+        let Some(CommittedEnd { at, to, leader }) = committed_up_to(change, kafka) else { return };
         for member in &leader.isr_keys {
             let replica = kafka.partition(at.partition).replicas.get(member.index());
             if let Some(replica) = replica {
@@ -224,13 +229,17 @@ impl Invariant for LeaderIsrCompleteness {
     }
 }
 
+/// A confirmed leader, and the offset up to which its records are committed.
+struct CommittedEnd<'a> {
+    at: ReplicaKey,
+    leader: &'a ObservedReplica,
+    to: Offset,
+}
+
 /// Returns the confirmed leader and its high watermark, if this change affects the high watermark
 /// or the ISR.
 #[inline]
-fn committed_up_to<'a>(
-    change: &StateChange,
-    kafka: &'a KafkaState,
-) -> Option<(ReplicaKey, Offset, &'a ObservedReplica)> {
+fn committed_up_to<'a>(change: &StateChange, kafka: &'a KafkaState) -> Option<CommittedEnd<'a>> {
     let at = match *change {
         StateChange::HighWatermarkMoved { at, as_leader: true, .. }
         | StateChange::LeaderIsrChanged(at) => at,
@@ -246,7 +255,7 @@ fn committed_up_to<'a>(
     }
     let leader = kafka.replica(at)?;
     // A new leader may not yet know how far its predecessor had committed.
-    Some((at, leader.high_watermark.max(partition.committed.end()), leader))
+    Some(CommittedEnd { at, leader, to: leader.high_watermark.max(partition.committed.end()) })
 }
 
 declare_invariant! {
@@ -336,7 +345,7 @@ impl Invariant for JoiningReplicas {
             cx.fail(message!(
                 "isr-adds-lagging",
                 "{who} adds {name} to the ISR, although that replica has not reached the \
-                     committed offset {committed}"
+                 committed offset {committed}"
             ));
         }
     }
@@ -541,11 +550,12 @@ impl Invariant for MaximalIsr {
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let Some(leader) = partition.replica(at.broker) else { return };
+        // A KRaft controller shrinks the ISR within an epoch, and the leader finds out later.
+        let may_learn_late = kafka.metadata_owner() == MetadataOwner::KRaft;
         if let Some(last) = self.last_isrs.get(&(at.partition, leader.epoch))
             && let Some(isr) = leader.isr.as_deref()
             && isr != last
-            // A KRaft controller shrinks the ISR within an epoch, and the leader finds out later.
-            && !(kafka.metadata_owner() == MetadataOwner::KRaft && last.iter().all(|id| isr.contains(id)))
+            && !(may_learn_late && last.iter().all(|id| isr.contains(id)))
         {
             let who = kafka.describe_replica(*at);
             cx.fail(message!(
@@ -671,7 +681,7 @@ impl Invariant for CommittedRetention {
             cx.fail(message!(
                 "log-start-above-watermark",
                 "{who} moves its log start offset to {to}, above the high watermark \
-                     {committed}"
+                 {committed}"
             ));
         }
     }
@@ -696,10 +706,17 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct RetentionTime {
-    /// For each partition, the end offset of each group of appended records, with the append time
-    /// and creation time of the group's first record. Retention is measured from the creation time,
-    /// which is zero unless a simulated producer sent the record.
-    appended: Vec<VecDeque<(Offset, Instant, Instant)>>,
+    /// The appends that retention has not deleted yet, indexed by partition.
+    appended: Vec<VecDeque<AppendGroup>>,
+}
+
+/// Records that were appended within [`APPEND_GROUPING`]. The times are those of the first record.
+struct AppendGroup {
+    end: Offset,
+    appended_at: Instant,
+    /// Retention is measured from this time. It is zero unless a simulated producer sent the
+    /// record.
+    created_at: Instant,
 }
 
 /// Appends within this interval are treated as one.
@@ -721,30 +738,31 @@ impl Invariant for RetentionTime {
                 let end = batch.next_offset();
                 // Records that an earlier leader appended at or after this offset have been
                 // truncated.
-                while appended.pop_back_if(|(last, ..)| *last > batch.base_offset).is_some() {}
+                while appended.pop_back_if(|group| group.end > batch.base_offset).is_some() {}
                 match appended.back_mut() {
-                    Some((last, since, _)) if now.duration_since(*since) < APPEND_GROUPING => {
-                        *last = end;
+                    Some(group) if now.duration_since(group.appended_at) < APPEND_GROUPING => {
+                        group.end = end;
                     }
                     _ => {
                         let clients = kafka.partition(at.partition).clients.iter();
-                        let created = clients
+                        let created_at = clients
                             .flat_map(|key| kafka.client(*key).pending_batches_of(at.partition))
                             .find(|(_, pending)| pending.crc == batch.crc)
                             .map_or(Instant::ZERO, |(_, pending)| pending.offered_at);
-                        appended.push_back((end, now, created));
+                        appended.push_back(AppendGroup { end, appended_at: now, created_at });
                     }
                 }
             }
             StateChange::LogStartMoved { at, to, .. } => {
                 let Some(appended) = self.appended.get_mut(at.partition.index()) else { return };
                 let mut newest = None;
-                while let Some((.., created)) = appended.pop_front_if(|(end, ..)| *end <= to) {
-                    newest = newest.max(Some(created));
+                while let Some(group) = appended.pop_front_if(|group| group.end <= to) {
+                    newest = newest.max(Some(group.created_at));
                 }
                 let Some(age) = newest.map(|since| now.duration_since(since)) else { return };
                 let partition = kafka.partition(at.partition);
-                let leads = kafka.replica(at).is_some_and(|own| own.role == ReplicaRole::Leading);
+                let leads =
+                    kafka.replica(at).is_some_and(|replica| replica.role == ReplicaRole::Leading);
                 let moved = partition.replicas.iter().filter(|replica| replica.log_start >= to);
                 let follows_another_replica = !leads && moved.count() > 1;
                 if partition.requested_log_start == Some(to) || follows_another_replica {
@@ -761,14 +779,6 @@ impl Invariant for RetentionTime {
                     ),
                 ];
                 cx.mark_evaluated_if(reasons.iter().all(|(applies, _)| !applies));
-                // A record's age is the broker's clock minus the producer's timestamp.
-                let clocks = || {
-                    kafka
-                        .clients
-                        .iter()
-                        .map(|client| client.node)
-                        .chain([kafka.broker(at.broker).node])
-                };
                 if retention.is_none_or(|limit| age + APPEND_GROUPING + CLOCK_ERROR_MAX < limit)
                     && !cx.skips(&partition.name, &reasons)
                     && !skips_new_config(at, cx)
@@ -782,7 +792,10 @@ impl Invariant for RetentionTime {
                     );
                     let Some(retention) = retention else { return cx.fail(message) };
                     let early = retention.saturating_sub(age + APPEND_GROUPING);
-                    let clocks: Vec<_> = clocks().collect();
+                    // A record's age is the broker's clock minus the producer's timestamp.
+                    let mut clocks: Vec<_> =
+                        kafka.clients.iter().map(|client| client.node).collect();
+                    clocks.push(kafka.broker(at.broker).node);
                     let detection = Detection::new(message).off_by(early, clocks, now - age);
                     cx.report(detection.with_age(WrongAge::TooHigh));
                 }

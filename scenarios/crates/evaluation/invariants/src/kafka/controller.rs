@@ -38,14 +38,14 @@ pub struct OneControllerPerEpoch {
 
 impl Invariant for OneControllerPerEpoch {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
-        let broker = |key: BrokerKey| cx.state.kafka.broker(key);
+        let kafka = &cx.state.kafka;
         match change {
             StateChange::ControlSent { by, epoch, api, .. } => {
                 cx.mark_evaluated();
                 let first = *self.senders.entry(*epoch).or_insert(*by);
                 if first != *by {
-                    let who = &broker(*by).name;
-                    let first = &broker(first).name;
+                    let who = &kafka.broker(*by).name;
+                    let first = &kafka.broker(first).name;
                     cx.fail(message!(
                         "two-controllers",
                         "{who} sends {api} as the controller of epoch {epoch}, but {first} \
@@ -54,13 +54,14 @@ impl Invariant for OneControllerPerEpoch {
                 }
             }
             StateChange::ControlApplied(ControlRequest { by, from, epoch, api, .. }) => {
-                let sender = self.senders.get(epoch).map_or(BrokerId::NONE, |key| broker(*key).id);
+                let sender =
+                    self.senders.get(epoch).map_or(BrokerId::NONE, |key| kafka.broker(*key).id);
                 if sender != *from && sender.is_some() {
-                    let who = &broker(*by).name;
+                    let who = &kafka.broker(*by).name;
                     cx.fail(message!(
                         "wrong-controller-obeyed",
                         "{who} accepts {api} from controller {from} in epoch {epoch}, which \
-                             belongs to broker {sender}"
+                         belongs to broker {sender}"
                     ));
                 }
             }
@@ -142,7 +143,7 @@ impl Invariant for ControllerEpochs {
                     message!(
                         "controller-without-epoch",
                         "broker {id} creates /controller without incrementing \
-                             /controller_epoch"
+                         /controller_epoch"
                     )
                 })),
             },
@@ -222,41 +223,51 @@ fn wrong_assignment(
         return uneven_stripes(topic, now, &state.kafka);
     }
     let history = &state.kafka.registration_history;
-    let is_old = |since| state.now.duration_since(since) > METADATA_AGE_MAX;
-    let recent = history.iter().rposition(|(since, _)| is_old(*since)).unwrap_or(0);
-    let round_robin = history[recent..].iter().any(|(_, brokers)| is_round_robin(brokers, now));
-    (!round_robin).then(|| {
-        message!(
-            "assignment-not-round-robin",
-            "{topic} has the assignment {replicas}, which is not round robin",
-            replicas = format!(
-                "{:?}",
-                Vec::from_iter(now.values().map(|ids| Vec::from_iter(ids.iter().map(|id| id.0))))
-            )
-        )
-    })
+    // Start with the list that was current `METADATA_AGE_MAX` ago.
+    let recent = history
+        .iter()
+        .rposition(|(since, _)| state.now.duration_since(*since) > METADATA_AGE_MAX)
+        .unwrap_or(0);
+    if history[recent..].iter().any(|(_, brokers)| is_round_robin(brokers, now)) {
+        return None;
+    }
+    let replicas: Vec<Vec<_>> =
+        now.values().map(|ids| ids.iter().map(|id| id.0).collect()).collect();
+    Some(message!(
+        "assignment-not-round-robin",
+        "{topic} has the assignment {replicas}, which is not round robin",
+        replicas = format!("{replicas:?}")
+    ))
 }
 
 /// KRaft shuffles the brokers after each round (`StripedReplicaPlacer`), so only the result can be
 /// verified: each partition spans as many racks as possible and, if there are no racks, no broker
 /// is the preferred leader of more than its share of partitions.
 fn uneven_stripes(topic: &str, assignment: &Assignment, kafka: &KafkaState) -> Option<Message> {
-    let rack = |id: &BrokerId| kafka.metadata.brokers.get(id).map(|broker| &broker.rack);
-    let racks = |ids: &[BrokerId]| ids.iter().map(rack).collect::<SortedSet<_>>().len();
     let active: SortedSet<_> =
         assignment.keys().flat_map(|number| kafka.isr(topic, *number)).collect();
     let has_racks = kafka.metadata.brokers.values().any(|broker| broker.rack.is_some());
     let share = assignment.len().div_ceil(active.len().max(1));
-    let leads = |id: &BrokerId| assignment.values().filter(|replicas| replicas[0] == *id).count();
-    let is_uneven = assignment.values().any(|ids| racks(ids) < racks(&active).min(ids.len()))
-        || !has_racks && active.iter().any(|id| leads(id) > share);
-    is_uneven.then(|| {
-        message!(
-            "uneven-assignment",
-            "{topic} has the uneven assignment {replicas}",
-            replicas = format!("{:?}", Vec::from_iter(assignment.values()))
-        )
-    })
+    let active_racks = rack_count(&active, kafka);
+    let spans_too_few_racks =
+        assignment.values().any(|ids| rack_count(ids, kafka) < active_racks.min(ids.len()));
+    let has_uneven_leaders = !has_racks
+        && active
+            .iter()
+            .any(|id| assignment.values().filter(|replicas| replicas[0] == *id).count() > share);
+    if !spans_too_few_racks && !has_uneven_leaders {
+        return None;
+    }
+    Some(message!(
+        "uneven-assignment",
+        "{topic} has the uneven assignment {replicas}",
+        replicas = format!("{:?}", Vec::from_iter(assignment.values()))
+    ))
+}
+
+fn rack_count(ids: &[BrokerId], kafka: &KafkaState) -> usize {
+    let racks = ids.iter().map(|id| kafka.metadata.brokers.get(id).map(|broker| &broker.rack));
+    racks.collect::<SortedSet<_>>().len()
 }
 
 /// Returns `true` if some start index and shift produce this assignment (`AdminUtils`). If all
@@ -279,29 +290,50 @@ fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
         }
         ids.sort_by_key(|id| leaders.iter().position(|leader| leader == id));
     }
-    let turn =
-        |turn: usize| by_rack.iter().filter_map(move |(rack, ids)| Some((*ids.get(turn)?, *rack)));
-    let in_turn: Vec<_> = (0..brokers.len()).flat_map(turn).collect();
-    let n = in_turn.len();
-    let is_from = |start: usize, shift: usize| {
-        assignment.values().enumerate().all(|(partition, replicas)| {
-            let first = (partition + start) % n;
-            let shift = shift + partition / n;
-            let followers = (0..n.saturating_sub(1) * by_rack.len())
-                .map(|step| in_turn[(first + 1 + (shift * by_rack.len() + step) % (n - 1)) % n]);
-            let mut expected = Vec::new();
-            let mut used_racks = SortedSet::new();
-            for (id, rack) in [in_turn[first]].into_iter().chain(followers) {
-                let is_rack_free = !used_racks.contains(&rack) || used_racks.len() == by_rack.len();
-                if is_rack_free && !expected.contains(&id) && expected.len() < replicas.len() {
-                    used_racks.insert(rack);
-                    expected.push(id);
-                }
+    let mut in_turn = Vec::new();
+    for turn in 0..brokers.len() {
+        for (rack, ids) in &by_rack {
+            if let Some(id) = ids.get(turn) {
+                in_turn.push((*id, *rack));
             }
-            expected == *replicas
-        })
-    };
-    (0..n).any(|start| (0..n).any(|shift| is_from(start, shift)))
+        }
+    }
+    for start in 0..in_turn.len() {
+        for shift in 0..in_turn.len() {
+            if is_placed_from(assignment, &in_turn, by_rack.len(), start, shift) {
+                return true;
+            }
+        }
+    }
+    false
+}
+
+/// Whether this start index and shift produce the assignment. `in_turn` lists the brokers with
+/// their racks, alternating between racks.
+fn is_placed_from(
+    assignment: &Assignment,
+    in_turn: &[(BrokerId, Option<&str>)],
+    racks: usize,
+    start: usize,
+    shift: usize,
+) -> bool {
+    let n = in_turn.len();
+    assignment.values().enumerate().all(|(partition, replicas)| {
+        let first = (partition + start) % n;
+        let shift = shift + partition / n;
+        let followers = (0..n.saturating_sub(1) * racks)
+            .map(|step| in_turn[(first + 1 + (shift * racks + step) % (n - 1)) % n]);
+        let mut expected = Vec::new();
+        let mut used_racks = SortedSet::new();
+        for (id, rack) in [in_turn[first]].into_iter().chain(followers) {
+            let is_rack_free = !used_racks.contains(&rack) || used_racks.len() == racks;
+            if is_rack_free && !expected.contains(&id) && expected.len() < replicas.len() {
+                used_racks.insert(rack);
+                expected.push(id);
+            }
+        }
+        expected == *replicas
+    })
 }
 
 declare_invariant! {
@@ -324,6 +356,13 @@ declare_invariant! {
 pub struct PartitionGrowth {
     /// The target replica lists of all reassignments so far, keyed by partition.
     targets: SortedMap<TopicPartition, Vec<Arc<[BrokerId]>>>,
+}
+
+impl PartitionGrowth {
+    fn was_requested(&self, topic: &Arc<str>, number: i32, replicas: &[BrokerId]) -> bool {
+        let targets = self.targets.get(&TopicPartition::new(topic.clone(), number));
+        targets.into_iter().flatten().any(|target| replicas.starts_with(target))
+    }
 }
 
 impl Invariant for PartitionGrowth {
@@ -356,16 +395,13 @@ impl Invariant for PartitionGrowth {
                 ),
             );
         }
-        let mut existing =
-            was.iter().filter_map(|(number, old)| Some((number, old, now.get(number)?)));
-        let is_wanted = |number: i32, replicas: &[BrokerId]| {
-            let targets = self.targets.get(&TopicPartition::new(topic.clone(), number));
-            targets.into_iter().flatten().any(|target| replicas.starts_with(target))
-        };
-        if let Some((number, old, new)) =
-            existing.find(|(number, old, new)| old != new && !is_wanted(**number, new))
-        {
-            let [old, new] = [old, new].map(|ids| BrokerIds(ids));
+        for (number, old) in was.iter() {
+            let Some(new) = now.get(number) else { continue };
+            if old == new || self.was_requested(topic, *number, new) {
+                continue;
+            }
+            let old = BrokerIds(old);
+            let new = BrokerIds(new);
             cx.fail_with(
                 anomaly(),
                 message!(
@@ -374,6 +410,7 @@ impl Invariant for PartitionGrowth {
                      reassignment requested this"
                 ),
             );
+            return;
         }
     }
 }
@@ -478,7 +515,8 @@ fn leftovers(topic: &Arc<str>, kafka: &KafkaState) -> Option<Message> {
             kafka.brokers.iter().zip(&partition.replicas).filter(|(_, replica)| replica.exists);
         existing.filter(|(broker, _)| was_assigned(&partition.name, broker.id, kafka))
     });
-    let name = &replicas.next()?.0.name;
+    let (broker, _) = replicas.next()?;
+    let name = &broker.name;
     Some(message!(
         "deleted-topic-has-replica",
         "{topic} was deleted, but {name} still has a replica"
@@ -489,9 +527,10 @@ fn reappears(at: ReplicaKey, what: Phrase, kafka: &KafkaState) -> Option<Message
     let name = &kafka.partition(at.partition).name;
     deleted_topic(&name.topic, kafka)?;
     let who = &kafka.broker(at.broker).name;
-    let deleting = kafka.topics_to_be_deleted.contains(&name.topic);
-    (!deleting)
-        .then(|| message!("deleted-topic-reappears", "{who} {@what} {name}, which was deleted"))
+    if kafka.topics_to_be_deleted.contains(&name.topic) {
+        return None;
+    }
+    Some(message!("deleted-topic-reappears", "{who} {@what} {name}, which was deleted"))
 }
 
 declare_invariant! {
@@ -552,14 +591,13 @@ impl ReassignmentOrder {
             };
             cx.mark_evaluated_if(!removing.is_empty());
             let removed = removing.iter().find(|id| !partition.assigned_replicas.contains(id));
-            cx.fail(removed.map(|old| {
-                message!(
-                    "reassigned-too-early",
-                    "{partition} is removed from broker {old} before broker {new} is in sync",
-                    partition = partition.name
-                )
-            }));
-            removed.is_none()
+            let Some(old) = removed else { return true };
+            cx.fail(message!(
+                "reassigned-too-early",
+                "{partition} is removed from broker {old} before broker {new} is in sync",
+                partition = partition.name
+            ));
+            false
         });
     }
 }

@@ -23,7 +23,8 @@ pub fn durable_partition<'a>(
     cx: &InvariantContext<'a>,
 ) -> Option<&'a ObservedPartition> {
     let kafka = &cx.state.kafka;
-    kafka.offsets_partition(group).filter(|_| kafka.are_offsets_durable())
+    let partition = kafka.offsets_partition(group)?;
+    if kafka.are_offsets_durable() { Some(partition) } else { None }
 }
 
 declare_invariant! {
@@ -49,9 +50,15 @@ declare_invariant! {
 pub struct GroupProgress {
     /// Committed offset bounds, keyed by group and partition.
     commits: SortedMap<(Arc<str>, TopicPartition), CommitBounds>,
-    /// The owner of each partition and its process start time, keyed by group, generation and
-    /// partition.
-    owners: SortedMap<(Arc<str>, i32, PartitionKey), (ClientKey, Instant)>,
+    /// The owner of each partition, and the start time of its process.
+    owners: SortedMap<OwnershipKey, (ClientKey, Instant)>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct OwnershipKey {
+    group: Arc<str>,
+    generation: i32,
+    partition: PartitionKey,
 }
 
 /// The bounds on a committed offset. A group may commit a lower offset than before, and that commit
@@ -74,29 +81,28 @@ impl Invariant for GroupProgress {
                 self.apply(group, event, is_current);
                 if let GroupEvent::OffsetFetched(name, found) = &**event
                     && let Some(bounds) = self.commits.get(&(group.clone(), name.clone()))
-                    && let Some(lowest) =
-                        bounds.lowest.filter(|lowest| is_current && found < lowest)
+                    && let Some(lowest) = bounds.lowest
+                    && is_current
+                    && *found < lowest
                     && durable_partition(group, cx).is_some()
                 {
                     let who = &kafka.broker(*by).name;
                     cx.fail(message!(
                         "stale-offset-returned",
                         "group {group} has committed {name}:{lowest}, but {who} returns \
-                             {found}"
+                         {found}"
                     ));
                 }
             }
             StateChange::GroupsLoaded { at, groups } => {
                 let loaded = kafka.partition(at.partition);
                 for ((group, name), bounds) in &self.commits {
-                    let offsets = groups
+                    let found = groups
                         .iter()
                         .filter(|state| state.id == *group)
-                        .flat_map(|state| &state.offsets);
-                    let found = offsets
-                        .filter(|(stored, _)| stored == name)
-                        .map(|(_, offset)| *offset)
-                        .next();
+                        .flat_map(|state| &state.offsets)
+                        .find(|(stored, _)| stored == name)
+                        .map(|(_, offset)| *offset);
                     if let Some(lowest) = bounds.lowest
                         && found < bounds.lowest
                         && loaded.confirmed_leader == Some(at.broker)
@@ -109,15 +115,15 @@ impl Invariant for GroupProgress {
                         let message = message!(
                             "stale-offset-loaded",
                             "group {group} has committed {name}:{lowest}, but {who} loads \
-                                 {@found}"
+                             {@found}"
                         );
                         cx.report(Detection::new(message).about(Subject::group(group, kafka)));
                     }
                 }
             }
             StateChange::Revoked { client, partitions } => {
-                self.owners.retain(|(.., partition), (owner, _)| {
-                    owner != client || !partitions.contains(partition)
+                self.owners.retain(|key, (owner, _)| {
+                    owner != client || !partitions.contains(&key.partition)
                 });
             }
             StateChange::Assigned { client, group, generation, partitions }
@@ -126,7 +132,11 @@ impl Invariant for GroupProgress {
                 let member = kafka.client(*client);
                 cx.mark_evaluated();
                 let one = &member.name;
-                for ((id, of, partition), (owner, started_at)) in &self.owners {
+                for (key, (owner, started_at)) in &self.owners {
+                    if key.group != *group || key.generation != *generation {
+                        continue;
+                    }
+                    let partition = &key.partition;
                     let other = &kafka.client(*owner).name;
                     let name = &kafka.partition(*partition).name;
                     // After data loss, a coordinator reuses generation numbers.
@@ -135,14 +145,13 @@ impl Invariant for GroupProgress {
                     let since = *started_at;
                     let state = stored.map(|partition| Subject::Log { partition, since });
                     match (owner == client, partitions.contains(partition)) {
-                        _ if (id, of) != (group, generation) => {}
                         // A new instance of a static member takes over without a rebalance.
                         (false, true) if member.shares_instance_id(kafka.client(*owner)) => {}
                         (false, true) => {
                             let message = message!(
                                 "assigned-twice",
                                 "{one} and {other} are both assigned {name} in generation \
-                                     {generation} of {group}"
+                                 {generation} of {group}"
                             );
                             cx.report(Detection::new(message).about(state));
                         }
@@ -156,18 +165,17 @@ impl Invariant for GroupProgress {
                             let message = message!(
                                 "assignment-dropped",
                                 "{name} is revoked from {one} and not reassigned in \
-                                     generation {generation} of {group}"
+                                 generation {generation} of {group}"
                             );
                             cx.report(Detection::new(message).about(state));
                         }
                         _ => {}
                     }
                 }
-                for partition in partitions {
-                    self.owners.insert(
-                        (group.clone(), *generation, *partition),
-                        (*client, member.started_at),
-                    );
+                for &partition in partitions {
+                    let key =
+                        OwnershipKey { group: group.clone(), generation: *generation, partition };
+                    self.owners.insert(key, (*client, member.started_at));
                 }
             }
             _ => {}
@@ -184,6 +192,7 @@ impl GroupProgress {
                 for (name, offset) in offsets.iter() {
                     let bounds = self.commits.entry((group.clone(), name.clone())).or_default();
                     bounds.last_accepted = *offset;
+                    // `None` stays `None`: an unacknowledged commit can only lower the bound.
                     bounds.lowest = bounds.lowest.min(Some(*offset));
                 }
             }
@@ -198,7 +207,7 @@ impl GroupProgress {
             GroupEvent::OffsetsRemoved { partitions, .. } => {
                 self.commits.retain(|(id, name), _| id != group || !partitions.contains(name));
             }
-            GroupEvent::Removed => self.owners.retain(|(id, ..), _| id != group),
+            GroupEvent::Removed => self.owners.retain(|key, _| key.group != *group),
             _ => {}
         }
     }
@@ -352,23 +361,23 @@ impl Invariant for OffsetRetention {
             **event,
             GroupEvent::OffsetsRemoved { have_expired: true, .. }
         ));
-        let known = self.members.entry((*by, group.clone())).or_default();
+        let member_count = self.members.entry((*by, group.clone())).or_default();
         match **event {
             GroupEvent::GenerationStarted { members, .. } => {
-                *known = members;
+                *member_count = members;
                 self.changed_at.insert((*by, group.clone()), cx.state.now);
             }
             // For a consumer protocol group, retention is measured from each commit
             // (`ConsumerGroup.offsetExpirationCondition`). `group-offsets-as-committed` verifies
             // that.
             GroupEvent::EpochBumped { members, .. } => {
-                *known = members;
+                *member_count = members;
                 self.changed_at.remove(&(*by, group.clone()));
             }
             // Offsets that a transaction commits later belong to a new group, which has had no
             // members.
             GroupEvent::Removed => _ = self.changed_at.remove(&(*by, group.clone())),
-            GroupEvent::OffsetsRemoved { have_expired: true, .. } if *known > 0 => {
+            GroupEvent::OffsetsRemoved { have_expired: true, .. } if *member_count > 0 => {
                 cx.fail(message!(
                     "active-offsets-expired",
                     "offsets of group {group} expire although it has members"
@@ -432,25 +441,26 @@ impl Invariant for MemberSessions {
         let broker = cx.state.kafka.broker(*by);
         let clock = cx.world.clock(broker.node).unwrap_or(cx.state.now);
         let timeout_ms = self.timeouts.entry(group.clone()).or_insert(i32::MAX);
-        let known = self.groups.entry((*by, group.clone())).or_default();
+        let coordinated = self.groups.entry((*by, group.clone())).or_default();
         match &**event {
             GroupEvent::JoinReceived { session_timeout_ms, .. }
             | GroupEvent::MemberJoined { session_timeout_ms, .. } => {
                 *timeout_ms = (*timeout_ms).min(*session_timeout_ms);
             }
             GroupEvent::HeartbeatAccepted(member) => {
-                known.last_heartbeats.insert(member.clone(), clock);
+                coordinated.last_heartbeats.insert(member.clone(), clock);
             }
             GroupEvent::RebalanceStarted { .. } => {
-                known.is_rebalancing = true;
-                known.unbalanced_since = None;
+                coordinated.is_rebalancing = true;
+                coordinated.unbalanced_since = None;
             }
-            GroupEvent::GenerationStarted { .. } => known.is_rebalancing = false,
-            GroupEvent::EpochBumped { .. } => known.unbalanced_since = None,
+            GroupEvent::GenerationStarted { .. } => coordinated.is_rebalancing = false,
+            GroupEvent::EpochBumped { .. } => coordinated.unbalanced_since = None,
             GroupEvent::MemberExpired(member) => {
                 cx.mark_evaluated();
-                known.unbalanced_since = (!known.is_rebalancing).then_some(cx.state.now);
-                let Some(heard_at) = known.last_heartbeats.remove(member) else { return };
+                coordinated.unbalanced_since =
+                    if coordinated.is_rebalancing { None } else { Some(cx.state.now) };
+                let Some(heard_at) = coordinated.last_heartbeats.remove(member) else { return };
                 let who = &broker.name;
                 let silence = clock.duration_since(heard_at);
                 let timeout = Duration::from_millis(timeout_ms.unsigned_abs().into());
@@ -467,8 +477,8 @@ impl Invariant for MemberSessions {
     }
 
     fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
-        for ((by, group), known) in &mut self.groups {
-            if known.unbalanced_since.take_if(|since| *since < cx.state.now).is_some() {
+        for ((by, group), coordinated) in &mut self.groups {
+            if coordinated.unbalanced_since.take_if(|since| *since < cx.state.now).is_some() {
                 let who = &cx.state.kafka.broker(*by).name;
                 cx.fail(message!(
                     "removal-without-rebalance",
@@ -506,6 +516,9 @@ struct WaitingJoin {
     has_generation: bool,
 }
 
+/// The time allowed for responding to JoinGroup once the rebalance has ended.
+const JOIN_RESPONSE_TIME: Duration = Duration::from_secs(1);
+
 impl Invariant for JoinResponses {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::JoinAnswered { by, request } = *change {
@@ -541,7 +554,7 @@ impl Invariant for JoinResponses {
                 || replica.is_none_or(|replica| replica.role != ReplicaRole::Leading))
                 && broker.incarnation == *incarnation
                 && cx.world.is_healthy(broker.node)
-                && cx.has_exceeded(key, group, Duration::from_secs(1), true)
+                && cx.has_exceeded(key, group, JOIN_RESPONSE_TIME, true)
             {
                 let who = &broker.name;
                 cx.fail(message!(
@@ -653,20 +666,19 @@ impl AllPartitionsAssigned {
         if members.len() != *size || assigned >= found as usize {
             return None;
         }
-        let may_have_returned = |key: &ClientKey| {
+        let may_have_returned = members.keys().any(|key| {
             let member = state.kafka.client(*key);
             member.is_static() && member.waits.has_ever_exited
-        };
-        if cx
-            .skips(group, &[(members.keys().any(may_have_returned), ExemptionReason::StaticMember)])
-        {
+        });
+        if cx.skips(group, &[(may_have_returned, ExemptionReason::StaticMember)]) {
             return None;
         }
+        // Without its members, the generation is not reported again at the next heartbeat.
         members.clear();
         Some(message!(
             "partitions-unassigned",
             "the members of {group} see {found} partitions, but generation {number} still \
-                 assigns only {assigned}"
+             assigns only {assigned}"
         ))
     }
 }
@@ -693,8 +705,18 @@ pub struct OffsetsGoWithTopic {
     deleted: SortedSet<StoredOffsetKey>,
 }
 
-/// A coordinator, a group and a partition.
-type StoredOffsetKey = (BrokerKey, Arc<str>, TopicPartition);
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct StoredOffsetKey {
+    coordinator: BrokerKey,
+    group: Arc<str>,
+    partition: TopicPartition,
+}
+
+impl StoredOffsetKey {
+    fn new(coordinator: BrokerKey, group: &Arc<str>, partition: &TopicPartition) -> Self {
+        Self { coordinator, group: group.clone(), partition: partition.clone() }
+    }
+}
 
 impl Invariant for OffsetsGoWithTopic {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
@@ -702,29 +724,31 @@ impl Invariant for OffsetsGoWithTopic {
             StateChange::GroupsLoaded { at, groups } => {
                 for group in groups.iter() {
                     for (name, _) in &group.offsets {
-                        self.store((at.broker, group.id.clone(), name.clone()));
+                        self.store(StoredOffsetKey::new(at.broker, &group.id, name));
                     }
                 }
             }
             StateChange::TopicUnlisted(by, topic) => {
-                let deleted =
-                    self.stored.iter().filter(|(on, _, name)| on == by && name.topic == *topic);
+                let deleted = self
+                    .stored
+                    .iter()
+                    .filter(|key| key.coordinator == *by && key.partition.topic == *topic);
                 self.deleted.extend(deleted.cloned());
                 cx.mark_evaluated_if(!self.deleted.is_empty());
             }
             StateChange::GroupChanged { by, group, event } => match &**event {
                 GroupEvent::OffsetCommitted(name, _) => {
-                    self.store((*by, group.clone(), name.clone()))
+                    self.store(StoredOffsetKey::new(*by, group, name))
                 }
                 GroupEvent::OffsetFetched(name, offset)
                     if *offset != Offset::UNKNOWN
-                        && self.deleted.remove(&(*by, group.clone(), name.clone())) =>
+                        && self.deleted.remove(&StoredOffsetKey::new(*by, group, name)) =>
                 {
                     let who = &cx.state.kafka.broker(*by).name;
                     cx.fail(message!(
                         "deleted-offset-returned",
                         "{who} returns {name}:{offset} to group {group}, an offset from \
-                             before the topic was deleted"
+                         before the topic was deleted"
                     ));
                 }
                 _ => {}

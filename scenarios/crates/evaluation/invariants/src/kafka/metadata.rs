@@ -84,12 +84,11 @@ impl Invariant for MetadataPropagation {
             }
             for (index, partition) in kafka.active_partitions() {
                 let Some(actual) = &partition.state else { continue };
-                let is_current = |(leader, isr): &CachedLeader| {
-                    *leader == actual.leader
-                        && isr.len() == actual.isr.len()
-                        && isr.iter().all(|member| actual.isr.contains(member))
-                };
-                if cache.get(&partition.name).is_some_and(is_current) {
+                if let Some((leader, isr)) = cache.get(&partition.name)
+                    && *leader == actual.leader
+                    && isr.len() == actual.isr.len()
+                    && isr.iter().all(|member| actual.isr.contains(member))
+                {
                     cx.mark_evaluated();
                     continue;
                 }
@@ -118,6 +117,7 @@ impl Invariant for MetadataPropagation {
             }
         }
         let is_settled = is_quiet && self.outdated.is_empty();
-        self.next_comparison_at = (!is_settled).then_some(state.now + COMPARISON_INTERVAL);
+        self.next_comparison_at =
+            if is_settled { None } else { Some(state.now + COMPARISON_INTERVAL) };
     }
 }

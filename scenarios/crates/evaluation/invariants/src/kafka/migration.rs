@@ -74,6 +74,7 @@ pub struct DualWrite {
     is_reported: bool,
 }
 
+/// The migration driver's longest retry interval.
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 impl Invariant for DualWrite {
@@ -87,6 +88,7 @@ impl Invariant for DualWrite {
             && is_due
         {
             let limit = kafka.limits.max_failover_time() + POLL_INTERVAL_MAX;
+            // The offset is part of the key, so any progress starts a new timer.
             let condition = (offset.0 as usize, 0);
             if !are_both_quorums_available(cx) {
                 cx.pause(condition, &"ZooKeeper");
@@ -99,8 +101,7 @@ impl Invariant for DualWrite {
                 cx.fail_with(Anomaly::DualWriteBehind, message);
             }
         }
-        if is_due
-            && phase == MigrationPhase::DualWrite
+        if phase == MigrationPhase::DualWrite
             && self.compared != migration.last_change
             && migration
                 .znode()
@@ -199,18 +200,20 @@ impl Invariant for Rollback {
         };
         cx.mark_evaluated();
         let own = kafka.controller_epoch();
-        let ahead = kafka.metadata.partitions().find_map(|(topic, partition)| {
+        for (topic, partition) in kafka.metadata.partitions() {
             let name = TopicPartition::new(topic.clone(), partition.partition_id);
-            let epoch = migration.stored_state(&name)?.controller_epoch;
-            (epoch > own).then_some((name, epoch))
-        });
-        if let Some((name, epoch)) = ahead {
+            let Some(stored) = migration.stored_state(&name) else { continue };
+            let epoch = stored.controller_epoch;
+            if epoch <= own {
+                continue;
+            }
             let message = message!(
                 "rollback-epoch-behind",
                 "the controller (epoch {own}) cannot elect a leader for {name}, whose state was \
                  written with controller epoch {epoch}"
             );
             cx.fail_with(Anomaly::NoLeader(name), message);
+            break;
         }
         if let Some(difference) = migration.difference(&kafka.metadata) {
             cx.fail_with(

@@ -224,18 +224,19 @@ impl EpochFencing {
             return Some(message!(
                 "stale-controller-obeyed",
                 "{name} accepts {api} from controller {from} in epoch {epoch} after epoch \
-                     {previous_epoch}"
+                 {previous_epoch}"
             ));
         }
         let current = broker.broker_epoch?;
         let outdated = broker_epoch != BrokerEpoch::UNKNOWN && broker_epoch < current;
-        (outdated && sent > broker.registered_at).then(|| {
-            message!(
-                "stale-broker-epoch-obeyed",
-                "{name} accepts {api} for broker epoch {broker_epoch}, but its broker epoch \
-                     is {current}"
-            )
-        })
+        if !outdated || sent <= broker.registered_at {
+            return None;
+        }
+        Some(message!(
+            "stale-broker-epoch-obeyed",
+            "{name} accepts {api} for broker epoch {broker_epoch}, but its broker epoch \
+             is {current}"
+        ))
     }
 }
 
@@ -362,21 +363,20 @@ fn commits_beyond_isr(
         return None;
     }
     let is_deleted = kafka.topics_to_be_deleted.contains(&partition.name.topic);
-    let lacks = |member: &&BrokerKey| {
+    let member = partition.isr.iter().find(|member| {
         let replica = partition.replicas.get(member.index());
         let lost_data = replica.is_some_and(|replica| replica.lost_range.is_some());
         **member != at.broker
             && !partition.has_all_of(**member, leader, to)
             && !cx.skips(&partition.name, &[(is_deleted, ExemptionReason::BeingRemoved)])
             && !skips_replica(**member, partition, lost_data, cx)
-    };
-    let member = partition.isr.iter().find(lacks)?;
+    })?;
     let who = kafka.describe_replica(at);
     let member = &kafka.broker(*member).name;
     Some(message!(
         "stale-leader-commits",
         "{who} still leads in epoch {epoch} and commits up to offset {to}, although epoch {newest} \
-             has started and the in-sync replica {member} lacks these records"
+         has started and the in-sync replica {member} lacks these records"
     ))
 }
 

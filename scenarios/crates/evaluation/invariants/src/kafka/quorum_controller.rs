@@ -71,9 +71,8 @@ impl Invariant for ActiveIsrMembers {
             }
             let name = format_args!("{topic}-{partition_id}");
             for id in isr.iter().filter(|id| !kafka.metadata.is_active(**id)) {
-                if !cx
-                    .skips(&name, &[(self.fenced_in_copy.contains(id), ExemptionReason::CopiedIsr)])
-                {
+                let is_copied = self.fenced_in_copy.contains(id);
+                if !cx.skips(&name, &[(is_copied, ExemptionReason::CopiedIsr)]) {
                     cx.fail_with(
                         Anomaly::FencedInIsr(*id),
                         message!(
@@ -203,6 +202,7 @@ impl Invariant for BrokerEpochs {
                         ));
                     }
                 }
+                // `fenced` is negative to unfence a broker, positive to fence it, and otherwise 0.
                 MetadataRecord::BrokerRegistrationChange(change) if change.fenced < 0 => {
                     self.unfenced_at.insert(change.broker_id, *offset);
                 }
@@ -273,9 +273,10 @@ impl Invariant for BrokerSessions {
             }
             ControllerEvent::SessionExpired(broker) => {
                 cx.mark_evaluated();
-                let contact = |with| self.last_contacts.get(&(*by, with)).copied();
+                let heartbeat_at = self.last_contacts.get(&(*by, Some(broker)));
+                let activated_at = self.last_contacts.get(&(*by, None));
                 let silence =
-                    now.duration_since(contact(Some(broker)).or(contact(None)).unwrap_or(now));
+                    now.duration_since(heartbeat_at.or(activated_at).copied().unwrap_or(now));
                 let who = &controller.name;
                 let timeout = controller.session_timeout;
                 if silence < timeout {
@@ -344,14 +345,15 @@ impl Invariant for BootstrapRecords {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::RecordCommitted(offset, record) = change else { return };
         cx.mark_evaluated();
-        let is_first = !std::mem::replace(&mut self.has_records, true);
-        let begins = match &**record {
+        let is_first = !self.has_records;
+        self.has_records = true;
+        let begins_bootstrap = match &**record {
             MetadataRecord::BeginTransaction(begin) => {
                 begin.name.as_deref() != Some("ZK Migration")
             }
             _ => false,
         };
-        match (is_first, begins) {
+        match (is_first, begins_bootstrap) {
             (true, false) => {
                 cx.fail(message!("bootstrap-missing", "the metadata log has no bootstrap records"))
             }
@@ -399,10 +401,12 @@ impl LastingEligibility {
         let was = self.image.partition(&name)?;
         let mut now = was.clone();
         now.merge(change);
-        let config = |key| self.image.dynamic_config(topic, BrokerId::NONE, key);
-        let min_isr = was.replicas.len().min(config("min.insync.replicas")?.parse().ok()?);
+        let min_isr = self.image.dynamic_config(topic, BrokerId::NONE, "min.insync.replicas")?;
+        let min_isr = was.replicas.len().min(min_isr.parse().ok()?);
         let may_be_unclean = kafka.allows_unclean_election(&name)
-            || config("unclean.leader.election.enable")
+            || self
+                .image
+                .dynamic_config(topic, BrokerId::NONE, "unclean.leader.election.enable")
                 .map_or(kafka.limits.unclean_leader_election, |value| {
                     value.eq_ignore_ascii_case("true")
                 });
@@ -410,18 +414,21 @@ impl LastingEligibility {
             return None;
         }
         cx.mark_evaluated();
-        // A broker's registration record follows the partition changes that it causes, in the same
-        // batch.
-        let registers = |id: BrokerId| {
-            let process =
-                |image: &MetadataImage| image.brokers.get(&id).map(|broker| broker.incarnation_id);
-            process(&self.image) != process(&kafka.metadata)
-        };
         let dropped = was.isr.iter().chain(&was.elr).find(|id| {
             now.replicas.contains(id)
-                && !(now.isr.contains(id) || now.elr.contains(id) || registers(**id))
+                && !now.isr.contains(id)
+                && !now.elr.contains(id)
+                && !self.is_about_to_register(**id, kafka)
         })?;
         Some((*dropped, name))
+    }
+
+    fn is_about_to_register(&self, id: BrokerId, kafka: &KafkaState) -> bool {
+        // A broker's registration record follows the partition changes that it causes, in the same
+        // batch.
+        let before = self.image.brokers.get(&id).map(|broker| broker.incarnation_id);
+        let after = kafka.metadata.brokers.get(&id).map(|broker| broker.incarnation_id);
+        before != after
     }
 }
 
@@ -435,7 +442,7 @@ impl Invariant for LastingEligibility {
             let message = message!(
                 "eligible-replica-dropped",
                 "broker {id} has all committed records of {name}, but is not eligible to \
-                         lead it"
+                 lead it"
             );
             cx.fail_with(Anomaly::EligibilityLost(name), message);
         }
@@ -478,7 +485,7 @@ impl Invariant for PartitionEpochFencing {
             cx.fail(message!(
                 "stale-isr-accepted",
                 "{who} accepts an ISR for {partition} in partition epoch {partition_epoch}, \
-                     although the current one is {latest}",
+                 although the current one is {latest}",
                 who = controller.name
             ));
         }

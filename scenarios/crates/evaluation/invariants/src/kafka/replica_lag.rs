@@ -70,6 +70,18 @@ impl IsrProgress {
                         > Some(state.now.duration_since(since))
             })
     }
+
+    /// Whether an ISR member is lagging, given the high watermark at the previous tick.
+    fn is_lagging(&self, member: &ObservedReplica, committed: Offset) -> bool {
+        // A new leader's high watermark may be lower than the log end offset of every ISR
+        // member.
+        match member.lost_range {
+            None => member.log.end() <= committed || member.log.end() < self.log_end,
+            // The leader remembers the follower's position from before the data loss, and sees
+            // the follower lag only after a new append.
+            Some(_) => member.log.end() <= committed && self.last_append_at.is_some(),
+        }
+    }
 }
 
 const SHRINK_SLACK: Duration = Duration::from_secs(2);
@@ -96,6 +108,7 @@ impl Invariant for ReplicaLag {
                 }
                 let Some(leader) = kafka.replica(at) else { return };
                 let previous = progress.last_append_at.replace(now);
+                // The high watermark shows that every ISR member has the previous append.
                 if leader.high_watermark == batch.base_offset && previous.is_some() {
                     progress.caught_up_at = previous;
                 }
@@ -104,7 +117,9 @@ impl Invariant for ReplicaLag {
                 self.progress_of(at).take_if(|progress| progress.leader == at);
             }
             StateChange::RoleChanged(leader, _) | StateChange::LeaderIsrChanged(leader) => {
-                let caught_up_at = matches!(change, StateChange::RoleChanged(..)).then_some(now);
+                // Only a new leader epoch resets the followers' lag.
+                let is_new_epoch = matches!(change, StateChange::RoleChanged(..));
+                let caught_up_at = if is_new_epoch { Some(now) } else { None };
                 let last_append_at = None;
                 let high_watermark = Offset::UNKNOWN;
                 *self.progress_of(leader) = Some(IsrProgress {
@@ -170,15 +185,9 @@ impl Invariant for ReplicaLag {
             let Some(leader) = partition.replica(at.broker) else { continue };
             let committed = std::mem::replace(&mut progress.high_watermark, leader.high_watermark);
             let mut isr = leader.isr_keys.iter().filter_map(|member| partition.replica(*member));
-            // A new leader's high watermark may be lower than the log end offset of every ISR
-            // member.
-            let lags = |member: &ObservedReplica| match member.lost_range {
-                None => member.log.end() <= committed || member.log.end() < progress.log_end,
-                // The leader remembers the follower's position from before the data loss, and sees
-                // the follower lag only after a new append.
-                Some(_) => member.log.end() <= committed && progress.last_append_at.is_some(),
-            };
-            if committed != leader.high_watermark || committed >= leader.log.end() || !isr.any(lags)
+            if committed != leader.high_watermark
+                || committed >= leader.log.end()
+                || !isr.any(|member| progress.is_lagging(member, committed))
             {
                 progress.log_end = leader.log.end();
                 continue;

@@ -3,8 +3,8 @@ use std::sync::Arc;
 
 use broker::event::CheckpointKind;
 use history::kafka::{
-    BrokerKey, DiskDamage, KafkaState, ObservedPartition, ObservedReplica, OpenedReplica,
-    PartitionKey, ReplicaKey, ReplicaRole, StateChange,
+    BrokerKey, DiskDamage, KafkaState, ObservedReplica, OpenedReplica, PartitionKey, ReplicaKey,
+    ReplicaRole, StateChange,
 };
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
 use locales::{Message, message, phrase};
@@ -38,15 +38,11 @@ pub struct ReplicaAgreement;
 
 impl Invariant for ReplicaAgreement {
     fn finish(&mut self, cx: &mut InvariantContext<'_>) {
-        let is_replicated = |partition: &ObservedPartition| {
-            partition
-                .replicas
-                .iter()
-                .filter(|replica| replica.max_high_watermark > Offset::ZERO)
-                .count()
-                > 1
-        };
-        cx.mark_evaluated_if(cx.state.kafka.partitions.iter().any(is_replicated));
+        let is_any_replicated = cx.state.kafka.partitions.iter().any(|partition| {
+            let replicas = partition.replicas.iter();
+            replicas.filter(|replica| replica.max_high_watermark > Offset::ZERO).count() > 1
+        });
+        cx.mark_evaluated_if(is_any_replicated);
     }
 
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
@@ -64,11 +60,11 @@ impl Invariant for ReplicaAgreement {
         // follower deletes that epoch's records after its next fetch.
         let first_kept = replica.log.containing(partition.deleted_before);
         let leader = partition.leader_replica();
-        let agrees = |batch| {
-            partition.committed.has_records(batch)
-                || follows && leader.is_some_and(|leader| leader.log.has_records(batch))
-        };
-        let is_deleted = *from < partition.deleted_before && first_kept.is_none_or(agrees);
+        let is_deleted = *from < partition.deleted_before
+            && first_kept.is_none_or(|batch| {
+                partition.committed.has_records(batch)
+                    || follows && leader.is_some_and(|leader| leader.log.has_records(batch))
+            });
         let reasons = [
             (corrupt, ExemptionReason::CorruptDisk),
             (is_deleted, ExemptionReason::RemovedRecords),
@@ -128,7 +124,7 @@ impl Invariant for LogMatching {
                 message!(
                     "batches-differ",
                     "{who} and {other} have different batches of epoch {epoch} at \
-                         {name}:{base}"
+                     {name}:{base}"
                 ),
             );
         }
@@ -191,21 +187,22 @@ fn epoch_decreases(at: ReplicaKey, cx: &mut InvariantContext<'_>) -> Option<(Ano
     let was = before.epoch;
     let now = last.epoch;
     let base = last.base_offset;
-    let corrupt = |batch| kafka.may_have_corrupt_epoch(at.partition, batch);
     if now >= was || now == LeaderEpoch::UNKNOWN {
         return None;
     }
-    let reasons = [(corrupt(last) || corrupt(before), ExemptionReason::CorruptDisk)];
-    (!cx.skips(&kafka.partition(at.partition).name, &reasons)).then(|| {
-        let who = kafka.describe_replica(at);
-        let message = message!(
-            "batch-epoch-decreased",
-            "{who} appends a batch with epoch {now} at offset {base}, after a batch with epoch \
-             {was}"
-        );
-        let name = kafka.partition(at.partition).name.clone();
-        (Anomaly::RecordsDiffer(name, before.base_offset), message)
-    })
+    let is_corrupt = kafka.may_have_corrupt_epoch(at.partition, last)
+        || kafka.may_have_corrupt_epoch(at.partition, before);
+    let name = &kafka.partition(at.partition).name;
+    if cx.skips(name, &[(is_corrupt, ExemptionReason::CorruptDisk)]) {
+        return None;
+    }
+    let who = kafka.describe_replica(at);
+    let message = message!(
+        "batch-epoch-decreased",
+        "{who} appends a batch with epoch {now} at offset {base}, after a batch with epoch \
+         {was}"
+    );
+    Some((Anomaly::RecordsDiffer(name.clone(), before.base_offset), message))
 }
 
 fn epoch_cache_mismatch(
@@ -223,24 +220,21 @@ fn epoch_cache_mismatch(
         opened.epochs.iter().enumerate().filter(|(_, (_, start))| *start >= deleted_before);
     let wrong = epochs.find(|(index, (epoch, start))| {
         let cached = cache.iter().find(|(cached, _)| cached == epoch);
+        // The first epoch may have started before the part of the log that is compared.
         cached.is_none_or(|(_, cached)| cached != start && *index != 0)
     });
     let who = kafka.describe_replica(at);
-    let entries = || {
-        let entries = cache.iter().map(|(epoch, start)| format!("epoch {epoch} at offset {start}"));
-        format!("[{}]", Vec::from_iter(entries).join(", "))
-    };
     let message = match wrong {
         _ if !ascends => message!(
             "epoch-cache-unsorted",
             "the epoch cache of {who} is not in ascending order: {cache}",
-            cache = entries()
+            cache = describe_epoch_cache(cache)
         ),
         Some((_, (epoch, start))) => {
             message!(
                 "epoch-cache-wrong",
                 "on {who}, epoch {epoch} starts at offset {start}, but the epoch cache is {cache}",
-                cache = entries()
+                cache = describe_epoch_cache(cache)
             )
         }
         None => return None,
@@ -252,8 +246,15 @@ fn epoch_cache_mismatch(
     let cached = wrong.and_then(|(_, (epoch, _))| cache.iter().find(|entry| entry.0 == *epoch));
     let node = kafka.broker(at.broker).node;
     let anomaly = cached.map(|(_, start)| Anomaly::WrongEpochStart(node, name.clone(), *start));
-    (!cx.skips(name, &[(corrupt, ExemptionReason::CorruptDisk)]))
-        .then(|| Detection::new(message).with(anomaly))
+    if cx.skips(name, &[(corrupt, ExemptionReason::CorruptDisk)]) {
+        return None;
+    }
+    Some(Detection::new(message).with(anomaly))
+}
+
+fn describe_epoch_cache(cache: &[(LeaderEpoch, Offset)]) -> String {
+    let entries = cache.iter().map(|(epoch, start)| format!("epoch {epoch} at offset {start}"));
+    format!("[{}]", Vec::from_iter(entries).join(", "))
 }
 
 declare_invariant! {
@@ -276,12 +277,18 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct LogRecovery {
-    /// Recovery points that were beyond the end of their log, each with that log end offset. A
-    /// broker leaves one behind if it fails between a truncation and the next checkpoint.
-    outdated: Vec<(ReplicaKey, Offset, Offset)>,
+    outdated: Vec<OutdatedRecoveryPoint>,
     /// All log start offsets so far. Each one also advanced the recovery point
     /// (`UnifiedLog.updateLogStartOffset`).
     log_starts: SortedSet<(PartitionKey, BrokerKey, Offset)>,
+}
+
+/// A recovery point that was beyond the end of its log. A broker leaves one behind if it fails
+/// between a truncation and the next checkpoint.
+struct OutdatedRecoveryPoint {
+    at: ReplicaKey,
+    point: Offset,
+    log_end: Offset,
 }
 
 impl Invariant for LogRecovery {
@@ -292,12 +299,15 @@ impl Invariant for LogRecovery {
         let StateChange::ReplicaOpened(at, opened) = change else { return };
         let point = opened.recovered.recovery_point;
         let end = opened.recovered.end;
-        let outdated = self.outdated.iter().rfind(|entry| (entry.0, entry.1) == (*at, point));
+        let outdated = self.outdated.iter().rfind(|entry| entry.at == *at && entry.point == point);
         let is_log_start = self.log_starts.contains(&(at.partition, at.broker, point));
-        let unless_outdated = if is_log_start { Offset::ZERO } else { point };
-        let flushed = outdated.map_or(unless_outdated, |(.., end)| *end);
+        let flushed = match outdated {
+            Some(outdated) => outdated.log_end,
+            None if is_log_start => Offset::ZERO,
+            None => point,
+        };
         if end < point {
-            self.outdated.push((*at, point, end));
+            self.outdated.push(OutdatedRecoveryPoint { at: *at, point, log_end: end });
         }
         let is_damaged = opened.disk_damage > DiskDamage::PowerLoss;
         cx.mark_evaluated_if(opened.was_known && !is_damaged);
@@ -319,14 +329,18 @@ fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<Message> {
         return None;
     }
     if opened.disk_damage == DiskDamage::Undamaged || opened.clean_shutdown {
+        if now == was {
+            return None;
+        }
         let how = if opened.clean_shutdown {
             phrase!("after-clean-shutdown", "shut down cleanly")
         } else {
             phrase!("after-kill", "was killed without a power loss")
         };
-        return (now != was).then(|| {
-            message!("log-end-changed", "{@how}: its log ended at {was} and now ends at {now}")
-        });
+        return Some(message!(
+            "log-end-changed",
+            "{@how}: its log ended at {was} and now ends at {now}"
+        ));
     }
     let flushed = flushed.min(was);
     if now > was.max(most) {
@@ -339,11 +353,13 @@ fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<Message> {
             "recovered-too-little",
             "recovers only up to offset {now}, but had flushed up to {flushed}"
         ))
+    } else if !opened.ends_at_batch_boundary {
+        Some(message!(
+            "recovered-mid-batch",
+            "recovers up to offset {now}, which is inside a batch"
+        ))
     } else {
-        let inside = !opened.ends_at_batch_boundary;
-        inside.then(|| {
-            message!("recovered-mid-batch", "recovers up to offset {now}, which is inside a batch")
-        })
+        None
     }
 }
 
@@ -396,6 +412,16 @@ fn recreated_replicas(broker: BrokerKey, kafka: &KafkaState) -> SortedMap<TopicP
     recreated
 }
 
+/// Removes a broker's replicas from the list, and returns their partitions.
+fn take_replicas_on<'a>(
+    broker: BrokerKey,
+    replicas: &mut Vec<ReplicaKey>,
+    kafka: &'a KafkaState,
+) -> Vec<&'a TopicPartition> {
+    let taken = replicas.extract_if(.., |at| at.broker == broker);
+    taken.map(|at| &kafka.partition(at.partition).name).collect()
+}
+
 impl Invariant for Checkpoints {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         match change {
@@ -405,14 +431,17 @@ impl Invariant for Checkpoints {
         }
         let StateChange::CheckpointWritten { by, kind, offsets } = change else { return };
         let kafka = &cx.state.kafka;
-        let covers =
-            |at: &mut ReplicaKey| at.broker == *by && *kind == CheckpointKind::RecoveryPoint;
-        let truncated = self.truncated.extract_if(.., covers);
-        let truncated: Vec<_> = truncated.map(|at| &kafka.partition(at.partition).name).collect();
-        let covers =
-            |at: &mut ReplicaKey| at.broker == *by && *kind == CheckpointKind::HighWatermark;
-        let deleted = self.deleted.extract_if(.., covers);
-        let deleted: Vec<_> = deleted.map(|at| &kafka.partition(at.partition).name).collect();
+        let mut truncated = Vec::new();
+        let mut deleted = Vec::new();
+        match kind {
+            CheckpointKind::RecoveryPoint => {
+                truncated = take_replicas_on(*by, &mut self.truncated, kafka)
+            }
+            CheckpointKind::HighWatermark => {
+                deleted = take_replicas_on(*by, &mut self.deleted, kafka)
+            }
+            CheckpointKind::LogStart => {}
+        }
         let topology_version = kafka.topology_version();
         let recreated = recreated_replicas(*by, kafka);
         let now = CheckedCheckpoint { offsets: offsets.clone(), topology_version, recreated };
@@ -464,6 +493,7 @@ impl Invariant for Checkpoints {
                 cx.report(Detection::new(message).about([disk]));
             }
         }
+        // Some entries were checked leniently, so the next checkpoint cannot reuse these results.
         if !truncated.is_empty() || !deleted.is_empty() {
             self.last.remove(&(*by, *kind));
         }
@@ -483,14 +513,15 @@ fn unsynced_segment(
     let mut complete = replica.segments.windows(2).filter(|pair| pair[1] <= recovery_point);
     let [base, end] = *complete.next_back()? else { return None };
     // Advancing the log start offset also advances the recovery point (`Log.updateLogStartOffset`).
-    (end > replica.log_start && is_unsynced(by, name, base, cx)).then(|| {
-        let who = &broker.name;
-        message!(
-            "checkpoint-not-synced",
-            "{who} checkpoints the recovery point {recovery_point} for {name}, but offsets \
-             {base} to {end} are not synced"
-        )
-    })
+    if end <= replica.log_start || !is_unsynced(by, name, base, cx) {
+        return None;
+    }
+    let who = &broker.name;
+    Some(message!(
+        "checkpoint-not-synced",
+        "{who} checkpoints the recovery point {recovery_point} for {name}, but offsets \
+         {base} to {end} are not synced"
+    ))
 }
 
 fn is_unsynced(
@@ -502,8 +533,8 @@ fn is_unsynced(
     let broker = cx.state.kafka.broker(by);
     let path = |suffix| format!("{}/{name}/{}.{suffix}", broker.log_dir, base.file_name_prefix());
     // While the cleaner replaces a segment, a power loss leaves the old file or the new one.
-    let is_being_replaced = || cx.world.durable_len(broker.node, &path("swap")).is_some();
-    cx.world.has_unsynced_data(broker.node, &path("log")) && !is_being_replaced()
+    cx.world.has_unsynced_data(broker.node, &path("log"))
+        && cx.world.durable_len(broker.node, &path("swap")).is_none()
 }
 
 declare_invariant! {
@@ -526,13 +557,19 @@ declare_invariant! {
 pub struct FlushBeforeAck {
     /// Violations that are not confirmed yet. The disk is inspected only after a simulation step,
     /// and that step may already have appended the next batch.
-    suspected: Vec<(ReplicaKey, Instant, Message)>,
+    suspected: Vec<UnsyncedAck>,
+}
+
+struct UnsyncedAck {
+    replica: ReplicaKey,
+    at: Instant,
+    message: Message,
 }
 
 impl Invariant for FlushBeforeAck {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::Appended { at, .. } = change {
-            self.suspected.retain(|(replica, time, _)| (replica, *time) != (at, cx.state.now));
+            self.suspected.retain(|ack| ack.replica != *at || ack.at != cx.state.now);
         }
         let StateChange::AckSent { at, last, is_all, .. } = *change else { return };
         let kafka = &cx.state.kafka;
@@ -561,13 +598,14 @@ impl Invariant for FlushBeforeAck {
                     "ack-before-flush",
                     "{who} acknowledges offset {last} before {name} has synced it"
                 );
-                self.suspected.push((ReplicaKey { broker: *member, ..at }, cx.state.now, message));
+                let replica = ReplicaKey { broker: *member, ..at };
+                self.suspected.push(UnsyncedAck { replica, at: cx.state.now, message });
             }
         }
     }
 
     fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
-        for (replica, at, message) in self.suspected.drain(..) {
+        for UnsyncedAck { replica, at, message } in self.suspected.drain(..) {
             let node = cx.state.kafka.broker(replica.broker).node;
             cx.report(Detection::new(message).about([Subject::Disk { node, at }]));
         }
@@ -602,7 +640,7 @@ impl Invariant for RecoveredHighWatermark {
             cx.fail(message!(
                 "recovered-watermark-outside-log",
                 "{who} starts with high watermark {high_watermark} outside of its log \
-                     ({start} to {end})"
+                 ({start} to {end})"
             ));
         }
     }

@@ -37,32 +37,36 @@ fn coordinators(id: &str, kafka: &KafkaState) -> Vec<NodeId> {
 /// those leaders.
 fn can_write_markers(id: &str, cx: &InvariantContext<'_>) -> bool {
     let kafka = &cx.state.kafka;
-    let Some(own) = kafka.transaction_state_partition(id) else { return false };
-    let Some(coordinator) = kafka.partition(own).confirmed_leader else { return false };
+    let Some(state_log) = kafka.transaction_state_partition(id) else { return false };
+    let Some(coordinator) = kafka.partition(state_log).confirmed_leader else { return false };
     let from = kafka.broker(coordinator).node;
     // A coordinator sends all pending markers for a broker in a single request.
-    let shares_coordinator = |other: &str| {
+    let ids = kafka.transactions.ids.keys().filter(|other| {
         let stored = kafka.transaction_state_partition(other);
         stored.is_some_and(|key| kafka.partition(key).confirmed_leader == Some(coordinator))
-    };
-    let ids = kafka.transactions.ids.keys().filter(|other| shares_coordinator(other));
-    let needed = ids.flat_map(|id| kafka.partitions_of_transaction(id));
-    needed.map(|key| kafka.partition(key)).all(|partition| {
-        let is_stable = |member: &BrokerKey| {
-            cx.stability.replica_stable_for(*member, partition, cx.state).is_some()
-        };
-        let leader = partition.confirmed_leader.map(|leader| kafka.broker(leader).node);
-        !kafka.topic_exists(&partition.name.topic)
-            || leader.is_some_and(|to| to == from || cx.world.has_healthy_connection(from, to))
-                && partition.isr.iter().all(is_stable)
-                && partition.isr.len() >= kafka.effective_min_isr(partition)
-    })
+    });
+    for key in ids.flat_map(|id| kafka.partitions_of_transaction(id)) {
+        let partition = kafka.partition(key);
+        if !kafka.topic_exists(&partition.name.topic) {
+            continue;
+        }
+        let Some(leader) = partition.confirmed_leader else { return false };
+        let to = kafka.broker(leader).node;
+        let can_write = (to == from || cx.world.has_healthy_connection(from, to))
+            && partition.isr.iter().all(|member| {
+                cx.stability.replica_stable_for(*member, partition, cx.state).is_some()
+            })
+            && partition.isr.len() >= kafka.effective_min_isr(partition);
+        if !can_write {
+            return false;
+        }
+    }
+    true
 }
 
 /// Formats a batch position, for example `orders-0:7`.
 fn describe(batch: BatchKey, kafka: &KafkaState) -> String {
-    let (partition, base, _) = batch;
-    format!("{}:{base}", kafka.partition(partition).name)
+    format!("{}:{}", kafka.partition(batch.partition).name, batch.base)
 }
 
 declare_invariant! {
@@ -87,14 +91,14 @@ impl Invariant for ReadCommitted {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::Filtered { client, batch, is_dropped } = *change else { return };
         let kafka = &cx.state.kafka;
-        let partition = kafka.partition(batch.0);
+        let partition = kafka.partition(batch.partition);
         cx.mark_evaluated_if(
             kafka.client(client).reads_committed && !kafka.transactions.ids.is_empty(),
         );
         let outcome = kafka.transactions.outcome(batch, partition);
         let (what, skip) = match (outcome, is_dropped) {
             (BatchOutcome::Open, _) => {
-                let is_of_deleted_topic = !partition.is_of_this_topic(batch.1, batch.2);
+                let is_of_deleted_topic = !partition.is_of_this_topic(batch.base, batch.crc);
                 (
                     phrase!("transaction-is-open", "whose transaction is open"),
                     Some((is_of_deleted_topic, ExemptionReason::DeletedTopic)),
@@ -107,7 +111,7 @@ impl Invariant for ReadCommitted {
                 (phrase!("batch-is-marker", "which is a marker"), None)
             }
             (BatchOutcome::Committed, true) => {
-                let is_cleaned = batch.1 < partition.cleaned_before;
+                let is_cleaned = batch.base < partition.cleaned_before;
                 (
                     phrase!("batch-is-committed", "which is committed"),
                     Some((is_cleaned, ExemptionReason::RemovedRecords)),
@@ -131,7 +135,7 @@ impl Invariant for ReadCommitted {
         );
         let marker = kafka.transactions.marker_after(batch);
         let anomaly = marker.map(|offset| Anomaly::MarkerIgnored(partition.name.clone(), offset));
-        let records = Subject::records_from(batch.0, batch.1);
+        let records = Subject::records_from(batch.partition, batch.base);
         cx.report(Detection::new(message).with(anomaly).about([records]));
     }
 }
@@ -162,43 +166,47 @@ impl Invariant for Atomicity {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::TransactionEnded(index) = *change else { return };
         let kafka = &cx.state.kafka;
-        let known = &kafka.transactions.transactions[index];
-        let who = &kafka.client(known.client).name;
+        let transaction = &kafka.transactions.transactions[index];
+        let who = &kafka.client(transaction.client).name;
         cx.mark_evaluated();
-        let at = |batch| describe(batch, kafka);
-        let message = match (known.committed, known.aborted) {
+        let message = match (transaction.committed, transaction.aborted) {
             (Some(committed), Some(aborted)) => {
                 message!(
                     "transaction-not-atomic",
                     "a transaction of {who} commits {one} and aborts {other}",
-                    one = at(committed),
-                    other = at(aborted)
+                    one = describe(committed, kafka),
+                    other = describe(aborted, kafka)
                 )
             }
-            (Some(batch), _) if known.requested != Some(Commit) => {
+            (Some(batch), _) if transaction.requested != Some(Commit) => {
                 message!(
                     "unrequested-commit",
                     "{batch} is committed, but {who} did not request a commit",
-                    batch = at(batch)
+                    batch = describe(batch, kafka)
                 )
             }
-            (_, Some(batch)) if known.requested == Some(Commit) && known.is_confirmed => {
+            (_, Some(batch))
+                if transaction.requested == Some(Commit) && transaction.is_confirmed =>
+            {
                 message!(
                     "acknowledged-commit-aborted",
                     "{batch} is aborted, but the commit by {who} succeeded",
-                    batch = at(batch)
+                    batch = describe(batch, kafka)
                 )
             }
             _ => return,
         };
         if self.reported.insert(index) {
-            let batches = known.committed.into_iter().chain(known.aborted);
+            let batches = transaction.committed.into_iter().chain(transaction.aborted);
             // Records in a deleted topic have no outcome, and their offsets are reused by the
             // recreated topic.
-            let is_deleted = |(key, base, crc)| !kafka.partition(key).is_of_this_topic(base, crc);
-            if !cx.skips(who, &[(batches.clone().any(is_deleted), ExemptionReason::DeletedTopic)]) {
-                let records = batches.map(|(key, base, _)| Subject::records_from(key, base));
-                let state = state_of(kafka.client(known.client), kafka);
+            let is_deleted = batches.clone().any(|batch| {
+                !kafka.partition(batch.partition).is_of_this_topic(batch.base, batch.crc)
+            });
+            if !cx.skips(who, &[(is_deleted, ExemptionReason::DeletedTopic)]) {
+                let records =
+                    batches.map(|batch| Subject::records_from(batch.partition, batch.base));
+                let state = state_of(kafka.client(transaction.client), kafka);
                 let detection = Detection::new(message).about(records.chain(state));
                 cx.report(detection.with(Anomaly::TransactionSplit(index)));
             }
@@ -261,12 +269,13 @@ impl Invariant for ZombieFencing {
             }
         }
         let StateChange::TransactionEnded(index) = *change else { return };
-        let known = &cx.state.kafka.transactions.transactions[index];
-        cx.mark_evaluated_if(known.fenced_by.is_some());
-        if let (Some(later), Some(Commit), true) =
-            (known.fenced_by, known.requested, known.is_confirmed)
+        let transaction = &cx.state.kafka.transactions.transactions[index];
+        cx.mark_evaluated_if(transaction.fenced_by.is_some());
+        if let Some(later) = transaction.fenced_by
+            && transaction.requested == Some(Commit)
+            && transaction.is_confirmed
         {
-            let client = kafka.client(known.client);
+            let client = kafka.client(transaction.client);
             let message = message!(
                 "fenced-producer-commits",
                 "{producer} commits a transaction, although it was fenced by {later}",
@@ -312,6 +321,7 @@ impl Invariant for ProducerEpochs {
         }
         let StateChange::ProducerReplaced { id, was, now } = change else { return };
         cx.mark_evaluated();
+        // The producer id changes only when its epochs are exhausted.
         let is_later =
             if was.id == now.id { now.epoch > was.epoch } else { was.epoch >= i16::MAX - 1 };
         if !is_later {
@@ -347,10 +357,10 @@ impl Invariant for TransactionCompletion {
     fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
-        for (index, (id, known)) in kafka.transactions.ids.iter().enumerate() {
+        for (index, (id, stored)) in kafka.transactions.ids.iter().enumerate() {
             let is_expired =
-                matches!(known.state, TransactionState::Ongoing | TransactionState::Prepare(_))
-                    && state.now > known.changed_at + known.timeout;
+                matches!(stored.state, TransactionState::Ongoing | TransactionState::Prepare(_))
+                    && state.now > stored.changed_at + stored.timeout;
             if !is_expired {
                 continue;
             }
@@ -369,9 +379,9 @@ impl Invariant for TransactionCompletion {
                     "the transaction of {id} is still open {limit} after its timeout"
                 );
                 let detection = Detection::new(message)
-                    .with(known.producer.map(|producer| Anomaly::TransactionOpen(producer.id)))
+                    .with(stored.producer.map(|producer| Anomaly::TransactionOpen(producer.id)))
                     .about(Subject::transactional_id(id, kafka))
-                    .off_by(late, coordinators(id, kafka), known.began_at)
+                    .off_by(late, coordinators(id, kafka), stored.began_at)
                     .with_age(WrongAge::TooLow);
                 if !cx.report(detection) {
                     cx.timers().rearm(condition);
@@ -480,7 +490,7 @@ impl Invariant for MarkersBeforeCompletion {
                         let message = message!(
                             "marker-missing",
                             "{who} completes the transaction of {id}, which is still \
-                                     open in {name}"
+                             open in {name}"
                         );
                         let detection = Detection::new(message)
                             .about([Subject::Log { partition: key, since: added.at }])
@@ -513,23 +523,37 @@ declare_invariant! {
 pub struct CoordinatorAborts {
     /// The last stored state of each transactional id in each incarnation of a coordinator, and a
     /// time at which its current transaction had not yet started.
-    known: SortedMap<(BrokerKey, u64, Arc<str>), (StoredTransaction, Instant)>,
+    states: SortedMap<CoordinatedId, (StoredTransaction, Instant)>,
+}
+
+/// A transactional id in one incarnation of a coordinator.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct CoordinatedId {
+    coordinator: BrokerKey,
+    incarnation: u64,
+    id: Arc<str>,
+}
+
+impl CoordinatedId {
+    fn new(coordinator: BrokerKey, id: &Arc<str>, kafka: &KafkaState) -> Self {
+        Self { coordinator, incarnation: kafka.broker(coordinator).incarnation, id: id.clone() }
+    }
 }
 
 impl Invariant for CoordinatorAborts {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::TransactionStored(stored) = change {
-            let key = (stored.by, cx.state.kafka.broker(stored.by).incarnation, stored.id.clone());
-            let idle_at = match (stored.state, self.known.get(&key)) {
+            let key = CoordinatedId::new(stored.by, &stored.id, &cx.state.kafka);
+            let idle_at = match (stored.state, self.states.get(&key)) {
                 (TransactionState::Empty | TransactionState::Complete(_), _) => cx.state.now,
                 (_, Some((_, idle_at))) if !stored.is_loaded => *idle_at,
                 _ => Instant::ZERO,
             };
-            self.known.insert(key, ((**stored).clone(), idle_at));
+            self.states.insert(key, ((**stored).clone(), idle_at));
         }
         let StateChange::ProducerFenced { by, id, epoch, has_timed_out } = change else { return };
-        let key = (*by, cx.state.kafka.broker(*by).incarnation, id.clone());
-        let Some((stored, idle_at)) = self.known.get(&key) else {
+        let key = CoordinatedId::new(*by, id, &cx.state.kafka);
+        let Some((stored, idle_at)) = self.states.get(&key) else {
             cx.skips(id, &[(true, ExemptionReason::UnknownTransaction)]);
             return;
         };
@@ -544,9 +568,12 @@ impl Invariant for CoordinatorAborts {
             ));
         } else if *has_timed_out && age < timeout {
             let kafka = &cx.state.kafka;
-            let is_own = *idle_at > Instant::ZERO;
-            let clocks =
-                if is_own { vec![kafka.broker(*by).node] } else { coordinators(id, kafka) };
+            let has_started_here = *idle_at > Instant::ZERO;
+            let clocks = if has_started_here {
+                vec![kafka.broker(*by).node]
+            } else {
+                coordinators(id, kafka)
+            };
             let message = message!(
                 "aborted-early",
                 "{who} aborts the transaction of {id} after only {age}, although its timeout is \
@@ -606,15 +633,17 @@ impl Invariant for FatalProducerErrors {
         let id = client.transactional_id.as_ref().expect("the client is transactional");
         let Some(stored) = kafka.transactions.ids.get(id) else { return };
         cx.mark_evaluated();
-        let is_later =
-            |other: &ProducerIdAndEpoch| other.id == producer.id && other.epoch > producer.epoch;
+        let has_loaded_later_epoch = self
+            .loaded
+            .get(id)
+            .is_some_and(|loaded| loaded.id == producer.id && loaded.epoch > producer.epoch);
         // A coordinator that cannot write the abort of such a transaction fences it in memory.
         let has_timed_out = stored.state == TransactionState::Ongoing
             && cx.state.now > stored.began_at + stored.timeout
             && matches!(code, ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::PRODUCER_FENCED);
         let is_fenced = has_timed_out
             || stored.producer != Some(producer)
-            || self.loaded.get(id).is_some_and(is_later)
+            || has_loaded_later_epoch
             || self.fenced_at.get(id).is_some_and(|at| *at >= client.started_at);
         let has_other_outcome = match stored.state {
             TransactionState::Ongoing => false,
@@ -639,10 +668,9 @@ impl Invariant for FatalProducerErrors {
 }
 
 fn has_replaced_coordinator(id: &str, kafka: &KafkaState) -> bool {
-    kafka.transaction_state_partition(id).is_some_and(|key| {
-        let partition = kafka.partition(key);
-        let leaders =
-            partition.replicas.iter().filter(|replica| replica.role == ReplicaRole::Leading);
-        leaders.count() > usize::from(partition.confirmed_leader.is_some())
-    })
+    let Some(key) = kafka.transaction_state_partition(id) else { return false };
+    let partition = kafka.partition(key);
+    let leaders = partition.replicas.iter().filter(|replica| replica.role == ReplicaRole::Leading);
+    let legitimate_leaders = if partition.confirmed_leader.is_some() { 1 } else { 0 };
+    leaders.count() > legitimate_leaders
 }

@@ -23,7 +23,7 @@ pub(super) struct ConnectionCauses {
 #[derive(Debug, Default)]
 struct ClientConnections {
     /// The connection attempts in progress.
-    attempts: SortedMap<BrokerId, Attempt>,
+    attempts: SortedMap<BrokerId, ConnectionAttempt>,
     /// For each node, the last connection attempt that had no timeout and took longer than the
     /// default timeout.
     long_attempts: SortedMap<BrokerId, EndedWait>,
@@ -49,7 +49,7 @@ struct ReceivedMetadata {
 }
 
 #[derive(Debug)]
-struct Attempt {
+struct ConnectionAttempt {
     began: Instant,
     has_timeout: bool,
     is_awaited_for_metadata: bool,
@@ -77,14 +77,16 @@ struct EndedWait {
 
 impl EndedWait {
     fn explain(&self, now: Instant) -> Option<KnownIssue> {
-        (now <= self.at + RESUME_TIME).then_some(self.issue)
+        if now <= self.at + RESUME_TIME { Some(self.issue) } else { None }
     }
 }
 
-impl Attempt {
+impl ConnectionAttempt {
     fn explain(&self, now: Instant) -> Option<KnownIssue> {
-        let is_cause = !self.has_timeout && now > self.began + SETUP_TIMEOUT;
-        is_cause.then_some(KnownIssue::NoConnectionTimeout)
+        if self.has_timeout || now <= self.began + SETUP_TIMEOUT {
+            return None;
+        }
+        Some(KnownIssue::NoConnectionTimeout)
     }
 }
 
@@ -92,11 +94,12 @@ impl MetadataWait {
     fn explain(&self, now: Instant) -> Option<KnownIssue> {
         if now <= self.since + SETUP_TIMEOUT {
             None
-        } else if self.has_timeout {
-            (self.attempts > 1 || self.follows_failed_attempt)
-                .then_some(KnownIssue::SilentBrokersBlockMetadata)
-        } else {
+        } else if !self.has_timeout {
             Some(KnownIssue::NoConnectionTimeout)
+        } else if self.attempts > 1 || self.follows_failed_attempt {
+            Some(KnownIssue::SilentBrokersBlockMetadata)
+        } else {
+            None
         }
     }
 }
@@ -116,7 +119,7 @@ impl ConnectionCauses {
         let now = history.now;
         match *event {
             KafkaClientEvent::ConnectionAttemptBegan { to, has_timeout } => {
-                let attempt = Attempt {
+                let attempt = ConnectionAttempt {
                     began: now,
                     has_timeout,
                     is_awaited_for_metadata: false,
@@ -161,10 +164,9 @@ impl ConnectionCauses {
                 }
                 client.metadata_wait = None;
                 client.full_buffers.clear();
-                client
-                    .attempts
-                    .values_mut()
-                    .for_each(|attempt| attempt.is_awaited_for_metadata = false);
+                for attempt in client.attempts.values_mut() {
+                    attempt.is_awaited_for_metadata = false;
+                }
                 // In a consume-transform-produce client, the consumer and the producer each request
                 // metadata for their own topic.
                 let topic = leaders.first().map(|(name, _)| &name.topic);
@@ -233,11 +235,13 @@ impl ConnectionCauses {
                 && world.can_reach(node, broker.node)
                 && world.can_reach(broker.node, node)
         });
+        if !has_alternative {
+            return None;
+        }
         to_coordinator
             .and_then(|(_, attempt)| attempt.explain(now))
             .or_else(|| client.explain_metadata_wait(now))
             .or_else(|| client.last_metadata_wait?.explain(now))
-            .filter(|_| has_alternative)
     }
 
     /// Returns the known issue if any of a client's connection attempts is stalled.
@@ -273,9 +277,13 @@ impl ConnectionCauses {
         now: Instant,
     ) -> Option<KnownIssue> {
         let metadata = self.clients.get(&client)?.last_metadata.as_ref()?;
-        let is_cause = (1..=name.partition.unsigned_abs()).contains(&metadata.partitions)
-            && now <= metadata.at + METADATA_MAX_AGE;
-        is_cause.then_some(KnownIssue::NewPartitionsUnnoticed)
+        // Partitions are numbered from 0. A client that knows none has a different problem.
+        let is_missing =
+            metadata.partitions > 0 && metadata.partitions <= name.partition.unsigned_abs();
+        if !is_missing || now > metadata.at + METADATA_MAX_AGE {
+            return None;
+        }
+        Some(KnownIssue::NewPartitionsUnnoticed)
     }
 
     /// Returns the known issue that prevents a client from using the broker that it believes is the
@@ -293,8 +301,9 @@ impl ConnectionCauses {
             return Some(KnownIssue::AcksZeroMissesNewLeader);
         }
         let key = history.kafka.find_partition_key(&name.topic, name.partition);
-        let follower = || history.kafka.client_on(node)?.read_replica(key?, history.now);
-        let source = follower().unwrap_or(broker);
+        let follower =
+            key.and_then(|key| history.kafka.client_on(node)?.read_replica(key, history.now));
+        let source = follower.unwrap_or(broker);
         let current = client.attempts.get(&source).and_then(|attempt| attempt.explain(history.now));
         current.or_else(|| client.long_attempts.get(&source)?.explain(history.now))
     }

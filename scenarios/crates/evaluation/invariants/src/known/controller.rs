@@ -30,7 +30,7 @@ pub(super) struct ControllerCauses {
     /// Leaders whose partitions were reassigned to other brokers, until they get a new role or
     /// restart.
     removed_leaders: SortedMap<(TopicPartition, BrokerId), RemovedLeader>,
-    partition_increases: Vec<PartitionIncrease>,
+    partition_increases: Vec<UnconditionalIncrease>,
     /// The (topic, config key) pairs for which a broker read a stale value.
     outdated_configs: SortedSet<(Arc<str>, String)>,
     /// Partitions whose last reassignment kept a replica list from the reassignment that it
@@ -50,13 +50,13 @@ type Channel = (ControllerEpoch, Option<BrokerEpoch>);
 
 /// An unconditional write of a topic's replica assignment, made to add partitions.
 #[derive(Debug)]
-struct PartitionIncrease {
+struct UnconditionalIncrease {
     topic: Arc<str>,
     read: Arc<[Vec<BrokerId>]>,
     total: usize,
 }
 
-impl PartitionIncrease {
+impl UnconditionalIncrease {
     /// Returns `true` if `now` is the result of this write and `was` differs from the assignment
     /// that the writer had read.
     fn has_overwritten(&self, was: &Assignment, now: &Assignment) -> bool {
@@ -109,7 +109,7 @@ impl ControllerCauses {
                 let topic = topic.clone();
                 let read = read.clone();
                 let total = *total as usize;
-                self.partition_increases.push(PartitionIncrease { topic, read, total });
+                self.partition_increases.push(UnconditionalIncrease { topic, read, total });
             }
             BrokerEvent::ConfigRead { topic, read } => {
                 let stored = kafka.topics.get(topic).and_then(|topic| topic.config.as_ref());
@@ -182,16 +182,18 @@ impl ControllerCauses {
             Anomaly::NoLeader(name) => {
                 let cancelled = self.cancelled.get(name)?;
                 let now = find(name, kafka)?;
-                let is_cancelled =
-                    |id| cancelled.contains(id) && !now.assigned_replicas.contains(id);
-                let is_cause = now.state.as_ref()?.isr.iter().all(is_cancelled);
+                let mut isr = now.state.as_ref()?.isr.iter();
+                let is_cause =
+                    isr.all(|id| cancelled.contains(id) && !now.assigned_replicas.contains(id));
                 is_cause.then_some(KnownIssue::CancellationRemovesLastReplica)
             }
             Anomaly::ReassignmentUnfinished(name) if self.not_resumed.get(name) == controller => {
                 Some(KnownIssue::ReassignmentNotResumed)
             }
-            Anomaly::ReassignmentUnfinished(name) | Anomaly::ReplicationFactorDiffers(name) => {
-                self.contradicted.contains(name).then_some(KnownIssue::ReassignmentKeepsOldList)
+            Anomaly::ReassignmentUnfinished(name) | Anomaly::ReplicationFactorDiffers(name)
+                if self.contradicted.contains(name) =>
+            {
+                Some(KnownIssue::ReassignmentKeepsOldList)
             }
             Anomaly::AssignmentReplaced { topic, was, now }
                 if self.contradicted.iter().any(|name| {
@@ -200,18 +202,22 @@ impl ControllerCauses {
             {
                 Some(KnownIssue::ReassignmentKeepsOldList)
             }
-            Anomaly::NotInIsr(_, name) | Anomaly::OutdatedMetadata(_, name) => {
-                self.has_rejected_isr(name, kafka).then_some(KnownIssue::RepeatedIsrWrite)
+            Anomaly::NotInIsr(_, name) | Anomaly::OutdatedMetadata(_, name)
+                if self.has_rejected_isr(name, kafka) =>
+            {
+                Some(KnownIssue::RepeatedIsrWrite)
             }
-            Anomaly::ConfigDiffers(topic, key) => {
-                let is_cause = self.outdated_configs.contains(&(topic.clone(), key.clone()));
-                is_cause.then_some(KnownIssue::ConfigChangeUndone)
+            Anomaly::ConfigDiffers(topic, key)
+                if self.outdated_configs.contains(&(topic.clone(), key.clone())) =>
+            {
+                Some(KnownIssue::ConfigChangeUndone)
             }
-            Anomaly::AssignmentReplaced { topic, was, now } => {
-                let mut increases = self.partition_increases.iter();
-                let is_cause = increases
-                    .any(|increase| increase.topic == *topic && increase.has_overwritten(was, now));
-                is_cause.then_some(KnownIssue::ConcurrentPartitionIncrease)
+            Anomaly::AssignmentReplaced { topic, was, now }
+                if self.partition_increases.iter().any(|increase| {
+                    increase.topic == *topic && increase.has_overwritten(was, now)
+                }) =>
+            {
+                Some(KnownIssue::ConcurrentPartitionIncrease)
             }
             _ => None,
         }
@@ -249,9 +255,10 @@ impl ControllerCauses {
         kafka: &KafkaState,
     ) -> Option<KnownIssue> {
         let removed = self.removed_leaders.get(&(name.clone(), id))?;
-        let is_cause = leads_in(id, name, kafka) == Some(removed.leader_epoch)
-            && (removed.channel.is_none() || removed.channel != channel_to(id, kafka));
-        is_cause.then_some(KnownIssue::StrayLeader)
+        let still_leads = leads_in(id, name, kafka) == Some(removed.leader_epoch);
+        let may_have_missed_request =
+            removed.channel.is_none() || removed.channel != channel_to(id, kafka);
+        if still_leads && may_have_missed_request { Some(KnownIssue::StrayLeader) } else { None }
     }
 }
 
@@ -266,10 +273,13 @@ fn find<'a>(name: &TopicPartition, kafka: &'a KafkaState) -> Option<&'a Observed
 /// Returns the epoch in which a broker considers itself the leader, if any.
 fn leads_in(id: BrokerId, name: &TopicPartition, kafka: &KafkaState) -> Option<LeaderEpoch> {
     let replica = find(name, kafka)?.replica(kafka.broker_by_id(id)?)?;
-    (replica.role == ReplicaRole::Leading).then_some(replica.epoch)
+    if replica.role == ReplicaRole::Leading { Some(replica.epoch) } else { None }
 }
 
 fn channel_to(id: BrokerId, kafka: &KafkaState) -> Option<Channel> {
     let broker = kafka.broker(kafka.broker_by_id(id)?);
-    kafka.is_id_registered(id).then_some((kafka.controller_epoch(), broker.broker_epoch))
+    if !kafka.is_id_registered(id) {
+        return None;
+    }
+    Some((kafka.controller_epoch(), broker.broker_epoch))
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use history::kafka::{ReplicaKey, ReplicaRole};
+use history::kafka::ReplicaRole;
 use history::{History, KafkaState};
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::BrokerId;
@@ -27,25 +27,24 @@ impl CoordinatorCauses {
     ) {
         let is_cause = code == ErrorCode::UNKNOWN_MEMBER_ID
             && by.is_some_and(|by| is_old_coordinator(by, group, &history.kafka));
-        self.outdated_rejection = is_cause.then(|| (group.clone(), history.now));
+        self.outdated_rejection = if is_cause { Some((group.clone(), history.now)) } else { None };
     }
 
     pub fn explain_rejection(&self, group: &Arc<str>, now: Instant) -> Option<KnownIssue> {
-        let is_cause = self.outdated_rejection == Some((group.clone(), now));
-        is_cause.then_some(KnownIssue::OldCoordinatorRejectsMember)
+        let (rejected_group, rejected_at) = self.outdated_rejection.as_ref()?;
+        if rejected_group != group || *rejected_at != now {
+            return None;
+        }
+        Some(KnownIssue::OldCoordinatorRejectsMember)
     }
 }
 
 /// Returns `true` if a broker still acts as leader of a group's offsets partition although the
 /// controller has revoked its leadership.
 fn is_old_coordinator(id: BrokerId, group: &Arc<str>, kafka: &KafkaState) -> bool {
-    let Some(name) = kafka.offsets_partition(group).map(|partition| &partition.name) else {
-        return false;
-    };
-    let replica = || {
-        let partition = kafka.find_partition_key(&name.topic, name.partition)?;
-        kafka.replica(ReplicaKey { broker: kafka.broker_by_id(id)?, partition })
-    };
+    let Some(partition) = kafka.offsets_partition(group) else { return false };
+    let name = &partition.name;
+    let replica = kafka.broker_by_id(id).and_then(|broker| partition.replica(broker));
     kafka.leader(&name.topic, name.partition) != Some(id)
-        && replica().is_some_and(|replica| replica.role == ReplicaRole::Leading)
+        && replica.is_some_and(|replica| replica.role == ReplicaRole::Leading)
 }

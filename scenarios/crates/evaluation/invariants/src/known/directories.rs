@@ -50,8 +50,10 @@ impl DirectoryCauses {
         if now.isr.len() > was.isr.len().max(1) {
             self.erased.remove(&name);
         }
-        let has_moved = |id: &&BrokerId| was.directory(**id) != now.directory(**id);
-        let moved = now.replicas.iter().filter(|id| was.replicas.contains(id)).find(has_moved);
+        let moved = now
+            .replicas
+            .iter()
+            .find(|id| was.replicas.contains(id) && was.directory(**id) != now.directory(**id));
         let Some(moved) = moved else { return };
         if !was.elr.is_empty() && now.elr.is_empty() {
             self.erased.insert(name.clone());
@@ -63,22 +65,25 @@ impl DirectoryCauses {
 
     pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssue> {
         match anomaly {
-            Anomaly::EligibilityLost(name) | Anomaly::LeaderLacksRecords(_, name) => {
-                self.erased.contains(name).then_some(KnownIssue::ReplacedDiskErasesElr)
+            Anomaly::EligibilityLost(name) | Anomaly::LeaderLacksRecords(_, name)
+                if self.erased.contains(name) =>
+            {
+                Some(KnownIssue::ReplacedDiskErasesElr)
             }
             Anomaly::NoLeader(name) => {
                 let now = self.image.partition(name).filter(|now| !now.leader.is_some())?;
                 let lists = [&now.isr, &now.elr, &now.last_known_elr];
                 let candidates = lists.into_iter().find(|list| !list.is_empty());
-                let may_lead = |id: &BrokerId| {
-                    candidates.is_some_and(|list| list.contains(id))
-                        || kafka.allows_unclean_election(name)
-                };
-                if self.passed_over.get(name).is_some_and(may_lead) {
-                    return Some(KnownIssue::ReplacedDiskDelaysElection);
+                if let Some(id) = self.passed_over.get(name)
+                    && (candidates.is_some_and(|list| list.contains(id))
+                        || kafka.allows_unclean_election(name))
+                {
+                    Some(KnownIssue::ReplacedDiskDelaysElection)
+                } else if self.erased.contains(name) && now.isr.is_empty() {
+                    Some(KnownIssue::ReplacedDiskErasesElr)
+                } else {
+                    None
                 }
-                let is_erased = self.erased.contains(name) && now.isr.is_empty();
-                is_erased.then_some(KnownIssue::ReplacedDiskErasesElr)
             }
             _ => None,
         }

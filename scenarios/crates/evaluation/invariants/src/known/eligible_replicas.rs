@@ -33,12 +33,15 @@ impl EligibleReplicaCauses {
                     // An offline partition keeps a non-empty ISR only while ELR is disabled.
                     self.erased.insert(name.clone(), KnownIssue::ElrEnabledWhileLeaderless);
                 }
-                let was_elected =
-                    |id| now.leader == id && (!was.isr.contains(&id) || was.isr == [id]);
-                let is_electable =
-                    |id: &BrokerId| now.elr.contains(id) || now.last_known_elr.contains(id);
-                self.incomplete
-                    .retain(|(of, id), _| of != name || is_electable(id) || was_elected(*id));
+                self.incomplete.retain(|(partition, id), _| {
+                    if partition != name {
+                        return true;
+                    }
+                    let is_electable = now.elr.contains(id) || now.last_known_elr.contains(id);
+                    let was_elected =
+                        now.leader == *id && (!was.isr.contains(id) || was.isr == [*id]);
+                    is_electable || was_elected
+                });
                 if now.isr.len() < kafka.min_insync_replicas(&name.topic) {
                     for id in now.elr.iter().filter(|id| !now.replicas.contains(id)) {
                         self.incomplete.insert((name.clone(), *id), KnownIssue::EligibleWithoutLog);
@@ -70,25 +73,29 @@ impl EligibleReplicaCauses {
         }
     }
 
+    fn why_incomplete(&self, name: &TopicPartition, id: BrokerId) -> Option<KnownIssue> {
+        self.incomplete.get(&(name.clone(), id)).copied()
+    }
+
     pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssue> {
-        let cause = |name: &TopicPartition, id| self.incomplete.get(&(name.clone(), id)).copied();
         match anomaly {
             Anomaly::NoLeader(name) => {
                 let now = kafka.metadata.partition(name).filter(|now| now.isr.is_empty())?;
                 if now.elr.is_empty() {
-                    return self
-                        .erased
-                        .get(name)
-                        .copied()
-                        .filter(|_| now.last_known_elr.is_empty());
+                    if !now.last_known_elr.is_empty() {
+                        return None;
+                    }
+                    return self.erased.get(name).copied();
                 }
-                let is_removed =
-                    |id: &BrokerId| !now.replicas.contains(id) && cause(name, *id).is_some();
-                let is_blocked = now.elr.iter().all(is_removed);
+                let is_blocked = now.elr.iter().all(|id| {
+                    !now.replicas.contains(id) && self.why_incomplete(name, *id).is_some()
+                });
                 is_blocked.then_some(KnownIssue::RemovedReplicaBlocksElection)
             }
-            Anomaly::ElectableWithoutRecords(node, name) => cause(name, kafka.broker_on(*node)?.id),
-            Anomaly::LeaderLacksRecords(id, name) => cause(name, *id),
+            Anomaly::ElectableWithoutRecords(node, name) => {
+                self.why_incomplete(name, kafka.broker_on(*node)?.id)
+            }
+            Anomaly::LeaderLacksRecords(id, name) => self.why_incomplete(name, *id),
             _ => None,
         }
     }

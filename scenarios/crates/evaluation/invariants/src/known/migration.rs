@@ -10,20 +10,12 @@ use crate::anomaly::Anomaly;
 
 pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssue> {
     let migration = kafka.migration.as_deref()?;
-    let keeps_deleted_replica = |node, name: &TopicPartition| {
-        has_missed_deletion(node, &name.topic, migration, kafka)
-            && has_deleted_replica(node, name, kafka) == Some(true)
-    };
-    let elected = |name: &TopicPartition| kafka.node_of(kafka.leader(&name.topic, name.partition)?);
     match anomaly {
-        Anomaly::CopyDiffers => {
-            migration.has_skipped_copy.then_some(KnownIssue::StaleMigrationZnode)
-        }
+        Anomaly::CopyDiffers if migration.has_skipped_copy => Some(KnownIssue::StaleMigrationZnode),
         Anomaly::CopyAborted => Some(KnownIssue::CopyAborted),
         Anomaly::FinalizedEarly | Anomaly::DualWriteBehind => stopped_driver(migration, kafka),
-        Anomaly::RollbackDiffers => {
-            let is_behind = migration.unwritten.is_some() || migration.has_failed_event;
-            is_behind.then_some(KnownIssue::RollbackLosesChanges)
+        Anomaly::RollbackDiffers if migration.unwritten.is_some() || migration.has_failed_event => {
+            Some(KnownIssue::RollbackLosesChanges)
         }
         Anomaly::NotServing(node) | Anomaly::NotRegistered(node) | Anomaly::NotInIsr(node, _)
             if migration.formatted_brokers.contains(node)
@@ -32,17 +24,19 @@ pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssu
         {
             Some(KnownIssue::RollbackMeetsNewDisk)
         }
-        Anomaly::DeletedTopicStays(node, topic) => {
-            let is_cause = has_missed_deletion(*node, topic, migration, kafka);
-            is_cause.then_some(KnownIssue::HybridMissesDeletion)
+        Anomaly::DeletedTopicStays(node, topic)
+            if has_missed_deletion(*node, topic, migration, kafka) =>
+        {
+            Some(KnownIssue::HybridMissesDeletion)
         }
         Anomaly::NoCurrentRole(node, name) | Anomaly::NotInIsr(node, name)
-            if keeps_deleted_replica(*node, name) =>
+            if keeps_deleted_replica(*node, name, migration, kafka) =>
         {
             Some(KnownIssue::HybridMissesDeletion)
         }
         Anomaly::NoLeader(name) | Anomaly::NotInIsr(_, name)
-            if elected(name).is_some_and(|node| keeps_deleted_replica(node, name)) =>
+            if leader_node(name, kafka)
+                .is_some_and(|node| keeps_deleted_replica(node, name, migration, kafka)) =>
         {
             Some(KnownIssue::HybridMissesDeletion)
         }
@@ -67,6 +61,20 @@ pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssu
     }
 }
 
+fn leader_node(name: &TopicPartition, kafka: &KafkaState) -> Option<NodeId> {
+    kafka.node_of(kafka.leader(&name.topic, name.partition)?)
+}
+
+fn keeps_deleted_replica(
+    node: NodeId,
+    name: &TopicPartition,
+    migration: &ObservedMigration,
+    kafka: &KafkaState,
+) -> bool {
+    has_missed_deletion(node, &name.topic, migration, kafka)
+        && has_deleted_replica(node, name, kafka) == Some(true)
+}
+
 /// Returns `true` if a ZooKeeper-mode broker was offline when the KRaft controller deleted a topic.
 fn has_missed_deletion(
     node: NodeId,
@@ -76,10 +84,11 @@ fn has_missed_deletion(
 ) -> bool {
     let deleted_at = kafka.topics.get(topic).and_then(|topic| topic.deleted_at);
     let Some(fenced) = migration.hybrid_deletions.get(topic) else { return false };
-    deleted_at
-        .zip(kafka.broker_on(node))
-        .is_some_and(|(at, broker)| broker.registered_at > at || fenced.contains(&broker.id))
-        && migration.zk_brokers.contains(&node)
+    let (Some(deleted_at), Some(broker)) = (deleted_at, kafka.broker_on(node)) else {
+        return false;
+    };
+    let was_offline = broker.registered_at > deleted_at || fenced.contains(&broker.id);
+    was_offline && migration.zk_brokers.contains(&node)
 }
 
 fn has_deleted_replica(node: NodeId, name: &TopicPartition, kafka: &KafkaState) -> Option<bool> {
@@ -107,8 +116,10 @@ fn stopped_driver(migration: &ObservedMigration, kafka: &KafkaState) -> Option<K
         Some(KnownIssue::CopyUnrecorded)
     } else if migration.has_skipped_copy {
         Some(KnownIssue::StaleMigrationZnode)
+    } else if migration.has_failed_event {
+        Some(KnownIssue::DualWriteFails)
     } else {
-        migration.has_failed_event.then_some(KnownIssue::DualWriteFails)
+        None
     }
 }
 
@@ -118,7 +129,7 @@ pub(super) fn stuck_partition(
     kafka: &KafkaState,
 ) -> Option<KnownIssue> {
     if migration.is_claimed {
-        migration.zk_brokers.first().and_then(|_| stopped_driver(migration, kafka))
+        if migration.zk_brokers.is_empty() { None } else { stopped_driver(migration, kafka) }
     } else if migration.stored_state(name)?.controller_epoch > kafka.controller_epoch() {
         Some(KnownIssue::RollbackEpochAhead)
     } else {

@@ -177,12 +177,13 @@ impl KnownCauses {
                 self.controller.on_quorum_controller_event(event);
             }
             NodeEvent::Broker(BrokerEvent::TransactionalIdExpired { transactional_id }) => {
-                let id = Some(transactional_id);
-                for client in
-                    kafka.clients.iter().filter(|client| client.transactional_id.as_ref() == id)
-                {
-                    let cause = self.connections.explain_attempt(client.node, history.now);
-                    self.expired_producers.extend(cause.map(|cause| (client.node, cause)));
+                for client in &kafka.clients {
+                    if client.transactional_id.as_ref() == Some(transactional_id)
+                        && let Some(cause) =
+                            self.connections.explain_attempt(client.node, history.now)
+                    {
+                        self.expired_producers.insert(client.node, cause);
+                    }
                 }
             }
             NodeEvent::Broker(event) if kafka.broker_on(node).is_some() => {
@@ -229,7 +230,11 @@ impl KnownCauses {
         self.connections.process_exited(node);
         self.awaiting_stable_offsets.remove(&node);
         self.initialized.remove(&node);
-        self.owners.values_mut().for_each(|owner| _ = owner.take_if(|member| *member == node));
+        for owner in self.owners.values_mut() {
+            if *owner == Some(node) {
+                *owner = None;
+            }
+        }
         self.producers.process_exited(node, &history.kafka);
     }
 
@@ -247,11 +252,12 @@ impl KnownCauses {
         };
         let kafka = &history.kafka;
         let named = anomaly.partition().and_then(|name| Subject::named(name, kafka));
-        let mut places: Vec<_> =
-            failure.subjects.iter().chain(&named).map(Subject::partition).collect();
-        if !matches!(anomaly, Anomaly::TransactionSplit(_)) && named.is_none() {
-            places = vec![None];
-        }
+        let places = if named.is_some() || matches!(anomaly, Anomaly::TransactionSplit(_)) {
+            failure.subjects.iter().chain(&named).map(Subject::partition).collect()
+        } else {
+            // Any other anomaly is a corruption of the metadata.
+            vec![None]
+        };
         for place in places {
             if !self.corruptions.contains(&(cause, place)) {
                 self.corruptions.push((cause, place));
@@ -277,9 +283,9 @@ impl KnownCauses {
             let waits = history.open_waits(*node, Service::Operations).into_iter();
             for wait in waits.filter(|wait| wait.is_overdue(history.now)) {
                 let Some(index) = wait.partition else { continue };
-                self.corruption_of(
-                    Subject::named(&kafka.partitions[index].name, kafka).as_slice(),
-                )?;
+                let awaited = Subject::named(&kafka.partitions[index].name, kafka);
+                // One awaited partition that is intact leaves the stall unexplained.
+                self.corruption_of(awaited.as_slice())?;
             }
         }
         self.corruption_of(subjects)
@@ -352,9 +358,10 @@ impl CauseSearch<'_> {
                 causes.transactions.has_reused_epoch(id).then_some(KnownIssue::ProducerEpochReused)
             }
             Anomaly::ProducerFailed(client) => {
-                let is_cause = causes.transactions.is_forgotten(*causes.producer_ids.get(client)?);
-                let expired = causes.expired_producers.get(client).copied();
-                is_cause.then_some(KnownIssue::HangingTransaction).or(expired)
+                if causes.transactions.is_forgotten(*causes.producer_ids.get(client)?) {
+                    return Some(KnownIssue::HangingTransaction);
+                }
+                causes.expired_producers.get(client).copied()
             }
             Anomaly::MemberRejected(group) => {
                 causes.coordinators.explain_rejection(group, history.now)
@@ -401,16 +408,20 @@ impl CauseSearch<'_> {
 
     /// Explains why a group member is waiting for its committed offsets, if any member is.
     fn unstable_offsets(&self, group: &Arc<str>) -> Option<KnownIssue> {
-        self.causes.awaiting_stable_offsets.values().find(|awaited| *awaited == group)?;
+        if !self.causes.awaiting_stable_offsets.values().any(|awaited| awaited == group) {
+            return None;
+        }
         self.causes.transactions.explain_unstable_offsets(group, &self.history.kafka)
     }
 
     /// Explains why a process has not initialised its transactions. Until it does, a
     /// consume-transform-produce client consumes nothing.
     fn uninitialized_producer(&self, client: NodeId) -> Option<KnownIssue> {
-        self.history.kafka.client_on(client)?.transactional_id.as_ref()?;
-        let cause = self.causes.connections.explain_metadata_attempt(client, self.history.now);
-        cause.filter(|_| !self.causes.initialized.contains(&client))
+        let is_transactional = self.history.kafka.client_on(client)?.transactional_id.is_some();
+        if !is_transactional || self.causes.initialized.contains(&client) {
+            return None;
+        }
+        self.causes.connections.explain_metadata_attempt(client, self.history.now)
     }
 
     /// Explains why a consume-transform-produce client is blocked. Such a client consumes nothing
@@ -434,30 +445,28 @@ impl CauseSearch<'_> {
         let mut first = None;
         let waits = self.history.open_waits(client, Service::Operations);
         for wait in waits.iter().filter(|wait| wait.is_overdue(self.history.now)) {
-            match (wait.partition, wait.symptom) {
+            // Each `?` gives up at a wait that no known issue explains.
+            let issue = match (wait.partition, wait.symptom) {
                 (Some(index), Symptom::NoMemberReads)
                     if self.is_left_out(client, &kafka.partitions[index].name) =>
                 {
-                    first.get_or_insert(KnownIssue::NewPartitionsUnnoticed);
+                    KnownIssue::NewPartitionsUnnoticed
                 }
                 (Some(index), Symptom::NoMemberReads) => {
                     let name = &kafka.partitions[index].name;
-                    first.get_or_insert(
-                        self.wait(client, name).or_else(|| self.owner_wait(client, name))?,
-                    );
+                    self.wait(client, name).or_else(|| self.owner_wait(client, name))?
                 }
-                (Some(index), _) => {
-                    first.get_or_insert(self.wait(client, &kafka.partitions[index].name)?);
-                }
+                (Some(index), _) => self.wait(client, &kafka.partitions[index].name)?,
                 // `send` and transaction completion wait for the preceding batches.
-                (None, Symptom::SendBlocks | Symptom::Stalls) => {}
+                (None, Symptom::SendBlocks | Symptom::Stalls) => continue,
                 // A newly started consumer has not reached any partition yet.
                 (None, Symptom::CannotRead) => {
                     let mut partitions = self.causes.connections.believed_leaders(client).iter();
-                    first.get_or_insert(partitions.find_map(|(name, _)| self.wait(client, name))?);
+                    partitions.find_map(|(name, _)| self.wait(client, name))?
                 }
                 (None, _) => return None,
-            }
+            };
+            first.get_or_insert(issue);
         }
         // A transactional producer with no pending batch is waiting for its coordinator.
         first.or_else(|| self.causes.connections.explain_attempt(client, self.history.now))
@@ -479,9 +488,12 @@ impl CauseSearch<'_> {
         let History { kafka, now, .. } = self.history;
         let producer = kafka.client_on(client)?;
         let losing = kafka.partitions_losing_records(producer, producer.started_at, *now);
-        let is_outdated = |key: &_| !self.causes.knows_leader(client, kafka.partition(*key));
-        (!losing.is_empty() && losing.iter().all(is_outdated))
-            .then_some(KnownIssue::AcksZeroMissesNewLeader)
+        if losing.is_empty()
+            || losing.iter().any(|key| self.causes.knows_leader(client, kafka.partition(*key)))
+        {
+            return None;
+        }
+        Some(KnownIssue::AcksZeroMissesNewLeader)
     }
 
     /// Explains why a client's metadata lists no partitions for its topic: none of the partitions
@@ -489,14 +501,17 @@ impl CauseSearch<'_> {
     fn unknown_topic(&self, client: NodeId) -> Option<KnownIssue> {
         let kafka = &self.history.kafka;
         let topic = kafka.client_on(client)?.topic.as_ref()?;
-        let known = self.causes.connections.believed_leaders(client);
-        if known.iter().any(|(name, _)| name.topic == *topic) {
+        let leaders = self.causes.connections.believed_leaders(client);
+        if leaders.iter().any(|(name, _)| name.topic == *topic) {
             return None;
         }
-        let causes = kafka.topics.get(topic)?.assignment.keys().map(|number| {
-            self.explain(&Anomaly::NoLeader(TopicPartition::new(topic.clone(), *number)))
-        });
-        causes.collect::<Option<Vec<_>>>()?.first().copied()
+        let mut first = None;
+        for number in kafka.topics.get(topic)?.assignment.keys() {
+            let name = TopicPartition::new(topic.clone(), *number);
+            let issue = self.explain(&Anomaly::NoLeader(name))?;
+            first.get_or_insert(issue);
+        }
+        first
     }
 
     /// Returns `true` if a static member may have received an assignment that predates an added
@@ -518,7 +533,7 @@ impl CauseSearch<'_> {
             .or_else(|| causes.producers.explain_wait(client, name, kafka))
             .or_else(|| causes.transactions.explain_wait(client, name, kafka))
             .or_else(|| {
-                let mut reached = transactions::reached_transactions(client, name, kafka);
+                let mut reached = transactions::reached_transactions(client, name, kafka)?;
                 reached.find_map(|((producer, _), _)| self.blocked_transaction(producer))
             })
             .or_else(|| causes.connections.explain_partition_wait(client, name, history))
@@ -550,12 +565,11 @@ impl CauseSearch<'_> {
     /// connection in order, so a batch for any partition that it leads can block all others.
     fn silent_leader(&self, client: NodeId, name: &TopicPartition) -> Option<KnownIssue> {
         let kafka = &self.history.kafka;
-        let leader_of = |name: &TopicPartition| kafka.leader(&name.topic, name.partition);
-        let leader = leader_of(name)?;
+        let leader = kafka.leader(&name.topic, name.partition)?;
         let pending = kafka.client_on(client)?.pending_batches();
         let names = pending.map(|batch| &kafka.partition(batch.partition).name);
         names
-            .filter(|pending| leader_of(pending) == Some(leader))
+            .filter(|pending| kafka.leader(&pending.topic, pending.partition) == Some(leader))
             .find_map(|pending| self.uncommitted(pending))
     }
 
@@ -582,9 +596,10 @@ impl CauseSearch<'_> {
         let partition = kafka.find_partition(&name.topic, name.partition)?;
         let isr = &partition.state.as_ref()?.isr;
         let replicas = &partition.assigned_replicas;
-        let explain = |id| self.explain(&Anomaly::NotInIsr(kafka.node_of(id)?, name.clone()));
         let missing = replicas.iter().filter(|id| !isr.contains(id));
-        let causes: Vec<_> = missing.filter_map(|id| explain(*id)).collect();
+        let causes: Vec<_> = missing
+            .filter_map(|id| self.explain(&Anomaly::NotInIsr(kafka.node_of(*id)?, name.clone())))
+            .collect();
         let is_cause = replicas.len() - causes.len() < kafka.effective_min_isr(partition);
         if is_cause { causes.first().copied() } else { None }
     }

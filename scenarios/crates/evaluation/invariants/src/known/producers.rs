@@ -25,13 +25,9 @@ pub(super) struct ProducerCauses {
 
 impl ProducerCauses {
     pub fn on_event(&mut self, node: NodeId, event: &BrokerEvent, kafka: &KafkaState) {
-        let replica = |name: &TopicPartition| {
-            let key = kafka.find_partition_key(&name.topic, name.partition)?;
-            Some((key, &kafka.replica_on(node, &name.topic, name.partition)?.log))
-        };
         match event {
             BrokerEvent::ProducerStateLoaded { partition, snapshot, log_start } => {
-                let Some((key, log)) = replica(partition) else { return };
+                let Some((key, log)) = log_on(node, partition, kafka) else { return };
                 if let Some(offset) = snapshot {
                     self.snapshots.insert((key, node), *offset);
                 } else {
@@ -41,20 +37,21 @@ impl ProducerCauses {
                 }
             }
             BrokerEvent::ProducersForgotten { partition, log_start } => {
-                let Some((key, log)) = replica(partition) else { return };
+                let Some((key, log)) = log_on(node, partition, kafka) else { return };
                 let issue = KnownIssue::ProducerForgottenWithRecords;
                 self.forget_before(*log_start, issue, key, log, kafka);
             }
             BrokerEvent::UnknownProducerAccepted { partition, crc } => {
-                let Some((key, log)) = replica(partition) else { return };
+                let Some((key, log)) = log_on(node, partition, kafka) else { return };
                 for (client, observed) in kafka.keyed_clients() {
-                    let pending = || observed.pending_batches_of(key);
-                    let Some(earlier) = pending().position(|(_, batch)| batch.crc == *crc) else {
+                    let Some(earlier) =
+                        observed.pending_batches_of(key).position(|(_, batch)| batch.crc == *crc)
+                    else {
                         continue;
                     };
-                    for (number, batch) in pending().take(earlier) {
+                    for (number, batch) in observed.pending_batches_of(key).take(earlier) {
                         if offset_of(batch.crc, log).is_none() {
-                            self.overtaken.insert((client, key, number));
+                            self.overtaken.insert(ClientBatchId { client, partition: key, number });
                         }
                     }
                 }
@@ -78,7 +75,7 @@ impl ProducerCauses {
                 if batch.first_sent_at.is_some()
                     && offset_of(batch.crc, log).is_some_and(|offset| offset < log_start)
                 {
-                    self.forgotten.insert((client, partition, number), issue);
+                    self.forgotten.insert(ClientBatchId { client, partition, number }, issue);
                 }
             }
         }
@@ -92,29 +89,32 @@ impl ProducerCauses {
         if *error != ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {
             return;
         }
-        let pending = || kafka.client(*client).pending_batches_of(by.partition);
-        let id = |number| (*client, by.partition, number);
+        let producer = kafka.client(*client);
+        let id = |number| ClientBatchId { client: *client, partition: by.partition, number };
         let issue = if let Some(snapshot) =
             self.snapshots.get(&(by.partition, kafka.broker(by.broker).node))
             && let Some(leader) = kafka.replica(*by)
             && offset_of(batch.crc, &leader.log).is_some_and(|offset| offset < *snapshot)
         {
             KnownIssue::SnapshotHasOnlyLastBatch
-        } else if pending()
+        } else if producer
+            .pending_batches_of(by.partition)
             .any(|(number, other)| other.crc == batch.crc && self.overtaken.contains(&id(number)))
         {
             KnownIssue::FirstBatchOvertaken
         } else {
             return;
         };
-        for (number, _) in pending().filter(|(_, batch)| batch.first_sent_at.is_some()) {
-            self.forgotten.insert(id(number), issue);
+        for (number, pending) in producer.pending_batches_of(by.partition) {
+            if pending.first_sent_at.is_some() {
+                self.forgotten.insert(id(number), issue);
+            }
         }
     }
 
     pub fn process_exited(&mut self, node: NodeId, kafka: &KafkaState) {
-        self.forgotten.retain(|(client, ..), _| kafka.client(*client).node != node);
-        self.overtaken.retain(|(client, ..)| kafka.client(*client).node != node);
+        self.forgotten.retain(|batch, _| kafka.client(batch.client).node != node);
+        self.overtaken.retain(|batch| kafka.client(batch.client).node != node);
     }
 
     pub fn explain(&self, anomaly: &Anomaly) -> Option<KnownIssue> {
@@ -137,9 +137,19 @@ impl ProducerCauses {
         let partition = kafka.find_partition_key(&name.topic, name.partition)?;
         let (client, observed) = kafka.keyed_clients().find(|(_, client)| client.node == node)?;
         let (oldest, _) = observed.pending_batches_of(partition).next()?;
-        let is_cause = self.overtaken.contains(&(client, partition, oldest));
+        let is_cause =
+            self.overtaken.contains(&ClientBatchId { client, partition, number: oldest });
         is_cause.then_some(KnownIssue::FirstBatchOvertaken)
     }
+}
+
+fn log_on<'a>(
+    node: NodeId,
+    name: &TopicPartition,
+    kafka: &'a KafkaState,
+) -> Option<(PartitionKey, &'a Batches)> {
+    let key = kafka.find_partition_key(&name.topic, name.partition)?;
+    Some((key, &kafka.replica_on(node, &name.topic, name.partition)?.log))
 }
 
 /// Returns the base offset of the first batch with this checksum, even if retention has deleted the

@@ -46,11 +46,11 @@ pub(super) fn is_ahead(node: NodeId, history: &History, world: &dyn WorldQuery) 
     let (Some(broker), Some(leader)) = (raft.replica(node), raft.leader(world)) else {
         return false;
     };
-    let is_lost = |other| !world.is_up(other) || !world.can_reach(other, leader);
     raft.replica(leader).is_some_and(|leader| leader.epoch < broker.epoch)
-        && raft
-            .controllers()
-            .any(|(other, replica)| replica.epoch >= broker.epoch && is_lost(other))
+        && raft.controllers().any(|(other, replica)| {
+            replica.epoch >= broker.epoch
+                && (!world.is_up(other) || !world.can_reach(other, leader))
+        })
 }
 
 /// Returns `true` if a partition has running leader candidates and all of them are in a later epoch

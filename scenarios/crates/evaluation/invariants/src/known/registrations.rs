@@ -36,6 +36,7 @@ impl RegistrationCauses {
     pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) {
         let StateChange::RecordCommitted(_, record) = change else { return };
         match &**record {
+            // `fenced` is negative to unfence a broker, positive to fence it, and otherwise 0.
             MetadataRecord::BrokerRegistrationChange(change) if change.fenced != 0 => {
                 self.fenced_by_registration.remove(&change.broker_id);
                 if change.fenced < 0 {
@@ -62,22 +63,21 @@ impl RegistrationCauses {
     }
 
     pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssue> {
-        let partition = || {
-            anomaly.partition().and_then(|name| kafka.find_partition(&name.topic, name.partition))
-        };
+        let partition =
+            anomaly.partition().and_then(|name| kafka.find_partition(&name.topic, name.partition));
         let is_cause = match anomaly {
             Anomaly::FencedInIsr(id) => self.fenced_by_registration.contains(id),
             // The controller never fences such a broker again, even if it dies.
-            Anomaly::DeadInIsr(_) => partition()?
+            Anomaly::DeadInIsr(_) => partition?
                 .state
                 .as_ref()?
                 .isr
                 .iter()
                 .any(|id| self.fenced_by_registration.contains(id)),
             Anomaly::NoLeader(_) => {
-                self.fenced_by_registration.contains(&partition()?.state.as_ref()?.leader)
+                self.fenced_by_registration.contains(&partition?.state.as_ref()?.leader)
             }
-            Anomaly::RecordsDiffer(name, offset) => partition()?
+            Anomaly::RecordsDiffer(name, offset) => partition?
                 .replicas
                 .iter()
                 .filter_map(|replica| replica.log.containing(*offset))

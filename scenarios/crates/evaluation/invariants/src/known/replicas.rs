@@ -14,12 +14,12 @@ use world::NodeId;
 use crate::anomaly::Anomaly;
 
 /// A partition on a broker.
-type Replica = (TopicPartition, NodeId);
+type ReplicaOnNode = (TopicPartition, NodeId);
 
 #[derive(Debug, Default)]
 pub(super) struct ReplicaCauses {
     /// The last epoch in which each replica was leader, and its broker's incarnation at the time.
-    led: SortedMap<Replica, (LeaderEpoch, u64)>,
+    led: SortedMap<ReplicaOnNode, (LeaderEpoch, u64)>,
     /// The last controller epoch that each broker has seen. `previous_controllers` holds the value
     /// from the broker's previous incarnation.
     controllers: SortedMap<NodeId, ControllerEpoch>,
@@ -29,33 +29,39 @@ pub(super) struct ReplicaCauses {
     reused_epochs: SortedMap<(TopicPartition, LeaderEpoch), (Offset, KnownIssue)>,
     /// The log end offsets at which such leaders continued. If one later replicates an older epoch
     /// from there, that epoch's cached start moves (`LeaderEpochFileCache.assign`).
-    resumed_at: SortedMap<(Replica, Offset), KnownIssue>,
-    min_isrs: SortedMap<Replica, usize>,
+    resumed_at: SortedMap<(ReplicaOnNode, Offset), KnownIssue>,
+    min_isrs: SortedMap<ReplicaOnNode, usize>,
     /// Each leader's epoch and high watermark when lowering `min.insync.replicas` made its ISR
     /// large enough.
-    lowered: SortedMap<Replica, (LeaderEpoch, Offset)>,
-    /// Each leader's epoch, high watermark and log end offset when it last waited for a follower
-    /// outside the ISR.
-    awaited: SortedMap<Replica, (LeaderEpoch, Offset, Offset)>,
+    lowered: SortedMap<ReplicaOnNode, (LeaderEpoch, Offset)>,
+    /// Each leader's position when it last waited for a follower outside the ISR.
+    awaited: SortedMap<ReplicaOnNode, LeaderPosition>,
     /// Followers whose fetches from an earlier epoch were accepted, each with the epoch of the
     /// leader that accepted them.
-    outdated_fetches: SortedMap<Replica, LeaderEpoch>,
+    outdated_fetches: SortedMap<ReplicaOnNode, LeaderEpoch>,
     /// The epoch and log end offset of each follower that kept a leader epoch with no records.
-    empty_epochs: SortedMap<Replica, (LeaderEpoch, Offset)>,
+    empty_epochs: SortedMap<ReplicaOnNode, (LeaderEpoch, Offset)>,
     /// Each partition's leader epoch when a broker rejected a control request addressed to its own
     /// registration, and that broker's incarnation.
-    rejected: SortedMap<Replica, (LeaderEpoch, u64)>,
+    rejected: SortedMap<ReplicaOnNode, (LeaderEpoch, u64)>,
     /// The ISRs that leaders have proposed but not yet applied.
-    proposed_isrs: SortedMap<Replica, ProposedIsr>,
+    proposed_isrs: SortedMap<ReplicaOnNode, ProposedIsr>,
     /// The leader epoch and the incarnation in which each follower was last proposed for the ISR.
-    proposed_members: SortedMap<Replica, (LeaderEpoch, u64)>,
+    proposed_members: SortedMap<ReplicaOnNode, (LeaderEpoch, u64)>,
     /// Each follower's epoch and log end offset when it was last throttled by its own quota.
-    self_throttled: SortedMap<Replica, (LeaderEpoch, Offset)>,
+    self_throttled: SortedMap<ReplicaOnNode, (LeaderEpoch, Offset)>,
     /// The offset ranges that a broker compacted before another replica had fetched them.
     compacted_unseen: SortedMap<(TopicPartition, Offset), Offset>,
     /// Offset ranges that a leader attributes to the preceding epoch, because they had been
     /// compacted away when it replicated the log.
     hidden_epoch_starts: Vec<(TopicPartition, Range<Offset>)>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+struct LeaderPosition {
+    epoch: LeaderEpoch,
+    high_watermark: Offset,
+    log_end: Offset,
 }
 
 #[derive(Debug)]
@@ -86,7 +92,12 @@ impl ReplicaCauses {
             }
             BrokerEvent::FollowerOutsideIsrAwaited { partition, offset, .. } => {
                 if let Some(leader) = find(&here(partition), kafka) {
-                    self.awaited.insert(here(partition), (leader.epoch, *offset, leader.log.end()));
+                    let position = LeaderPosition {
+                        epoch: leader.epoch,
+                        high_watermark: *offset,
+                        log_end: leader.log.end(),
+                    };
+                    self.awaited.insert(here(partition), position);
                 }
             }
             BrokerEvent::OutdatedFetchAccepted { partition, follower } => {
@@ -132,8 +143,8 @@ impl ReplicaCauses {
             BrokerEvent::ReplicationThrottled { partition, follower }
                 if kafka.node_of(*follower) == Some(node) =>
             {
-                if let Some(own) = find(&here(partition), kafka) {
-                    self.self_throttled.insert(here(partition), (own.epoch, own.log.end()));
+                if let Some(replica) = find(&here(partition), kafka) {
+                    self.self_throttled.insert(here(partition), (replica.epoch, replica.log.end()));
                 }
             }
             BrokerEvent::EmptyEpochKept { partition } => {
@@ -161,7 +172,7 @@ impl ReplicaCauses {
     /// Marks the epoch as reused if a leader that has lost records continues in it, either before
     /// it has registered or under a new controller. Also records the offset ranges in which
     /// compaction hid the start of an epoch from the leader.
-    fn became_leader(&mut self, at: Replica, epoch: LeaderEpoch, kafka: &KafkaState) {
+    fn became_leader(&mut self, at: ReplicaOnNode, epoch: LeaderEpoch, kafka: &KafkaState) {
         let (name, node) = at.clone();
         let incarnation = incarnation(node, kafka);
         let Some(leader) = find(&at, kafka) else { return };
@@ -180,9 +191,12 @@ impl ReplicaCauses {
             } else {
                 kafka.controller_epoch()
             };
-            previous_controller
-                .is_some_and(|previous| *previous < current)
-                .then_some(KnownIssue::EpochReusedAfterPowerLoss)
+            match previous_controller {
+                Some(previous) if *previous < current => {
+                    Some(KnownIssue::EpochReusedAfterPowerLoss)
+                }
+                _ => None,
+            }
         };
         if led.is_some_and(|(led, led_by)| led == epoch && led_by < incarnation)
             && leader.lost_range.is_some()
@@ -199,7 +213,7 @@ impl ReplicaCauses {
         }
     }
 
-    fn min_isr_set(&mut self, at: Replica, min_isr: usize, kafka: &KafkaState) {
+    fn min_isr_set(&mut self, at: ReplicaOnNode, min_isr: usize, kafka: &KafkaState) {
         if let Some(was) = self.min_isrs.insert(at.clone(), min_isr)
             && let Some(leader) =
                 find(&at, kafka).filter(|replica| replica.role == ReplicaRole::Leading)
@@ -244,11 +258,11 @@ impl ReplicaCauses {
             Anomaly::WrongEpochStart(node, name, offset) => {
                 self.resumed_at.get(&((name.clone(), *node), *offset)).copied()
             }
-            Anomaly::TombstoneMissing(name, offset) => self
-                .was_compacted_unseen(name, *offset)
-                .then_some(KnownIssue::FollowerMissesTombstone),
-            Anomaly::MarkerIgnored(name, offset) => {
-                self.was_compacted_unseen(name, *offset).then_some(KnownIssue::FollowerMissesMarker)
+            Anomaly::TombstoneMissing(name, offset) if self.was_compacted_unseen(name, *offset) => {
+                Some(KnownIssue::FollowerMissesTombstone)
+            }
+            Anomaly::MarkerIgnored(name, offset) if self.was_compacted_unseen(name, *offset) => {
+                Some(KnownIssue::FollowerMissesMarker)
             }
             Anomaly::ElectableWithoutRecords(node, name)
                 if self.has_joined_unnoticed(*node, name, kafka) =>
@@ -281,9 +295,11 @@ impl ReplicaCauses {
                 self.explain_missed_role(&(name.clone(), *node), kafka)
             }
             Anomaly::NoLeader(name) => self.explain_missed_role(&leader_of(name, kafka)?, kafka),
-            Anomaly::OutdatedMetadata(node, name) => self
-                .has_rejected_state(&(name.clone(), *node), kafka)
-                .then_some(KnownIssue::NewerBrokerEpochRejected),
+            Anomaly::OutdatedMetadata(node, name)
+                if self.has_rejected_state(&(name.clone(), *node), kafka) =>
+            {
+                Some(KnownIssue::NewerBrokerEpochRejected)
+            }
             _ => None,
         }
     }
@@ -299,16 +315,19 @@ impl ReplicaCauses {
         if self.lowered.get(&at) == Some(&(*epoch, *high_watermark)) {
             return Some(KnownIssue::MinIsrLoweredTooLate);
         }
-        let mut isr = kafka.find_partition(&name.topic, name.partition)?.isr.iter();
-        if isr.any(|member| {
+        for member in &kafka.find_partition(&name.topic, name.partition)?.isr {
             let follower = (name.clone(), kafka.broker(*member).node);
             let end = find(&follower, kafka).map_or(log.end(), |replica| replica.log.end());
-            end < log.end() && self.self_throttled.get(&follower) == Some(&(*epoch, end))
-        }) {
-            return Some(KnownIssue::FollowerThrottlesItself);
+            if end < log.end() && self.self_throttled.get(&follower) == Some(&(*epoch, end)) {
+                return Some(KnownIssue::FollowerThrottlesItself);
+            }
         }
-        let is_cause = self.awaited.get(&at) == Some(&(*epoch, *high_watermark, log.end()));
-        is_cause.then_some(KnownIssue::HighWatermarkAwaitsLostFollower)
+        let position =
+            LeaderPosition { epoch: *epoch, high_watermark: *high_watermark, log_end: log.end() };
+        if self.awaited.get(&at) == Some(&position) {
+            return Some(KnownIssue::HighWatermarkAwaitsLostFollower);
+        }
+        None
     }
 
     /// The `min.insync.replicas` that a broker uses for a partition.
@@ -335,7 +354,7 @@ impl ReplicaCauses {
     }
 
     /// Whether a follower has lost records and restarted since its leader proposed it for the ISR.
-    fn was_proposed_before_loss(&self, at: &Replica, kafka: &KafkaState) -> bool {
+    fn was_proposed_before_loss(&self, at: &ReplicaOnNode, kafka: &KafkaState) -> bool {
         let (name, node) = at;
         let Some(&(epoch, proposed)) = self.proposed_members.get(at) else { return false };
         kafka.metadata_owner() == MetadataOwner::ZooKeeper
@@ -365,39 +384,48 @@ impl ReplicaCauses {
         at: Offset,
         kafka: &KafkaState,
     ) -> Option<KnownIssue> {
-        let partition = kafka.find_partition(&name.topic, name.partition);
-        let replicas = partition.into_iter().flat_map(|partition| &partition.replicas);
-        replicas.filter_map(|replica| replica.log.containing(at)).find_map(|batch| {
-            let (from, issue) = self.reused_epochs.get(&(name.clone(), batch.epoch))?;
-            (*from <= at).then_some(*issue)
-        })
+        for replica in &kafka.find_partition(&name.topic, name.partition)?.replicas {
+            if let Some(batch) = replica.log.containing(at)
+                && let Some((from, issue)) = self.reused_epochs.get(&(name.clone(), batch.epoch))
+                && *from <= at
+            {
+                return Some(*issue);
+            }
+        }
+        None
     }
 
     /// Returns `true` if the partition is still in the leader epoch in which this broker process
     /// rejected a control request.
-    fn has_rejected_state(&self, at: &Replica, kafka: &KafkaState) -> bool {
+    fn has_rejected_state(&self, at: &ReplicaOnNode, kafka: &KafkaState) -> bool {
         let (name, node) = at;
         let epoch = kafka.leader_epoch(&name.topic, name.partition);
         epoch
             .is_some_and(|epoch| self.rejected.get(at) == Some(&(epoch, incarnation(*node, kafka))))
     }
 
-    fn explain_missed_role(&self, at: &Replica, kafka: &KafkaState) -> Option<KnownIssue> {
-        let epoch = kafka.leader_epoch(&at.0.topic, at.0.partition)?;
+    fn explain_missed_role(&self, at: &ReplicaOnNode, kafka: &KafkaState) -> Option<KnownIssue> {
+        let (name, _) = at;
+        let epoch = kafka.leader_epoch(&name.topic, name.partition)?;
         let has_role = find(at, kafka)
             .is_some_and(|replica| replica.role != ReplicaRole::None && replica.epoch >= epoch);
-        let is_cause = !has_role && self.has_rejected_state(at, kafka);
-        is_cause.then_some(KnownIssue::NewerBrokerEpochRejected)
+        if has_role || !self.has_rejected_state(at, kafka) {
+            return None;
+        }
+        Some(KnownIssue::NewerBrokerEpochRejected)
     }
 }
 
-pub(super) fn find<'a>(replica: &Replica, kafka: &'a KafkaState) -> Option<&'a ObservedReplica> {
+pub(super) fn find<'a>(
+    replica: &ReplicaOnNode,
+    kafka: &'a KafkaState,
+) -> Option<&'a ObservedReplica> {
     let (name, node) = replica;
     kafka.replica_on(*node, &name.topic, name.partition)
 }
 
 /// Unlike [`find`], this also knows a replica whose log is gone.
-fn has_lost_records((name, node): &Replica, kafka: &KafkaState) -> Option<bool> {
+fn has_lost_records((name, node): &ReplicaOnNode, kafka: &KafkaState) -> Option<bool> {
     let partition = kafka.find_partition(&name.topic, name.partition)?;
     let broker = kafka.broker_by_id(kafka.broker_on(*node)?.id)?;
     Some(partition.replicas.get(broker.index())?.lost_range.is_some())
@@ -407,6 +435,6 @@ fn incarnation(node: NodeId, kafka: &KafkaState) -> u64 {
     kafka.broker_on(node).expect("causes are on brokers of this cluster").incarnation
 }
 
-fn leader_of(name: &TopicPartition, kafka: &KafkaState) -> Option<Replica> {
+fn leader_of(name: &TopicPartition, kafka: &KafkaState) -> Option<ReplicaOnNode> {
     Some((name.clone(), kafka.node_of(kafka.leader(&name.topic, name.partition)?)?))
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use broker::event::{BrokerEvent, TransactionState};
 use broker::topic_names::TRANSACTION_STATE;
 use history::KafkaState;
-use history::kafka::{PartitionKey, StateChange};
+use history::kafka::{BatchKey, PartitionKey, StateChange};
 use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use machine::{SortedMap, SortedSet};
 use scenario::known_issue::KnownIssue;
@@ -58,9 +58,9 @@ impl TransactionCauses {
     /// Whether a transactional id's producer epoch had already been used before
     /// `__transaction_state` lost records.
     pub fn has_reused_epoch(&self, transactional_id: &Arc<str>) -> bool {
-        let before = self.producers_before_loss.get(transactional_id);
-        let both = self.producer_of(transactional_id).zip(before);
-        both.is_some_and(|(now, before)| now.id == before.id && now.epoch <= before.epoch)
+        let Some(before) = self.producers_before_loss.get(transactional_id) else { return false };
+        let Some(now) = self.producer_of(transactional_id) else { return false };
+        now.id == before.id && now.epoch <= before.epoch
     }
 
     /// Returns `true` if the coordinator has lost track of a producer id's open transaction. It
@@ -95,8 +95,9 @@ impl TransactionCauses {
             && let Some(latest) = kafka.transactions.ids.get(transactional_id)
             && latest.state == TransactionState::Ongoing
             && let Some(producer) = latest.producer
+            && let Some(transaction) = kafka.transactions.current(producer)
         {
-            self.ended_by_stale_marker.extend(kafka.transactions.current(producer));
+            self.ended_by_stale_marker.insert(transaction);
         }
     }
 
@@ -113,21 +114,23 @@ impl TransactionCauses {
                         if !self.ending.contains(&producer)
                             && self.abandoned_ends.contains(&(stored.producer, result)) =>
                     {
-                        self.ended_by_duplicate.extend(kafka.transactions.current(stored.producer));
+                        if let Some(transaction) = kafka.transactions.current(stored.producer) {
+                            self.ended_by_duplicate.insert(transaction);
+                        }
                     }
                     _ => {}
                 }
-                let is_own = |(id, _): &Participant| *id == producer;
                 if stored.is_loaded {
-                    self.forgotten.extend(self.only_loaded.iter().copied().filter(is_own));
+                    self.forgotten
+                        .extend(self.only_loaded.iter().copied().filter(|(id, _)| *id == producer));
                     let loaded = stored.partitions.iter().map(|partition| (producer, *partition));
                     self.only_loaded.extend(
                         loaded.filter(|participant| !self.unfinished.contains(participant)),
                     );
                 } else {
-                    self.only_loaded.retain(|participant| !is_own(participant));
+                    self.only_loaded.retain(|(id, _)| *id != producer);
                 }
-                self.unfinished.retain(|participant| !is_own(participant));
+                self.unfinished.retain(|(id, _)| *id != producer);
                 if matches!(stored.state, TransactionState::Ongoing | TransactionState::Prepare(_))
                 {
                     for partition in &stored.partitions {
@@ -137,7 +140,8 @@ impl TransactionCauses {
                         }
                     }
                 } else {
-                    self.left_open.extend(self.forgotten.iter().copied().filter(is_own));
+                    self.left_open
+                        .extend(self.forgotten.iter().copied().filter(|(id, _)| *id == producer));
                 }
             }
             StateChange::RecordsLost { index, .. } => {
@@ -158,7 +162,7 @@ impl TransactionCauses {
         name: &TopicPartition,
         kafka: &KafkaState,
     ) -> Option<KnownIssue> {
-        reached_transactions(client, name, kafka)
+        reached_transactions(client, name, kafka)?
             .find_map(|(participant, first)| self.explain_hanging(participant, first, kafka))
     }
 
@@ -202,34 +206,39 @@ impl TransactionCauses {
 
         let split = &kafka.transactions.transactions[transaction];
         let mut batches = split.committed.into_iter().chain(split.aborted);
-        let missing_marker = batches.find_map(|(partition, ..)| {
+        let missing_marker = batches.find_map(|BatchKey { partition, .. }| {
             if self.left_open.contains(&(producer, partition)) {
                 return Some(KnownIssue::HangingTransaction);
             }
             self.explain_missing_marker((producer, partition))
         });
-        let has_stale_marker = self.ended_by_stale_marker.contains(&transaction);
-        missing_marker.or(has_stale_marker.then_some(KnownIssue::UnregisteredBrokerLeads))
+        if missing_marker.is_none() && self.ended_by_stale_marker.contains(&transaction) {
+            return Some(KnownIssue::UnregisteredBrokerLeads);
+        }
+        missing_marker
     }
 
     /// Returns the known issue if the coordinator has lost the epoch with which it fenced a
     /// producer. Partitions then reject its markers, and it stops sending them
     /// (`TransactionMarkerRequestCompletionHandler`).
     pub fn explain_refused_marker(&self, producer: i64, kafka: &KafkaState) -> Option<KnownIssue> {
-        let stored = self.producer_of(self.ids.get(&producer)?)?;
-        let state_log = kafka.partition(kafka.transaction_state_partition(self.id_of(producer)?)?);
-        let state = kafka.transactions.ids.get(self.ids.get(&producer)?).map(|known| known.state);
+        let transactional_id = self.id_of(producer)?;
+        let stored = self.producer_of(transactional_id)?;
+        let state_log = kafka.partition(kafka.transaction_state_partition(transactional_id)?);
+        let state = kafka.transactions.ids.get(transactional_id).map(|latest| latest.state);
         let is_ending = matches!(state, Some(TransactionState::Prepare(_)));
         let previous = ProducerIdAndEpoch { epoch: stored.epoch - 1, ..stored };
-        let mut own = self.unfinished.iter().filter(|(id, _)| *id == producer);
-        let is_rejected = own.any(|&(_, key)| {
+        let mut participants = self.unfinished.iter().filter(|(id, _)| *id == producer);
+        let is_rejected = participants.any(|&(_, key)| {
             let Some(leader) = kafka.partition(key).leader_replica() else { return false };
             let transactions = &kafka.transactions;
-            let is_fenced =
-                |candidate| transactions.fencing_marker(candidate, key, &leader.log).is_some();
+            if transactions.fencing_marker(stored, key, &leader.log).is_some() {
+                return true;
+            }
             // A retried marker is rejected once the next transaction has started (KIP-1228).
-            let has_next = || transactions.open_in(key, &leader.log).contains_key(&producer);
-            is_fenced(stored) || is_ending && is_fenced(previous) && has_next()
+            is_ending
+                && transactions.fencing_marker(previous, key, &leader.log).is_some()
+                && transactions.open_in(key, &leader.log).contains_key(&producer)
         });
         let is_cause = is_rejected && !state_log.loss_events.is_empty();
         is_cause.then_some(KnownIssue::HangingTransaction)
@@ -241,20 +250,18 @@ impl TransactionCauses {
 }
 
 /// Returns the open transactions that block a `read_committed` consumer, with their first offsets.
+/// `None` if the client is not such a consumer of this partition, or if there is no leader.
 pub(super) fn reached_transactions(
     client: NodeId,
     name: &TopicPartition,
     kafka: &KafkaState,
-) -> impl Iterator<Item = (Participant, Offset)> {
-    let find = || {
-        let consumer = kafka.client_on(client).filter(|client| client.reads_committed)?;
-        let key = kafka.find_partition_key(&name.topic, name.partition)?;
-        let (_, position) = consumer.positions().find(|(partition, _)| *partition == key)?;
-        let open = kafka.transactions.open_in(key, &kafka.partition(key).leader_replica()?.log);
-        let reached = open.into_iter().filter(move |(_, first)| *first <= position);
-        Some(reached.map(move |(producer, first)| ((producer, key), first)))
-    };
-    find().into_iter().flatten()
+) -> Option<impl Iterator<Item = (Participant, Offset)>> {
+    let consumer = kafka.client_on(client).filter(|client| client.reads_committed)?;
+    let key = kafka.find_partition_key(&name.topic, name.partition)?;
+    let (_, position) = consumer.positions().find(|(partition, _)| *partition == key)?;
+    let open = kafka.transactions.open_in(key, &kafka.partition(key).leader_replica()?.log);
+    let reached = open.into_iter().filter(move |(_, first)| *first <= position);
+    Some(reached.map(move |(producer, first)| ((producer, key), first)))
 }
 
 /// Returns `true` if the open transaction that starts at `first` had a marker that a leader lost in

@@ -52,28 +52,33 @@ impl ZooKeeperCauses {
     }
 
     pub fn explain(&self, anomaly: &Anomaly, history: &History) -> Option<KnownIssue> {
-        let has_lost_power =
-            |node| history.servers.get(&node).is_some_and(|server| server.has_lost_power);
+        let (Anomaly::NotServing(node)
+        | Anomaly::HistoryGap(node, _)
+        | Anomaly::EpochWithoutHistory(node, ..)
+        | Anomaly::EpochForgotten(node, _)) = anomaly
+        else {
+            return None;
+        };
+        let server = self.servers.get(node)?;
+        let has_lost_power = history.servers.get(node).is_some_and(|server| server.has_lost_power);
         match *anomaly {
-            Anomaly::NotServing(node) => {
-                let is_cause = self.servers.get(&node)?.has_empty_log;
-                is_cause.then_some(KnownIssue::EmptyLogStopsZookeeper)
+            Anomaly::NotServing(_) if server.has_empty_log => {
+                Some(KnownIssue::EmptyLogStopsZookeeper)
             }
-            Anomaly::HistoryGap(node, missing) => {
-                let is_lost = self.servers.get(&node)?.was_in_lost_snapshot(missing);
-                (is_lost && has_lost_power(node)).then_some(KnownIssue::UnsyncedSnapshotLost)
+            Anomaly::HistoryGap(_, zxid) | Anomaly::EpochWithoutHistory(_, _, zxid)
+                if has_lost_power && server.was_in_lost_snapshot(zxid) =>
+            {
+                Some(KnownIssue::UnsyncedSnapshotLost)
             }
-            Anomaly::EpochWithoutHistory(node, epoch, first) => {
-                let server = self.servers.get(&node)?;
-                if has_lost_power(node) && server.was_in_lost_snapshot(first) {
-                    return Some(KnownIssue::UnsyncedSnapshotLost);
-                }
-                let is_cause = server.early_epochs.contains(&epoch) && server.synced_to < first;
-                is_cause.then_some(KnownIssue::EpochEnteredBeforeHistory)
+            Anomaly::EpochWithoutHistory(_, epoch, first)
+                if server.early_epochs.contains(&epoch) && server.synced_to < first =>
+            {
+                Some(KnownIssue::EpochEnteredBeforeHistory)
             }
-            Anomaly::EpochForgotten(node, epoch) => {
-                let is_renamed = self.servers.get(&node)?.renamed_epochs.contains(&epoch);
-                (is_renamed && has_lost_power(node)).then_some(KnownIssue::EpochRenameUndone)
+            Anomaly::EpochForgotten(_, epoch)
+                if has_lost_power && server.renamed_epochs.contains(&epoch) =>
+            {
+                Some(KnownIssue::EpochRenameUndone)
             }
             _ => None,
         }

@@ -10,8 +10,12 @@ use crate::anomaly::Anomaly;
 use crate::exemption_reason::ExemptionReason;
 use crate::invariant::{InvariantContext, RaftInvariant, RaftReplicaEvent, declare_invariant};
 
-/// Granted votes, as (epoch, candidate, voter).
-type GrantedVotes = SortedSet<(LeaderEpoch, BrokerId, BrokerId)>;
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct GrantedVote {
+    epoch: LeaderEpoch,
+    candidate: BrokerId,
+    voter: BrokerId,
+}
 
 declare_invariant! {
     /// A leader is established at most once per epoch, and only if a majority voted for it
@@ -30,7 +34,7 @@ declare_invariant! {
 #[derive(Default)]
 pub struct SingleQuorumLeader {
     leaders: SortedMap<LeaderEpoch, BrokerId>,
-    votes: GrantedVotes,
+    votes: SortedSet<GrantedVote>,
 }
 
 impl RaftInvariant for SingleQuorumLeader {
@@ -43,7 +47,9 @@ impl RaftInvariant for SingleQuorumLeader {
         let replica = event.replica;
         let id = event.replica.id;
         let epoch = event.replica.epoch;
-        self.votes.extend(replica.voted.map(|candidate| (epoch, candidate, id)));
+        if let Some(candidate) = replica.voted {
+            self.votes.insert(GrantedVote { epoch, candidate, voter: id });
+        }
         if !replica.leads() {
             return None;
         }
@@ -55,15 +61,16 @@ impl RaftInvariant for SingleQuorumLeader {
                  {first})"
             ));
         }
-        let raft = &cx.state.raft;
-        (!raft
-            .is_majority(&replica.voters, &|_, voter| self.votes.contains(&(epoch, id, voter.id))))
-        .then(|| {
-            message!(
-                "raft-leader-without-votes",
-                "leads epoch {epoch} without the votes of a majority"
-            )
-        })
+        let has_majority = cx.state.raft.is_majority(&replica.voters, &|_, voter| {
+            self.votes.contains(&GrantedVote { epoch, candidate: id, voter: voter.id })
+        });
+        if has_majority {
+            return None;
+        }
+        Some(message!(
+            "raft-leader-without-votes",
+            "leads epoch {epoch} without the votes of a majority"
+        ))
     }
 }
 
@@ -91,12 +98,13 @@ impl RaftInvariant for DurableElectionState {
     ) -> Option<Message> {
         let RaftReplicaEvent { before, replica, kind } = event;
         if let RaftEvent::VoteGranted { candidate, epoch } = *kind {
-            return ((replica.epoch, replica.voted) != (epoch, Some(candidate))).then(|| {
-                message!(
-                    "raft-vote-not-stored",
-                    "votes for {candidate} in epoch {epoch} without persisting the vote"
-                )
-            });
+            if replica.epoch == epoch && replica.voted == Some(candidate) {
+                return None;
+            }
+            return Some(message!(
+                "raft-vote-not-stored",
+                "votes for {candidate} in epoch {epoch} without persisting the vote"
+            ));
         }
         let RaftEvent::Transitioned { role, .. } = kind else { return None };
         cx.mark_evaluated();
@@ -117,8 +125,8 @@ impl RaftInvariant for DurableElectionState {
                 new = replica.epoch
             )
         } else {
-            let voted = before.voted.filter(|_| replica.epoch == before.epoch)?;
-            if replica.voted == Some(voted) || has_found_leader {
+            let voted = before.voted?;
+            if replica.epoch > before.epoch || replica.voted == Some(voted) || has_found_leader {
                 return None;
             }
             message!(
@@ -129,7 +137,10 @@ impl RaftInvariant for DurableElectionState {
         };
         let has_lost_state = replica.is_damaged && before.state.is_none();
         let node = format_args!("node {}", replica.id);
-        (!cx.skips(&node, &[(has_lost_state, ExemptionReason::LostRecords)])).then_some(violation)
+        if cx.skips(&node, &[(has_lost_state, ExemptionReason::LostRecords)]) {
+            return None;
+        }
+        Some(violation)
     }
 }
 
@@ -166,35 +177,40 @@ impl RaftInvariant for SingleVoterChanges {
             RaftEvent::VotersChanged { voters, appended_at: Some(offset) } => {
                 cx.mark_evaluated_if(replica.leads() && !event.before.voters.is_empty());
                 self.written.push((replica.end(), voters.clone()));
-                replica.leads().then(|| self.change_violation(event, *offset))?
+                if replica.leads() { self.change_violation(event, *offset) } else { None }
             }
             RaftEvent::VotersChanged { voters, .. } => {
                 let raft = &cx.state.raft;
                 let log = replica.end();
                 let (end, last) = self.written.iter().rfind(|(end, _)| raft.contains(log, *end))?;
-                (voters != last).then(|| {
-                    message!(
-                        "raft-voters-ignored",
-                        "uses a stale voter set: its log has a newer one at {end}"
-                    )
-                })
+                if voters == last {
+                    return None;
+                }
+                Some(message!(
+                    "raft-voters-ignored",
+                    "uses a stale voter set: its log has a newer one at {end}"
+                ))
             }
             RaftEvent::VotersSkipped(_) => Some(event.kind.message()),
             RaftEvent::VoterChangeAcknowledged => {
                 let offset = *self.last_changes.get(&replica.epoch)?;
-                (replica.high_watermark <= Some(offset)).then(|| {
-                    message!(
-                        "raft-voters-acknowledged-early",
-                        "acknowledges the uncommitted voter change at offset {offset}"
-                    )
-                })
+                if replica.high_watermark > Some(offset) {
+                    return None;
+                }
+                Some(message!(
+                    "raft-voters-acknowledged-early",
+                    "acknowledges the uncommitted voter change at offset {offset}"
+                ))
             }
             _ => None,
         }
     }
 
     fn anomaly(event: RaftReplicaEvent<'_>) -> Option<Anomaly> {
-        matches!(event.kind, RaftEvent::VotersSkipped(_)).then_some(Anomaly::VotersSkipped)
+        match event.kind {
+            RaftEvent::VotersSkipped(_) => Some(Anomaly::VotersSkipped),
+            _ => None,
+        }
     }
 }
 
@@ -204,15 +220,20 @@ impl SingleVoterChanges {
         let voters = &event.replica.voters;
         let old = &event.before.voters;
         let shared = voters.iter().filter(|voter| old.contains(voter)).count();
-        if leader.high_watermark <= self.last_changes.insert(leader.epoch, offset) {
+        let previous_change = self.last_changes.insert(leader.epoch, offset);
+        // A leader has no high watermark until it commits a record in its own epoch. `None` is less
+        // than any offset, so this also rejects a change before that commit.
+        if leader.high_watermark <= previous_change {
             return Some(message!(
                 "raft-voter-changes-overlap",
                 "changes the voters at offset {offset} before the previous change is committed"
             ));
         }
-        (voters.len() + old.len() - 2 * shared > 1).then(|| {
-            message!("raft-several-voters-changed", "changes several voters at offset {offset}")
-        })
+        let added_or_removed = voters.len() + old.len() - 2 * shared;
+        if added_or_removed <= 1 {
+            return None;
+        }
+        Some(message!("raft-several-voters-changed", "changes several voters at offset {offset}"))
     }
 }
 
@@ -241,7 +262,7 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct PreVoteMajority {
-    pre_votes: GrantedVotes,
+    pre_votes: SortedSet<GrantedVote>,
 }
 
 impl RaftInvariant for PreVoteMajority {
@@ -251,23 +272,25 @@ impl RaftInvariant for PreVoteMajority {
         cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let RaftReplicaEvent { before, replica, kind } = event;
-        if let RaftEvent::PreVoteGranted { candidate, epoch } = kind {
-            self.pre_votes.insert((*epoch, *candidate, replica.id));
+        if let RaftEvent::PreVoteGranted { candidate, epoch } = *kind {
+            self.pre_votes.insert(GrantedVote { epoch, candidate, voter: replica.id });
         }
-        let is_candidate = is_candidate_after_pre_vote(event, cx);
-        cx.mark_evaluated_if(is_candidate);
-        let is_premature = is_candidate
-            && !cx.state.raft.is_majority(&replica.voters, &|_, voter| {
-                voter.id == replica.id
-                    || self.pre_votes.contains(&(before.epoch, replica.id, voter.id))
-            });
-        is_premature.then(|| {
-            message!(
-                "raft-epoch-without-pre-votes",
-                "starts epoch {epoch} without the pre-votes of a majority",
-                epoch = replica.epoch
-            )
-        })
+        if !is_candidate_after_pre_vote(event, cx) {
+            return None;
+        }
+        cx.mark_evaluated();
+        let has_majority = cx.state.raft.is_majority(&replica.voters, &|_, voter| {
+            let vote = GrantedVote { epoch: before.epoch, candidate: replica.id, voter: voter.id };
+            voter.id == replica.id || self.pre_votes.contains(&vote)
+        });
+        if has_majority {
+            return None;
+        }
+        Some(message!(
+            "raft-epoch-without-pre-votes",
+            "starts epoch {epoch} without the pre-votes of a majority",
+            epoch = replica.epoch
+        ))
     }
 }
 
@@ -295,18 +318,20 @@ impl RaftInvariant for StableLeadership {
         cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let before = event.before;
-        let is_candidate = is_candidate_after_pre_vote(event, cx);
-        cx.mark_evaluated_if(is_candidate && before.epoch > LeaderEpoch(0));
-        let is_disruptive = is_candidate
-            && cx.state.raft.is_majority(&before.voters, &|_, voter| {
-                voter.appends_since.is_some_and(|since| since < before.state_since)
-            });
-        is_disruptive.then(|| {
-            message!(
-                "raft-leader-disrupted",
-                "starts an election, although the leader of epoch {epoch} still has a majority",
-                epoch = before.epoch
-            )
-        })
+        if !is_candidate_after_pre_vote(event, cx) {
+            return None;
+        }
+        cx.mark_evaluated_if(before.epoch > LeaderEpoch(0));
+        let is_disruptive = cx.state.raft.is_majority(&before.voters, &|_, voter| {
+            voter.appends_since.is_some_and(|since| since < before.state_since)
+        });
+        if !is_disruptive {
+            return None;
+        }
+        Some(message!(
+            "raft-leader-disrupted",
+            "starts an election, although the leader of epoch {epoch} still has a majority",
+            epoch = before.epoch
+        ))
     }
 }

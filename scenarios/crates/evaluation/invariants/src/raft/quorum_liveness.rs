@@ -5,9 +5,20 @@ use history::raft::RaftReplica;
 use kraft::raft::RaftRole;
 use locales::message;
 use machine::Duration;
+use world::NodeId;
 
 use crate::exempt_period::is_too_slow_to_vote;
 use crate::invariant::{Invariant, InvariantContext, declare_invariant};
+
+/// The time allowed for fetches that were in flight when a leader lost its majority.
+const IN_FLIGHT_FETCH_TIME: Duration = Duration::from_secs(5);
+/// The time limits for a commit and for a voter's replication, in election rounds.
+const COMMIT_ROUNDS_MAX: u64 = 5;
+const CATCH_UP_ROUNDS_MAX: u64 = 2;
+
+fn is_fast(node: NodeId, cx: &InvariantContext<'_>) -> bool {
+    cx.world.is_healthy(node) && !is_too_slow_to_vote(node, cx.state)
+}
 
 /// The longest time from the loss of a leader to the end of the first election.
 fn election_round(replica: &RaftReplica) -> Duration {
@@ -48,7 +59,7 @@ impl Invariant for IsolatedQuorumLeader {
                 continue;
             }
             let limit = leader.config.quorum.check_quorum_timeout().saturating_mul(2)
-                + Duration::from_secs(5);
+                + IN_FLIGHT_FETCH_TIME;
             let progress = (node.0 as usize, leader.high_watermark.unwrap_or_default().0 as usize);
             if cx.has_exceeded(progress, &format_args!("node {}", leader.id), limit, true) {
                 cx.fail(message!(
@@ -94,24 +105,25 @@ impl Invariant for QuorumProgress {
         };
         let leader = raft.leader(world).and_then(|node| raft.replica(node));
         cx.mark_evaluated_if(raft.high_watermark().0 > 0);
+        // The high watermark is part of the key, so every commit starts a new timer.
         let progress = (0, raft.high_watermark().0 as usize);
         let starts =
             cx.state.kafka.controllers.iter().map(|controller| controller.incarnation).sum();
-        if std::mem::replace(&mut self.starts, starts) != starts {
+        if self.starts != starts {
+            self.starts = starts;
             let now = cx.state.now;
             cx.timers().process_restarted(progress, now);
         }
         if leader.is_some_and(|leader| leader.log_end <= raft.high_watermark()) {
             return;
         }
-        let can_progress = running().all(|(a, replica)| {
-            world.is_healthy(a)
-                && !is_too_slow_to_vote(a, cx.state)
+        let can_progress = running().all(|(node, replica)| {
+            is_fast(node, cx)
                 && replica.state.is_some()
                 && replica.log_end.0 > 0
-                && running().all(|(b, _)| a == b || world.has_healthy_link(a, b))
+                && running().all(|(peer, _)| node == peer || world.has_healthy_link(node, peer))
         }) && raft.election_blocker(&|node| world.is_up(node)).is_none();
-        let limit = round.saturating_mul(5);
+        let limit = round.saturating_mul(COMMIT_ROUNDS_MAX);
         if !can_progress {
             cx.pause(progress, &"the quorum");
         } else if cx.has_exceeded(progress, &"the quorum", limit, true) {
@@ -146,9 +158,6 @@ impl Invariant for VoterCatchUp {
     fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let raft = &cx.state.raft;
         let world = cx.world;
-        let is_fast = |node, cx: &InvariantContext<'_>| {
-            world.is_healthy(node) && !is_too_slow_to_vote(node, cx.state)
-        };
         let leader = raft.leader(world).filter(|leader| is_fast(*leader, cx));
         for (node, voter) in raft.controllers() {
             if let Some(leading) = leader.and_then(|leader| raft.replica(leader))
@@ -174,7 +183,7 @@ impl Invariant for VoterCatchUp {
                 && is_fast(node, cx)
                 && leader.is_some_and(|leader| world.has_healthy_connection(node, leader));
             let progress = (node.0 as usize, voter.log_end.0 as usize);
-            let limit = election_round(voter).saturating_mul(2);
+            let limit = election_round(voter).saturating_mul(CATCH_UP_ROUNDS_MAX);
             let who = format_args!("node {}", voter.id);
             if !can_replicate {
                 cx.pause(progress, &who);

@@ -101,9 +101,10 @@ impl RaftInvariant for MajorityReachedHighWatermark {
     ) -> Option<Message> {
         let raft = &cx.state.raft;
         let leader = event.replica;
-        let (RaftEvent::HighWatermarkMoved(offset), true) = (event.kind, leader.leads()) else {
+        let RaftEvent::HighWatermarkMoved(offset) = event.kind else { return None };
+        if !leader.leads() {
             return None;
-        };
+        }
         cx.mark_evaluated();
         let committed = raft.prefix(leader.end(), *offset);
         let has_flushed = |voter: &RaftReplica| {
@@ -115,14 +116,13 @@ impl RaftInvariant for MajorityReachedHighWatermark {
         }
         let may_have_been_durable =
             raft.is_majority(&leader.voters, &|_, voter| voter.is_damaged || has_flushed(voter));
-        (!cx.skips(&"the quorum", &[(may_have_been_durable, ExemptionReason::LostRecords)])).then(
-            || {
-                message!(
-                    "raft-commit-not-flushed",
-                    "commits metadata up to {committed} before a majority has flushed it"
-                )
-            },
-        )
+        if cx.skips(&"the quorum", &[(may_have_been_durable, ExemptionReason::LostRecords)]) {
+            return None;
+        }
+        Some(message!(
+            "raft-commit-not-flushed",
+            "commits metadata up to {committed} before a majority has flushed it"
+        ))
     }
 }
 
@@ -162,12 +162,13 @@ impl RaftInvariant for MonotonicHighWatermark {
                  ends at {end})"
             ));
         }
-        (replica.leads() && cx.state.raft.prefix(end, offset).epoch != epoch).then(|| {
-            message!(
+        if replica.leads() && cx.state.raft.prefix(end, offset).epoch != epoch {
+            return Some(message!(
                 "raft-commit-of-old-epoch",
                 "commits offset {offset} without a record from its own epoch {epoch}"
-            )
-        })
+            ));
+        }
+        None
     }
 }
 
@@ -199,21 +200,23 @@ impl RaftInvariant for MetadataLogMatching {
         cx.mark_evaluated_if(matches!(event.kind, RaftEvent::AppendedAsFollower { .. }));
         match *event.kind {
             RaftEvent::AppendedAsFollower { end, crc } => {
-                (raft.written_batch(end) != Some((before, crc))).then(|| {
-                    message!(
-                        "raft-log-diverged",
-                        "diverges from its leader's log between {before} and {end}"
-                    )
-                })
+                if raft.written_batch(end) == Some((before, crc)) {
+                    return None;
+                }
+                Some(message!(
+                    "raft-log-diverged",
+                    "diverges from its leader's log between {before} and {end}"
+                ))
             }
             RaftEvent::HighWatermarkMoved(offset) => {
                 let applied = raft.prefix(before, offset);
-                (!raft.is_committed(applied)).then(|| {
-                    message!(
-                        "raft-uncommitted-applied",
-                        "applies metadata up to {applied}, which is not committed"
-                    )
-                })
+                if raft.is_committed(applied) {
+                    return None;
+                }
+                Some(message!(
+                    "raft-uncommitted-applied",
+                    "applies metadata up to {applied}, which is not committed"
+                ))
             }
             _ => None,
         }
@@ -247,9 +250,11 @@ impl RaftInvariant for CommittedMetadataStays {
         let node = format_args!("node {}", before.id);
         if *event.kind == RaftEvent::RecoveryDeletedLog {
             let had_commits = end.min(cx.state.raft.high_watermark()) > Offset::ZERO;
-            return (had_commits
-                && !cx.skips(&node, &[(before.is_damaged, ExemptionReason::LostRecords)]))
-            .then(|| event.kind.message());
+            if !had_commits || cx.skips(&node, &[(before.is_damaged, ExemptionReason::LostRecords)])
+            {
+                return None;
+            }
+            return Some(event.kind.message());
         }
         let kept = match event.kind {
             RaftEvent::Truncated { .. } | RaftEvent::SnapshotFetched(_) => before.high_watermark?,
@@ -258,20 +263,21 @@ impl RaftInvariant for CommittedMetadataStays {
         };
         let has_lost_data = before.is_damaged && matches!(event.kind, RaftEvent::Recovered(_));
         cx.mark_evaluated_if(!has_lost_data);
-        (end < kept && !cx.skips(&node, &[(has_lost_data, ExemptionReason::LostRecords)])).then(
-            || {
-                message!(
-                    "raft-committed-truncated",
-                    "has lost committed metadata records from offset {end} to {kept}"
-                )
-            },
-        )
+        if end >= kept || cx.skips(&node, &[(has_lost_data, ExemptionReason::LostRecords)]) {
+            return None;
+        }
+        Some(message!(
+            "raft-committed-truncated",
+            "has lost committed metadata records from offset {end} to {kept}"
+        ))
     }
 
     fn anomaly(event: RaftReplicaEvent<'_>) -> Option<Anomaly> {
         let is_controller = event.replica.config.is_controller;
-        matches!(event.kind, RaftEvent::RecoveryDeletedLog)
-            .then_some(Anomaly::MetadataLogDeleted { is_controller })
+        match event.kind {
+            RaftEvent::RecoveryDeletedLog => Some(Anomaly::MetadataLogDeleted { is_controller }),
+            _ => None,
+        }
     }
 }
 
@@ -317,12 +323,13 @@ impl RaftInvariant for SnapshotAtLogStart {
             RaftEvent::SnapshotCreated(id) | RaftEvent::SnapshotFetched(id) => {
                 cx.mark_evaluated();
                 self.snapshots.insert((node, id.offset));
-                (!cx.state.raft.is_committed(*id)).then(|| {
-                    message!(
-                        "raft-snapshot-uncommitted",
-                        "has a snapshot at {id}, which is not committed"
-                    )
-                })
+                if cx.state.raft.is_committed(*id) {
+                    return None;
+                }
+                Some(message!(
+                    "raft-snapshot-uncommitted",
+                    "has a snapshot at {id}, which is not committed"
+                ))
             }
             RaftEvent::SnapshotLoaded(id) if self.is_active.get(&node) == Some(&true) => {
                 Some(message!(
@@ -371,6 +378,7 @@ pub struct StateMachineSafety {
 impl StateMachineSafety {
     fn image_at(&mut self, end: Offset) -> &MetadataImage {
         let count = self.records.partition_point(|(offset, _)| *offset < end);
+        // Records cannot be undone, so an earlier image is rebuilt from the start.
         if count < self.replayed {
             self.image = MetadataImage::default();
             self.replayed = 0;

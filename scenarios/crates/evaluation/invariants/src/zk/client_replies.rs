@@ -3,8 +3,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use history::ObservedZkServer;
-use history::committed_state::{CommittedState, ZnodeVersion};
+use history::committed_state::CommittedState;
 use locales::{Message, message};
 use machine::{Duration, SortedMap, SortedSet};
 use world::NodeId;
@@ -20,6 +19,11 @@ use crate::detection::Detection;
 use crate::invariant::{
     ClientEvent, ClientReply, Invariant, InvariantContext, ServerEvent, declare_invariant,
 };
+
+/// The expected version that makes a request unconditional.
+const ANY_VERSION: i32 = -1;
+/// The suffix of a sequential znode is padded to this many digits.
+const SEQUENCE_DIGITS: usize = 10;
 
 declare_invariant! {
     /// An acknowledged write is part of the committed history, with the requested content and the
@@ -45,8 +49,14 @@ pub struct LinearizableWrites {
     last_completed: Vec<Zxid>,
     /// The value of `last_completed` when each pending write was requested.
     min_zxids: SortedMap<(NodeId, u64), Vec<Zxid>>,
-    /// The digest, client and operation id of each acknowledged write, keyed by ensemble and zxid.
-    acknowledged: SortedMap<(usize, Zxid), (u64, NodeId, u64)>,
+    /// The acknowledged writes, keyed by ensemble and zxid.
+    acknowledged: SortedMap<(usize, Zxid), AcknowledgedWrite>,
+}
+
+struct AcknowledgedWrite {
+    digest: u64,
+    client: NodeId,
+    op: u64,
 }
 
 impl Invariant for LinearizableWrites {
@@ -92,18 +102,19 @@ impl Invariant for LinearizableWrites {
                     fail(why);
                 }
                 let members = state.members(ensemble).map(|(_, server)| server);
-                let has_transaction = |server: &&ObservedZkServer| {
-                    let entry = server.entry(zxid);
-                    state.voters_of(server).contains(server.sid)
-                        && entry.is_some_and(|entry| entry.digest == record.digest)
-                };
-                let holders: Vec<_> = members.filter(has_transaction).collect();
+                let holders: Vec<_> = members
+                    .filter(|server| {
+                        let entry = server.entry(zxid);
+                        state.voters_of(server).contains(server.sid)
+                            && entry.is_some_and(|entry| entry.digest == record.digest)
+                    })
+                    .collect();
                 // While servers list different voters, the leader's list is the one that counts,
                 // and the leader is one of the holders.
-                let is_stored = |server: &ObservedZkServer| {
+                let is_on_quorum = holders.iter().any(|server| {
                     state.voters_of(server).is_quorum(holders.iter().map(|holder| holder.sid))
-                };
-                if !holders.iter().copied().any(is_stored) {
+                });
+                if !is_on_quorum {
                     let count = holders.len();
                     let all = state.voters(ensemble).len();
                     fail(message!(
@@ -112,8 +123,9 @@ impl Invariant for LinearizableWrites {
                          servers"
                     ));
                 }
-                let operation = (record.digest, reply.node, reply.op);
-                self.acknowledged.insert((ensemble, zxid), operation);
+                let write =
+                    AcknowledgedWrite { digest: record.digest, client: reply.node, op: reply.op };
+                self.acknowledged.insert((ensemble, zxid), write);
             }
             OperationOutcome::ServerError(code) => {
                 if txn_error(&record.txn) != Some(*code) {
@@ -137,10 +149,10 @@ impl Invariant for LinearizableWrites {
             let Some(leader) = cx.state.leader(ensemble, cx.world) else { continue };
             let leader = &cx.state.servers[&leader];
             let all = (ensemble, Zxid::ZERO)..(ensemble + 1, Zxid::ZERO);
-            let lost = self.acknowledged.range(all).find(|((_, zxid), (digest, ..))| {
-                leader.entry(*zxid).is_none_or(|entry| entry.digest != *digest)
+            let lost = self.acknowledged.range(all).find(|((_, zxid), write)| {
+                leader.entry(*zxid).is_none_or(|entry| entry.digest != write.digest)
             });
-            if let Some(((_, zxid), (_, client, op))) = lost {
+            if let Some(((_, zxid), AcknowledgedWrite { client, op, .. })) = lost {
                 let client = cx.state.clients.get(client).map_or("?", |client| &client.name);
                 let name = &leader.name;
                 cx.fail(message!(
@@ -177,9 +189,10 @@ fn wrong_success(reply: &ClientReply<'_>, record: &TxnLogEntry) -> Option<Messag
                 Some(message!("reply-wrong-path", "the created znode is {created}"))
             } else if before(created).is_some() {
                 Some(message!("created-twice", "{created} already existed"))
+            } else if before(parent_path(created)).is_none() {
+                Some(message!("created-without-parent", "{created} had no parent"))
             } else {
-                let orphan = before(parent_path(created)).is_none();
-                orphan.then(|| message!("created-without-parent", "{created} had no parent"))
+                None
             }
         }
         (Txn::SetData { path, version: now, .. }, _) => {
@@ -187,22 +200,23 @@ fn wrong_success(reply: &ClientReply<'_>, record: &TxnLogEntry) -> Option<Messag
             if *version != Some(*now) {
                 return Some(message!("reply-wrong-version", "the version is {now}"));
             }
-            let next = was.map(|was| was.wrapping_add(1));
-            let was = || {
-                was.map_or(message!("no-znode", "no znode"), |was| {
-                    message!("znode-version", "version {was}")
-                })
+            let was = match was {
+                Some(was) if was.wrapping_add(1) == *now => return None,
+                Some(was) => message!("znode-version", "version {was}"),
+                None => message!("no-znode", "no znode"),
             };
-            (next != Some(*now)).then(|| {
-                message!("version-skipped", "version {now} does not follow {@was}", was = was())
-            })
+            Some(message!("version-skipped", "version {now} does not follow {@was}"))
         }
         (Txn::Delete { path }, Operation::Delete { version, .. }) => {
             let was = before(path).map(|znode| znode.version);
-            let fits = was.is_some_and(|was| *version == -1 || was == *version);
-            (!fits).then(|| {
-                message!("version-check-ignored", "the version was {was}", was = format!("{was:?}"))
-            })
+            if was.is_some_and(|was| *version == ANY_VERSION || was == *version) {
+                return None;
+            }
+            Some(message!(
+                "version-check-ignored",
+                "the version was {was}",
+                was = format!("{was:?}")
+            ))
         }
         _ => None,
     }
@@ -227,7 +241,7 @@ fn is_wrong_error(
         (
             Operation::Delete { path, version } | Operation::SetData { path, version, .. },
             error_code::BAD_VERSION,
-        ) => znode(path).is_none_or(|znode| znode.version == *version || *version == -1),
+        ) => znode(path).is_none_or(|znode| znode.version == *version || *version == ANY_VERSION),
         _ => false,
     }
 }
@@ -239,9 +253,8 @@ fn matches_operation(txn: &Txn, requested: &Operation) -> bool {
             Operation::Create { path, data, ephemeral, sequential, .. },
             Txn::Create { path: created, data: written, ephemeral: kind, .. },
         ) => {
-            let is_sequence = |text: &str| text.len() >= 10 && text.parse::<i32>().is_ok();
             let named = if *sequential {
-                created.strip_prefix(&**path).is_some_and(is_sequence)
+                created.strip_prefix(&**path).is_some_and(is_sequence_number)
             } else {
                 created == path
             };
@@ -252,11 +265,11 @@ fn matches_operation(txn: &Txn, requested: &Operation) -> bool {
             Operation::SetData { path, data, version },
             Txn::SetData { path: set, data: written, version: now },
         ) => {
-            let follows = *version == -1 || *now == version.wrapping_add(1);
+            let follows = *version == ANY_VERSION || *now == version.wrapping_add(1);
             path == set && same_data(data, written) && follows
         }
         (Operation::Check { path, version }, Txn::Check { path: checked, version: found }) => {
-            path == checked && (*version == -1 || version == found)
+            path == checked && (*version == ANY_VERSION || version == found)
         }
         (Operation::Multi(parts), Txn::Multi(txns)) => {
             let mut pairs = parts.iter().zip(txns);
@@ -264,6 +277,10 @@ fn matches_operation(txn: &Txn, requested: &Operation) -> bool {
         }
         _ => false,
     }
+}
+
+fn is_sequence_number(text: &str) -> bool {
+    text.len() >= SEQUENCE_DIGITS && text.parse::<i32>().is_ok()
 }
 
 fn zxid_before(zxid: Zxid) -> Zxid {
@@ -297,22 +314,33 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct SessionOrder {
-    last: SortedMap<NodeId, (SessionId, u64, Zxid)>,
+    last: SortedMap<NodeId, LastReply>,
+}
+
+struct LastReply {
+    session: SessionId,
+    op: u64,
+    zxid: Zxid,
 }
 
 impl Invariant for SessionOrder {
     fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
-        let now = (reply.session, reply.op, reply.zxid);
-        let Some((session, op, zxid)) = self.last.insert(reply.node, now) else { return };
-        cx.mark_evaluated_if(session == reply.session);
-        if session == reply.session && reply.op <= op {
+        let now = LastReply { session: reply.session, op: reply.op, zxid: reply.zxid };
+        let Some(LastReply { session, op, zxid }) = self.last.insert(reply.node, now) else {
+            return;
+        };
+        if session != reply.session {
+            return;
+        }
+        cx.mark_evaluated();
+        if reply.op <= op {
             cx.fail(message!(
                 "replies-out-of-order",
                 "a request completed out of order, after request #{op} ({reply})",
                 reply = reply.describe()
             ));
         }
-        if session == reply.session && reply.zxid < zxid {
+        if reply.zxid < zxid {
             cx.fail(message!(
                 "session-went-back",
                 "stale reply: this session has already seen {zxid} ({reply})",
@@ -359,6 +387,7 @@ impl Invariant for ConsistentReads {
             ));
         }
         cx.mark_evaluated();
+        // A zxid with the counter 0 only marks the start of an epoch.
         let is_transaction = reply.zxid.counter() != 0;
         if is_transaction && reply.committed.digest(reply.zxid).is_none() {
             cx.fail(message!(
@@ -387,33 +416,37 @@ fn wrong_read(reply: &ClientReply<'_>) -> Option<Message> {
         return None;
     };
     let znode = reply.committed.znode_at(path, reply.zxid);
-    let is_right = |fits: &dyn Fn(&ZnodeVersion) -> bool| znode.is_some_and(fits);
-    let right = match reply.outcome {
+    let is_correct = match reply.outcome {
         OperationOutcome::ServerError(error_code::NO_NODE) => znode.is_none(),
-        OperationOutcome::Data { data, version, mzxid } => is_right(&|znode| {
+        OperationOutcome::Data { data, version, mzxid } => znode.is_some_and(|znode| {
             same_data(data, &znode.data) && (*version, *mzxid) == (znode.version, znode.mzxid)
         }),
-        OperationOutcome::Exists { version, mzxid, ephemeral_owner } => is_right(&|znode| {
-            (*version, *mzxid, *ephemeral_owner)
-                == (znode.version, znode.mzxid, znode.ephemeral_owner)
-        }),
+        OperationOutcome::Exists { version, mzxid, ephemeral_owner } => {
+            znode.is_some_and(|znode| {
+                (*version, *mzxid, *ephemeral_owner)
+                    == (znode.version, znode.mzxid, znode.ephemeral_owner)
+            })
+        }
         OperationOutcome::Children(names) if znode.is_some() => {
             let mut names = names.to_vec();
             names.sort();
             let children = reply.committed.children_at(path, reply.zxid);
-            let differs = names != children;
-            return differs.then(|| {
-                message!(
-                    "actual-children",
-                    "the children were {children}",
-                    children = children.join(" ")
-                )
-            });
+            if names == children {
+                return None;
+            }
+            return Some(message!(
+                "actual-children",
+                "the children were {children}",
+                children = children.join(" ")
+            ));
         }
         OperationOutcome::Children(_) => false,
         _ => true,
     };
-    (!right).then(|| match znode {
+    if is_correct {
+        return None;
+    }
+    Some(match znode {
         None => message!("actual-no-znode", "the znode did not exist"),
         Some(znode) => message!(
             "actual-version",
@@ -509,10 +542,9 @@ impl Invariant for SequentialZnodes {
         let earlier = given.range(..reply.zxid).next_back();
         let later = given.range((Bound::Excluded(reply.zxid), Bound::Unbounded)).next();
         cx.mark_evaluated_if(earlier.is_some());
-        let wrong = earlier.filter(|(_, number)| **number >= suffix);
-        for (zxid, number) in
-            wrong.into_iter().chain(later.filter(|(_, number)| **number <= suffix))
-        {
+        let too_high = earlier.filter(|(_, number)| **number >= suffix);
+        let too_low = later.filter(|(_, number)| **number <= suffix);
+        for (zxid, number) in too_high.into_iter().chain(too_low) {
             cx.fail(message!(
                 "sequence-reused",
                 "sequence number {number} was already used at {zxid} ({reply})",
@@ -614,16 +646,16 @@ impl Invariant for ReadOnlyZnodes {
 
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let QuorumPeerEvent::Proposed(record) = event.kind else { return };
-        let key = |path: &Arc<str>| (event.server.ensemble, path.clone());
+        let ensemble = event.server.ensemble;
         match &record.txn {
             Txn::Create { path, acl, .. } | Txn::SetAcl { path, acl, .. } => {
-                self.read_only.remove(&key(path));
+                self.read_only.remove(&(ensemble, path.clone()));
                 if acl.iter().all(|entry| entry.perms & perms::WRITE == 0) {
-                    self.read_only.insert(key(path));
+                    self.read_only.insert((ensemble, path.clone()));
                 }
             }
-            Txn::Delete { path } => _ = self.read_only.remove(&key(path)),
-            Txn::SetData { path, .. } if self.read_only.contains(&key(path)) => {
+            Txn::Delete { path } => _ = self.read_only.remove(&(ensemble, path.clone())),
+            Txn::SetData { path, .. } if self.read_only.contains(&(ensemble, path.clone())) => {
                 cx.fail(message!(
                     "acl-ignored",
                     "{server} changes {path}, whose ACL allows no writes",

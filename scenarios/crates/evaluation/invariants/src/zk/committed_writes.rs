@@ -58,10 +58,10 @@ impl Invariant for Durability {
         match kind {
             QuorumPeerEvent::Acknowledged { zxid } => {
                 let committed = self.committed.get(&(server.ensemble, zxid.epoch()));
-                let entry = server.entry(*zxid).filter(|entry| {
+                let is_stored = server.entry(*zxid).is_some_and(|entry| {
                     is_durable(entry, node, cx.world) || is_stored_as_configured(entry, server)
                 });
-                if committed.is_none_or(|committed| committed < zxid) && entry.is_some() {
+                if is_stored && committed.is_none_or(|committed| committed < zxid) {
                     self.holders.entry((server.ensemble, *zxid)).or_default().insert(node);
                 }
             }
@@ -120,8 +120,10 @@ fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<Messa
     if leader.history.fingerprint_at(committed.last_zxid()) == committed.fingerprint() {
         return None;
     }
-    let has = |zxid, digest| leader.entry(zxid).is_some_and(|entry| entry.digest == digest);
-    let mut missing = committed.txns.iter().filter(|(zxid, digest)| !has(*zxid, *digest));
+    let mut missing = committed
+        .txns
+        .iter()
+        .filter(|(zxid, digest)| leader.entry(*zxid).is_none_or(|entry| entry.digest != *digest));
     let (first, _) = missing.next()?;
     let missing = match missing.count() {
         0 => Message::verbatim(first),
@@ -161,8 +163,14 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct Integrity {
-    /// All proposals, as (ensemble, zxid, digest).
-    proposed: SortedSet<(usize, Zxid, u64)>,
+    proposed: SortedSet<ProposalKey>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ProposalKey {
+    ensemble: usize,
+    zxid: Zxid,
+    digest: u64,
 }
 
 impl Invariant for Integrity {
@@ -174,7 +182,7 @@ impl Invariant for Integrity {
         };
         let name = &event.server.name;
         let zxid = record.header.zxid;
-        let key = (event.server.ensemble, zxid, record.digest);
+        let key = ProposalKey { ensemble: event.server.ensemble, zxid, digest: record.digest };
         if matches!(event.kind, QuorumPeerEvent::Proposed(_)) {
             self.proposed.insert(key);
         } else if self.proposed.contains(&key) {
@@ -206,25 +214,41 @@ declare_invariant! {
 #[derive(Default)]
 pub struct SyncBeforeAck {
     /// The snapshot that each server recovered from, and the snapshots that it has taken since.
-    snapshots: Vec<(NodeId, Zxid, Option<Arc<str>>)>,
+    snapshots: Vec<ServerSnapshot>,
     /// The last transaction that each server recovered. After a SNAP, it may not be known which log
     /// files hold the transactions up to that one.
     recovered: SortedMap<NodeId, Zxid>,
+}
+
+struct ServerSnapshot {
+    node: NodeId,
+    zxid: Zxid,
+    /// `None` for the snapshot that the server recovered from, which counts as synced.
+    file: Option<Arc<str>>,
 }
 
 impl SyncBeforeAck {
     /// The first transaction that is neither in a synced snapshot nor in a synced log.
     fn first_unsynced(&self, event: ServerEvent<'_>, world: &dyn WorldQuery) -> Option<Zxid> {
         let ServerEvent { node, server, .. } = event;
-        let is_synced = |file: &Arc<str>| !world.has_unsynced_data(node, file);
-        let own = self.snapshots.iter().filter(|(owner, ..)| *owner == node);
-        let synced = own.filter(|(.., file)| file.as_ref().is_none_or(is_synced));
-        let saved = synced.map(|(_, zxid, _)| *zxid).max().unwrap_or_default();
-        let is_logged = |entry: &TxnEntry| match &entry.log_position {
-            Some((file, _)) => is_synced(file) || is_durable(entry, node, world),
-            None => Some(&entry.zxid) <= self.recovered.get(&node),
-        };
-        Some(server.history.iter().find(|entry| entry.zxid > saved && !is_logged(entry))?.zxid)
+        let mut saved = Zxid::ZERO;
+        for snapshot in self.snapshots.iter().filter(|snapshot| snapshot.node == node) {
+            if snapshot.file.as_ref().is_none_or(|file| !world.has_unsynced_data(node, file)) {
+                saved = saved.max(snapshot.zxid);
+            }
+        }
+        for entry in server.history.iter().filter(|entry| entry.zxid > saved) {
+            let is_synced = match &entry.log_position {
+                Some((file, _)) => {
+                    !world.has_unsynced_data(node, file) || is_durable(entry, node, world)
+                }
+                None => Some(&entry.zxid) <= self.recovered.get(&node),
+            };
+            if !is_synced {
+                return Some(entry.zxid);
+            }
+        }
+        None
     }
 }
 
@@ -234,11 +258,16 @@ impl Invariant for SyncBeforeAck {
         match event.kind {
             QuorumPeerEvent::Recovered { snapshot, last_zxid, .. } => {
                 self.recovered.insert(event.node, *last_zxid);
-                self.snapshots.retain(|(owner, ..)| *owner != event.node);
-                self.snapshots.push((event.node, *snapshot, None));
+                self.snapshots.retain(|snapshot| snapshot.node != event.node);
+                self.snapshots.push(ServerSnapshot {
+                    node: event.node,
+                    zxid: *snapshot,
+                    file: None,
+                });
             }
             QuorumPeerEvent::SnapshotTaken { zxid, file } => {
-                self.snapshots.push((event.node, *zxid, Some(file.clone())));
+                let file = Some(file.clone());
+                self.snapshots.push(ServerSnapshot { node: event.node, zxid: *zxid, file });
             }
             QuorumPeerEvent::NewLeaderAcked { .. } if event.server.has_unsaved_snapshot() => {
                 cx.fail(message!(

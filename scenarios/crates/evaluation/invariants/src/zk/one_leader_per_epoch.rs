@@ -267,9 +267,16 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct EpochPromises {
-    /// The acknowledged epochs, as (server, disk wipe count, epoch).
-    promised: SortedSet<(NodeId, u64, Epoch)>,
+    promised: SortedSet<PromisedEpoch>,
     entered: SortedSet<(NodeId, Epoch)>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct PromisedEpoch {
+    node: NodeId,
+    /// A server whose disk was wiped cannot remember its earlier promises.
+    wipe_count: u64,
+    epoch: Epoch,
 }
 
 impl Invariant for EpochPromises {
@@ -277,6 +284,7 @@ impl Invariant for EpochPromises {
         let ServerEvent { node, server, kind } = event;
         let name = &server.name;
         let accepted = server.accepted_epoch;
+        let wipe_count = server.wipe_count;
         match *kind {
             QuorumPeerEvent::EpochPromised { epoch } => {
                 cx.mark_evaluated();
@@ -285,7 +293,7 @@ impl Invariant for EpochPromises {
                         "zab-accepted-epoch-not-stored",
                         "{name} acknowledges epoch {epoch}, but has epoch {accepted} on disk"
                     ));
-                } else if !self.promised.insert((node, server.wipe_count, epoch)) {
+                } else if !self.promised.insert(PromisedEpoch { node, wipe_count, epoch }) {
                     cx.fail(message!(
                         "zab-epoch-accepted-twice",
                         "{name} acknowledges epoch {epoch} for the second time"
@@ -296,7 +304,7 @@ impl Invariant for EpochPromises {
                 self.entered.insert((node, epoch));
             }
             QuorumPeerEvent::LeaderEstablished { epoch, .. }
-                if self.promised.contains(&(node, server.wipe_count, epoch)) =>
+                if self.promised.contains(&PromisedEpoch { node, wipe_count, epoch }) =>
             {
                 let members = cx.state.members(server.ensemble);
                 let entered = members.filter(|(other, _)| self.entered.contains(&(*other, epoch)));

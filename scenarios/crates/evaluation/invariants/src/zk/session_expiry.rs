@@ -1,7 +1,7 @@
 //! Sessions expire correctly: not before their timeout, and together with their ephemeral znodes.
 //! Locks and group membership rely on this.
 
-use history::{History, ObservedServerState, ObservedZkServer};
+use history::{History, ObservedZkServer};
 use locales::{message, phrase};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use world::NodeId;
@@ -41,8 +41,8 @@ pub struct Ephemerals {
 
 impl Invariant for Ephemerals {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
-        let is_exact = self.fuzzy_snapshots.entry(event.node).or_default();
-        let is_exact = is_exact.is_exact_after(event.kind);
+        let snapshot = self.fuzzy_snapshots.entry(event.node).or_default();
+        let is_exact = snapshot.is_exact_after(event.kind);
         let QuorumPeerEvent::Applied { record, ephemerals_removed, .. } = event.kind else {
             return;
         };
@@ -167,16 +167,22 @@ const HEARTBEAT_SPAN: Duration = Duration::from_secs(1);
 const LATE_HEARTBEATS: Duration = Duration::from_secs(10);
 /// The tolerance for leader pauses that occur between two invariant ticks.
 const EXPIRY_SLACK: Duration = Duration::from_secs(1);
+/// The part of its timeout that must pass before a session expires. The rest allows for rounding.
+const IDLE_PER_MILLE_MIN: u64 = 990;
+
+/// Whether a client, all servers, and all links between them are healthy.
+fn is_fault_free(client: NodeId, cx: &InvariantContext<'_>) -> bool {
+    let involved = cx.state.servers.keys().copied().chain([client]);
+    involved.clone().all(|node| {
+        cx.world.is_healthy(node)
+            && involved.clone().all(|other| cx.world.has_healthy_link(node, other))
+    })
+}
 
 impl Invariant for SessionExpiry {
     fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         for (node, client) in &cx.state.clients {
-            let involved = || cx.state.servers.keys().chain([node]).copied();
-            let is_healthy = |node| {
-                cx.world.is_healthy(node)
-                    && involved().all(|other| cx.world.has_healthy_link(node, other))
-            };
-            if client.session != SessionId::NONE && !involved().all(is_healthy) {
+            if client.session != SessionId::NONE && !is_fault_free(*node, cx) {
                 self.faulted_at.insert(*node, cx.state.now);
             }
         }
@@ -185,8 +191,9 @@ impl Invariant for SessionExpiry {
             if !cx.world.is_healthy(*node) {
                 leader.faulted_at = cx.world.clock(*node).unwrap_or(cx.state.now);
             }
-            let is_due = |(_, at): &mut (SessionId, Instant)| *at + EXPIRY_SLACK < state.now;
-            while let Some((session, _)) = leader.expired.pop_if(is_due) {
+            while let Some((session, _)) =
+                leader.expired.pop_if(|(_, at)| *at + EXPIRY_SLACK < state.now)
+            {
                 let server = &state.servers[node];
                 if server.is_serving()
                     && !state.committed_state(server).closing_sessions.contains(&session)
@@ -232,12 +239,7 @@ impl Invariant for SessionExpiry {
                 let negotiated = cx.state.committed_state(server).session_timeouts_ms.get(session);
                 let timeout_ms = *negotiated.unwrap_or(timeout_ms);
                 let name = &server.name;
-                let leads = matches!(
-                    server.state,
-                    ObservedServerState::Leading { established: true, .. }
-                        | ObservedServerState::Standalone
-                );
-                let leader = if leads { self.leaders.get_mut(&node) } else { None };
+                let leader = if server.leads() { self.leaders.get_mut(&node) } else { None };
                 let Some(leader) = leader else {
                     return cx.fail(message!(
                         "follower-expires-session",
@@ -275,7 +277,9 @@ impl Invariant for SessionExpiry {
                 let watched = idle.min(now.duration_since(leader.faulted_at));
                 let late = watched.saturating_sub(limit + EXPIRY_SLACK);
                 let is_late = late > Duration::ZERO;
-                if is_late || idle.as_micros() < timeout_ms * 990 {
+                // A thousandth of a millisecond is a microsecond.
+                let is_early = idle.as_micros() < timeout_ms * IDLE_PER_MILLE_MIN;
+                if is_late || is_early {
                     let since = if heard.is_some() {
                         phrase!("since-heartbeat", "its last heartbeat")
                     } else {
@@ -390,10 +394,17 @@ declare_invariant! {
 
 #[derive(Default)]
 pub struct SessionFencing {
-    /// The cxid of each session's last successful write, keyed by leader, epoch and session.
-    last_cxids: SortedMap<(NodeId, Epoch, SessionId), i32>,
+    /// The cxid of each session's last successful write.
+    last_cxids: SortedMap<SessionOnLeader, i32>,
     /// Clients that connect to a server that has already closed their session.
     closed: SortedSet<(NodeId, SessionId)>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SessionOnLeader {
+    leader: NodeId,
+    epoch: Epoch,
+    session: SessionId,
 }
 
 /// A sentinel cxid for closeSession, which no write may follow.
@@ -416,11 +427,11 @@ impl Invariant for SessionFencing {
         if let QuorumPeerEvent::StandaloneStarted = event.kind {
             // A standalone server restarts without a new epoch, and may have lost its last
             // proposals.
-            self.last_cxids.retain(|(node, ..), _| *node != event.node);
+            self.last_cxids.retain(|key, _| key.leader != event.node);
         }
         let QuorumPeerEvent::Proposed(record) = event.kind else { return };
         let TxnHeader { session, cxid, zxid, .. } = record.header;
-        let key = (event.node, zxid.epoch(), session);
+        let key = SessionOnLeader { leader: event.node, epoch: zxid.epoch(), session };
         if record.txn == Txn::CloseSession {
             self.last_cxids.insert(key, CLOSED);
             return;
@@ -468,8 +479,10 @@ impl Invariant for SessionFencing {
 }
 
 fn has_closed(server: &ObservedZkServer, session: SessionId, state: &History) -> bool {
-    let known = state.committed_state(server).sessions.get(&session);
-    known.and_then(|(_, closed)| *closed).is_some_and(|closed| closed <= server.last_processed)
+    match state.committed_state(server).sessions.get(&session) {
+        Some((_, Some(closed))) => *closed <= server.last_processed,
+        _ => false,
+    }
 }
 
 declare_invariant! {
@@ -491,7 +504,7 @@ declare_invariant! {
 #[derive(Default)]
 pub struct SessionOwnership {
     /// The server on which each leader last revalidated each session.
-    owners: SortedMap<(NodeId, Epoch, SessionId), ServerId>,
+    owners: SortedMap<SessionOnLeader, ServerId>,
 }
 
 /// The minimum time between two initialisations of a server's session id counter.
@@ -501,7 +514,8 @@ impl Invariant for SessionOwnership {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let name = &event.server.name;
         cx.mark_evaluated_if(matches!(event.kind, QuorumPeerEvent::SessionCreated { .. }));
-        let key = |session| (event.node, event.server.current_epoch, session);
+        let leader = event.node;
+        let epoch = event.server.current_epoch;
         match *event.kind {
             QuorumPeerEvent::SessionCreated { session, .. }
                 if cx.state.committed_state(event.server).sessions.contains_key(&session) =>
@@ -517,10 +531,11 @@ impl Invariant for SessionOwnership {
                 ));
             }
             QuorumPeerEvent::SessionRevalidated { session, server } => {
-                self.owners.insert(key(session), server);
+                self.owners.insert(SessionOnLeader { leader, epoch, session }, server);
             }
             QuorumPeerEvent::MovedSessionRejected { session, server }
-                if self.owners.get(&key(session)) == Some(&server) =>
+                if self.owners.get(&SessionOnLeader { leader, epoch, session })
+                    == Some(&server) =>
             {
                 cx.fail(message!(
                     "moved-session-rejected",

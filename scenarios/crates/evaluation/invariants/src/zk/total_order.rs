@@ -93,8 +93,8 @@ impl Invariant for PrefixConsistency {
             let digest = record.digest;
             let history = (server.ensemble, server.history.fingerprint_at(zxid));
             self.trees.entry(history).or_insert((tree, node));
-            let mine = FirstDelivery { digest, tree, by: node };
-            let first = self.delivered.entry((server.ensemble, zxid)).or_insert(mine);
+            let delivery = FirstDelivery { digest, tree, by: node };
+            let first = self.delivered.entry((server.ensemble, zxid)).or_insert(delivery);
             cx.mark_evaluated_if(first.by != node);
             let other = server_name(cx.state, first.by);
             if first.digest != digest {
@@ -149,13 +149,22 @@ struct AppliedPosition {
     may_be_further: bool,
 }
 
+impl AppliedPosition {
+    fn at(last: Zxid) -> Self {
+        Self { last, may_be_further: false }
+    }
+}
+
 impl Invariant for TotalOrder {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
-        let at = |last| AppliedPosition { last, may_be_further: false };
         let position = self.positions.entry(event.node).or_default();
         match event.kind {
-            QuorumPeerEvent::Recovered { last_zxid, .. } => *position = at(*last_zxid),
-            QuorumPeerEvent::SnapshotInstalled { zxid, .. } => *position = at(*zxid),
+            QuorumPeerEvent::Recovered { last_zxid, .. } => {
+                *position = AppliedPosition::at(*last_zxid)
+            }
+            QuorumPeerEvent::SnapshotInstalled { zxid, .. } => {
+                *position = AppliedPosition::at(*zxid)
+            }
             QuorumPeerEvent::RoleLost(_) => position.may_be_further = true,
             QuorumPeerEvent::FollowerServing { .. } => {
                 cx.fail(uncommitted_in_tree(event.server, cx.state));
@@ -163,7 +172,7 @@ impl Invariant for TotalOrder {
             QuorumPeerEvent::Applied { record, .. } => {
                 cx.mark_evaluated();
                 cx.fail(delivery_error(record, *position, event.server, cx.state));
-                *position = at(record.header.zxid);
+                *position = AppliedPosition::at(record.header.zxid);
             }
             _ => {}
         }
@@ -219,9 +228,10 @@ fn delivery_error(
     }
     let next = committed_state.txns.partition_point(|(committed, _)| *committed <= before);
     let (next, _) = committed_state.txns.get(next)?;
-    (*next < zxid && !position.may_be_further).then(|| {
-        message!("transaction-skipped", "{name} applies {zxid} after {before} and skips {next}")
-    })
+    if *next >= zxid || position.may_be_further {
+        return None;
+    }
+    Some(message!("transaction-skipped", "{name} applies {zxid} after {before} and skips {next}"))
 }
 
 declare_invariant! {

@@ -15,6 +15,12 @@ use crate::invariant::{ClientEvent, ClientReply, Invariant, InvariantContext, de
 /// A notification is overdue after twice the session timeout plus this slack.
 const SLACK: Duration = Duration::from_secs(2);
 
+// The values of `WatcherEvent.type`.
+const NODE_CREATED: i32 = 1;
+const NODE_DELETED: i32 = 2;
+const NODE_DATA_CHANGED: i32 = 3;
+const NODE_CHILDREN_CHANGED: i32 = 4;
+
 declare_invariant! {
     /// A watch fires once, before the client can see the change, and is not lost while the session
     /// is alive, even after a reconnect.
@@ -136,8 +142,8 @@ impl SessionWatches {
     /// Whether no change of the notified kind has happened since the watch was set.
     fn is_unchanged(&self, event_type: i32, path: &Arc<str>, committed: &CommittedState) -> bool {
         let table = match event_type {
-            1..=3 => WatchTable::Data,
-            4 => WatchTable::Children,
+            NODE_CREATED | NODE_DELETED | NODE_DATA_CHANGED => WatchTable::Data,
+            NODE_CHILDREN_CHANGED => WatchTable::Children,
             _ => return false,
         };
         let Some(watch) = self.pending.get(&(table, path.clone())) else { return false };
@@ -145,8 +151,10 @@ impl SessionWatches {
         let to = committed.last_zxid();
         let versions = committed.versions_after(path, from);
         match event_type {
-            2 => versions.iter().all(|(_, znode)| znode.is_some()),
-            4 => versions.is_empty() && committed.first_child_change(path, from, to).is_none(),
+            NODE_DELETED => versions.iter().all(|(_, znode)| znode.is_some()),
+            NODE_CHILDREN_CHANGED => {
+                versions.is_empty() && committed.first_child_change(path, from, to).is_none()
+            }
             _ => versions.iter().all(|(_, znode)| znode.is_none()),
         }
     }
@@ -155,16 +163,21 @@ impl SessionWatches {
     fn fired(&mut self, event_type: i32, path: &Arc<str>) -> bool {
         let mut take = |table| self.pending.remove(&(table, path.clone())).is_some();
         match event_type {
-            1 | 3 => take(WatchTable::Data),
-            4 => take(WatchTable::Children),
-            2 => {
+            NODE_CREATED | NODE_DATA_CHANGED => take(WatchTable::Data),
+            NODE_CHILDREN_CHANGED => take(WatchTable::Children),
+            NODE_DELETED => {
                 let data = take(WatchTable::Data);
                 let children = take(WatchTable::Children);
                 if data && children {
                     self.may_fire_twice.push(path.clone());
                 }
+                if data || children {
+                    return true;
+                }
                 let again = self.may_fire_twice.iter().position(|deleted| deleted == path);
-                data || children || again.map(|at| self.may_fire_twice.remove(at)).is_some()
+                let Some(index) = again else { return false };
+                self.may_fire_twice.remove(index);
+                true
             }
             _ => true,
         }
@@ -222,12 +235,11 @@ impl SessionWatches {
         client: &ObservedZkClient,
         cx: &mut InvariantContext<'_>,
     ) {
-        let is_well_connected = |server: &NodeId| {
+        let server = client.server_node.filter(|server| {
             cx.world.has_healthy_connection(node, *server)
                 && cx.world.is_healthy(node)
                 && cx.world.is_healthy(*server)
-        };
-        let server = client.server_node.filter(is_well_connected);
+        });
         let server = server.and_then(|server| cx.state.servers.get(&server));
         let limit = Duration::from_millis(client.timeout_ms * 2) + SLACK;
         self.pending.retain(|(table, path), watch| {
