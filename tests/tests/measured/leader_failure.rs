@@ -241,7 +241,7 @@ steps = [
         .client_on(run.deployment.nodes["p1"])
         .expect("p1 is a Kafka client");
     assert_eq!(producer.counts.acknowledged, 300, "{}", run.describe());
-    (producer.counts.duplicated, producer.reordered_batches)
+    (producer.counts.duplicated, producer.producer.reordered_batches)
 }
 
 /// Measured: 3 to 8 duplicates and 4 inversions without idempotence, none with it.

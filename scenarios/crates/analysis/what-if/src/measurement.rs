@@ -204,7 +204,7 @@ impl Measurement {
             let Some((from, _)) = self.steps.get(&admin.id) else { continue };
             let node = nodes[&admin.id];
             let client = history.kafka.client_on(node).expect("admin tools are clients");
-            let result = client.admin_results.get(&admin.id[..]).cloned();
+            let result = client.admin.results.get(&admin.id[..]).cloned();
             let to = history
                 .waits(node, Service::Operations)
                 .last()

@@ -71,7 +71,7 @@ impl ClusterState<'_> {
 
     /// The ids of the registered brokers, in ascending order.
     pub fn registered_brokers(&self) -> Vec<i32> {
-        self.kafka().registered_brokers.iter().map(|id| id.0).collect()
+        self.kafka().registrations.current.iter().map(|id| id.0).collect()
     }
 
     /// Whether this topic exists.

@@ -19,88 +19,114 @@ pub struct ObservedKafkaClient {
     pub node: NodeId,
     pub name: String,
     pub counts: ClientRecordCounts,
-    /// The number of records that failed for each reason.
-    pub failed_records: Vec<(RequestFailure, u64)>,
-    /// Whether the client is a producer that sends one request at a time.
-    pub keeps_order: bool,
-    /// Whether the client is a consumer with `isolation.level=read_committed`.
-    pub reads_committed: bool,
+    pub config: ObservedClientConfig,
     /// The topic to which a consumer writes what it reads.
     pub output_topic: Option<Arc<str>>,
-    /// Whether the client is a producer with acks=0 or acks=1.
-    pub needs_only_leader: bool,
-    /// `request.timeout.ms`; zero for admin tools.
-    pub request_timeout: Duration,
-    /// A consumer's `fetch.max.wait.ms`.
-    fetch_wait: Duration,
     /// The topic that the client produces to or consumes from.
     pub topic: Option<Arc<str>>,
     /// The consumer group id.
     pub group: Option<Arc<str>>,
     pub transactional_id: Option<Arc<str>>,
-    /// The topic that the client writes to transactionally, and how long each transaction stays
-    /// open.
-    transactions: Option<(Arc<str>, Duration)>,
-    /// A group member's `session.timeout.ms`.
-    pub session_timeout: Duration,
-    pub protocol: GroupProtocol,
-    /// A group member's `max.poll.interval.ms`, and when it was last exceeded.
-    pub poll_interval_max: Duration,
-    pub poll_timer_expired_at: Option<Instant>,
-    /// When the current process last asked to leave its group.
-    pub(super) left_at: Option<Instant>,
-    /// The consumer application's processing time per record, and when its current work ends.
-    pub processing_time: Duration,
-    pub busy_until: Instant,
-    /// A consumer's `metadata.max.age.ms`.
-    pub metadata_age_max: Duration,
-    /// The `group.instance.id` of a static member.
-    pub instance_id: Option<Arc<str>>,
-    /// Whether the client uses the consumer rebalance protocol (KIP-848).
-    pub has_consumer_protocol: bool,
     /// The brokers in the client's latest metadata.
     pub known_brokers: Option<Arc<[BrokerId]>>,
-    /// The generation of the client's latest assignment.
-    generation: i32,
-    /// The group's partitions that no running member is consuming, each with the arrival time of
-    /// its first new record.
-    orphans: SortedMap<PartitionKey, Instant>,
     /// The wait that started when the client's process exited with an error.
     crash: Option<Wait>,
     /// The index of the reader (consumer group or standalone consumer) in which this consumer's
     /// records are counted.
     pub(super) reader: Option<usize>,
     pub waits: WaitLog,
+    /// When the client started waiting for a transaction or admin command to complete.
+    call_since: Option<Instant>,
+    /// The longest latency from `send` to response, or from append to consumption.
+    longest_wait: Duration,
+    pub admin: AdminProgress,
+    /// The most recent error that caused a batch to be retried or to fail, or the most recent group
+    /// error.
+    pub last_error: Option<RequestFailure>,
+    pub membership: ObservedMembership,
+    /// When the client's current or most recent process started.
+    pub started_at: Instant,
+    pub producer: ProducerProgress,
+    pub consumer: ConsumerProgress,
+}
+
+/// The settings that determine what a client can expect. They never change.
+#[derive(Clone, Debug)]
+pub struct ObservedClientConfig {
+    /// Whether the client is a producer that sends one request at a time.
+    pub keeps_order: bool,
+    /// Whether the client is a consumer with `isolation.level=read_committed`.
+    pub reads_committed: bool,
+    /// Whether the client is a producer with acks=0 or acks=1.
+    pub needs_only_leader: bool,
+    /// `request.timeout.ms`; zero for admin tools.
+    pub request_timeout: Duration,
+    /// A consumer's `fetch.max.wait.ms`.
+    fetch_wait: Duration,
+    /// The topic that the client writes to transactionally, and how long each transaction stays
+    /// open.
+    transactions: Option<(Arc<str>, Duration)>,
+    /// A group member's `session.timeout.ms`.
+    pub session_timeout: Duration,
+    pub protocol: GroupProtocol,
+    /// The consumer application's processing time per record.
+    pub processing_time: Duration,
+    /// A consumer's `metadata.max.age.ms`.
+    pub metadata_age_max: Duration,
+    /// The `group.instance.id` of a static member.
+    pub instance_id: Option<Arc<str>>,
+    /// Whether the client uses the consumer rebalance protocol (KIP-848).
+    pub has_consumer_protocol: bool,
+}
+
+/// What a client has sent, and what became of it.
+#[derive(Clone, Debug, Default)]
+pub struct ProducerProgress {
+    partitions: SortedMap<PartitionKey, ProducerPartition>,
+    /// The number of records that failed for each reason.
+    pub failed_records: Vec<(RequestFailure, u64)>,
     /// The number of acknowledged batches that were appended after a later batch from this
     /// producer.
     pub reordered_batches: u64,
     /// The number of transactions that the client completed, indexed by `TransactionResult`.
     pub ended_transactions: [u64; 2],
-    /// When the client started waiting for a transaction or admin command to complete.
-    call_since: Option<Instant>,
     /// When `send` started blocking.
     blocked_since: Option<Instant>,
-    /// When the consumer started waiting for its first partition, or to rejoin its group.
-    starting_since: Option<Instant>,
-    /// The longest latency from `send` to response, or from append to consumption.
-    longest_wait: Duration,
-    /// The results of the client's admin commands, keyed by step id.
-    pub admin_results: BTreeMap<Arc<str>, AdminCommandResult>,
-    /// The most recent error that caused a batch to be retried or to fail, or the most recent group
-    /// error.
-    pub last_error: Option<RequestFailure>,
-    /// The number of partitions that the group assigned to this consumer.
-    pub assigned_partitions: u64,
+}
+
+/// How far a client has read, and what it is waiting to read.
+#[derive(Clone, Debug, Default)]
+pub struct ConsumerProgress {
+    partitions: SortedMap<PartitionKey, ConsumerPartition>,
+    positions: SortedMap<PartitionKey, Offset>,
     /// The high watermark of each partition that the client may read, at the time the client
     /// started.
     pub committed_at_start: SortedMap<PartitionKey, Offset>,
-    /// When the client's current or most recent process started.
-    pub started_at: Instant,
+    /// When the consumer started waiting for its first partition, or to rejoin its group.
+    starting_since: Option<Instant>,
+}
+
+/// A consumer's place in its group.
+#[derive(Clone, Debug, Default)]
+pub struct ObservedMembership {
+    /// The number of partitions that the group assigned to this consumer.
+    pub assigned_partitions: u64,
+    /// The generation of the client's latest assignment.
+    generation: i32,
+    /// The group's partitions that no running member is consuming, each with the arrival time of
+    /// its first new record.
+    orphans: SortedMap<PartitionKey, Instant>,
+    /// When the current process last asked to leave its group.
+    pub(super) left_at: Option<Instant>,
+}
+
+/// The commands of an admin tool.
+#[derive(Clone, Debug, Default)]
+pub struct AdminProgress {
+    /// The results of the client's admin commands, keyed by step id.
+    pub results: BTreeMap<Arc<str>, AdminCommandResult>,
     /// Whether an admin tool lost a connection with a request in flight during its current command.
     pub(super) has_abandoned_request: bool,
-    producing: SortedMap<PartitionKey, ProducerPartition>,
-    positions: SortedMap<PartitionKey, Offset>,
-    consuming: SortedMap<PartitionKey, ConsumerPartition>,
 }
 
 /// Record counts for one client. `offered` is the sum of `acknowledged`, `rejected`, `given_up`,
@@ -205,12 +231,13 @@ struct ConsumerPartition {
 impl ObservedKafkaClient {
     /// Whether the client is a static member (KIP-345).
     pub fn is_static(&self) -> bool {
-        self.instance_id.is_some()
+        self.config.instance_id.is_some()
     }
 
     /// Whether both clients are the same static member, so that one replaces the other.
     pub fn shares_instance_id(&self, other: &Self) -> bool {
-        self.is_static() && (&self.group, &self.instance_id) == (&other.group, &other.instance_id)
+        self.is_static()
+            && (&self.group, &self.config.instance_id) == (&other.group, &other.config.instance_id)
     }
 
     pub(super) fn new(node: NodeId, config: &ClientConfig) -> Self {
@@ -223,71 +250,60 @@ impl ObservedKafkaClient {
         let group = consumer.and_then(|consumer| consumer.group.as_ref());
         let mut waits = WaitLog::default();
         waits.linger = producer.map(|producer| producer.linger).unwrap_or_default();
-        Self {
-            node,
-            name: config.id.clone(),
-            counts: ClientRecordCounts::default(),
-            failed_records: Vec::new(),
+        let observed_config = ObservedClientConfig {
             keeps_order: consumer.is_none()
                 && producer.is_some_and(|producer| producer.in_flight_max <= 1),
             reads_committed: consumer.is_some_and(|consumer| consumer.read_committed),
-            output_topic: consumer.and(producer).map(|producer| producer.topic.clone()),
             needs_only_leader: producer.is_some_and(|producer| producer.acks != -1),
             request_timeout: consumer
                 .map(|consumer| consumer.request_timeout)
                 .or(producer.map(|producer| producer.request_timeout))
                 .unwrap_or_default(),
             fetch_wait: consumer.map(|consumer| consumer.fetch_wait_max).unwrap_or_default(),
+            transactions: producer
+                .zip(transactions)
+                .map(|(producer, each)| (producer.topic.clone(), each.duration + producer.linger)),
+            session_timeout: group.map(|group| group.session_timeout).unwrap_or_default(),
+            protocol: group.map(|group| group.protocol.clone()).unwrap_or_default(),
+            processing_time: consumer.map(|consumer| consumer.processing_time).unwrap_or_default(),
+            metadata_age_max: consumer
+                .map(|consumer| consumer.metadata_age_max)
+                .unwrap_or_default(),
+            instance_id: group.and_then(|group| group.instance_id.clone()),
+            has_consumer_protocol: group.is_some_and(|group| {
+                matches!(group.protocol, kafka_client::GroupProtocol::Consumer { .. })
+            }),
+        };
+        Self {
+            node,
+            name: config.id.clone(),
+            counts: ClientRecordCounts::default(),
+            config: observed_config,
+            output_topic: consumer.and(producer).map(|producer| producer.topic.clone()),
             topic: consumer
                 .map(|consumer| &consumer.topic)
                 .or(producer.map(|producer| &producer.topic))
                 .cloned(),
             group: group.map(|group| group.id.clone()),
-            session_timeout: group.map(|group| group.session_timeout).unwrap_or_default(),
-            instance_id: group.and_then(|group| group.instance_id.clone()),
-            has_consumer_protocol: group.is_some_and(|group| {
-                matches!(group.protocol, kafka_client::GroupProtocol::Consumer { .. })
-            }),
-            protocol: group.map(|group| group.protocol.clone()).unwrap_or_default(),
-            poll_interval_max: group.map(|group| group.poll_interval_max).unwrap_or_default(),
-            poll_timer_expired_at: None,
-            left_at: None,
-            processing_time: consumer.map(|consumer| consumer.processing_time).unwrap_or_default(),
-            busy_until: Instant::ZERO,
-            metadata_age_max: consumer
-                .map(|consumer| consumer.metadata_age_max)
-                .unwrap_or_default(),
             known_brokers: None,
-            generation: 0,
-            orphans: SortedMap::new(),
             crash: None,
-            transactions: producer
-                .zip(transactions)
-                .map(|(producer, each)| (producer.topic.clone(), each.duration + producer.linger)),
             transactional_id: transactions
                 .map(|transactions| transactions.id.as_ref().unwrap_or(&config.id)[..].into()),
             reader: None,
             waits,
-            reordered_batches: 0,
-            ended_transactions: [0; 2],
             call_since: None,
-            blocked_since: None,
-            starting_since: None,
             longest_wait: Duration::ZERO,
-            admin_results: BTreeMap::new(),
+            admin: AdminProgress::default(),
             last_error: None,
-            assigned_partitions: 0,
-            committed_at_start: SortedMap::new(),
+            membership: ObservedMembership::default(),
             started_at: Instant::ZERO,
-            has_abandoned_request: false,
-            producing: SortedMap::new(),
-            positions: SortedMap::new(),
-            consuming: SortedMap::new(),
+            producer: ProducerProgress::default(),
+            consumer: ConsumerProgress::default(),
         }
     }
 
     pub(super) fn position(&self, partition: PartitionKey) -> Option<Offset> {
-        self.positions.get(&partition).copied()
+        self.consumer.positions.get(&partition).copied()
     }
 
     pub fn is_consumer(&self) -> bool {
@@ -296,17 +312,17 @@ impl ObservedKafkaClient {
 
     /// Whether the client is consuming this partition, as far as it knows.
     pub fn is_assigned(&self, partition: PartitionKey) -> bool {
-        self.consuming.contains_key(&partition)
+        self.consumer.partitions.contains_key(&partition)
     }
 
     pub fn positions(&self) -> impl Iterator<Item = (PartitionKey, Offset)> {
-        self.positions.iter().map(|(partition, offset)| (*partition, *offset))
+        self.consumer.positions.iter().map(|(partition, offset)| (*partition, *offset))
     }
 
     /// Records that a `read_committed` consumer is expected to wait for `writer`'s transactions.
     pub(super) fn expect_transactions_of(&mut self, writer: &Self) {
-        if let Some((topic, open_for)) = &writer.transactions
-            && self.reads_committed
+        if let Some((topic, open_for)) = &writer.config.transactions
+            && self.config.reads_committed
             && self.topic.as_ref() == Some(topic)
         {
             self.waits.transaction_time = self.waits.transaction_time.max(*open_for);
@@ -324,7 +340,7 @@ impl ObservedKafkaClient {
         }
         let now = now.at;
         self.waits.runs(now);
-        self.starting_since = if self.is_consumer() { Some(now) } else { None };
+        self.consumer.starting_since = if self.is_consumer() { Some(now) } else { None };
         for partition in partitions {
             self.consuming_mut(*partition, now);
         }
@@ -332,7 +348,7 @@ impl ObservedKafkaClient {
 
     pub(super) fn paused(&mut self, now: Moment) {
         self.waits.stops(self.waits_of_process(now.at), now);
-        self.orphans.clear();
+        self.membership.orphans.clear();
     }
 
     pub(super) fn resumed(&mut self, now: Instant) {
@@ -352,18 +368,18 @@ impl ObservedKafkaClient {
             self.waits.process_exited();
             self.last_error = None;
         }
-        for partition in self.producing.values_mut() {
+        for partition in self.producer.partitions.values_mut() {
             partition.pending.clear();
             partition.failing_since = None;
             partition.highest_acked_number = None;
             partition.last_acked = None;
         }
         self.call_since = None;
-        self.blocked_since = None;
-        self.starting_since = None;
-        self.positions.clear();
-        self.consuming.clear();
-        self.assigned_partitions = 0;
+        self.producer.blocked_since = None;
+        self.consumer.starting_since = None;
+        self.consumer.positions.clear();
+        self.consumer.partitions.clear();
+        self.membership.assigned_partitions = 0;
     }
 
     // -- waits
@@ -389,17 +405,17 @@ impl ObservedKafkaClient {
             }
         };
         add(None, Symptom::Stalls, self.call_since);
-        add(None, Symptom::SendBlocks, self.blocked_since);
-        add(None, self.starting_symptom(), self.starting_since);
-        for (key, partition) in &self.producing {
+        add(None, Symptom::SendBlocks, self.producer.blocked_since);
+        add(None, self.starting_symptom(), self.consumer.starting_since);
+        for (key, partition) in &self.producer.partitions {
             let oldest = partition.pending.values().next();
             add(Some(key), Symptom::Stalls, oldest.map(|batch| batch.offered_at));
             add(Some(key), Symptom::Fails, partition.failing_since);
         }
-        for (key, since) in &self.orphans {
+        for (key, since) in &self.membership.orphans {
             add(Some(key), Symptom::NoMemberReads, Some(*since));
         }
-        for (key, partition) in &self.consuming {
+        for (key, partition) in &self.consumer.partitions {
             if partition.is_taken_over {
                 continue;
             }
@@ -432,11 +448,14 @@ impl ObservedKafkaClient {
     /// than `leader`. The destination of a fetch is unknown, so any fetch that has not failed yet
     /// counts.
     pub fn awaits_other_broker(&self, partition: PartitionKey, leader: BrokerId) -> bool {
-        let pending =
-            self.producing.get(&partition).and_then(|state| state.pending.values().next());
+        let pending = self
+            .producer
+            .partitions
+            .get(&partition)
+            .and_then(|state| state.pending.values().next());
         match pending {
             Some(batch) => batch.last_sent.is_some_and(|(_, to)| to != leader),
-            None => self.consuming.get(&partition).is_some_and(|state| !state.has_failed),
+            None => self.consumer.partitions.get(&partition).is_some_and(|state| !state.has_failed),
         }
     }
 
@@ -467,7 +486,7 @@ impl ObservedKafkaClient {
     // -- producer state
 
     pub fn pending_batches(&self) -> impl Iterator<Item = &PendingBatch> {
-        self.producing.values().flat_map(|partition| partition.pending.values())
+        self.producer.partitions.values().flat_map(|partition| partition.pending.values())
     }
 
     /// The pending batches for one partition with their numbers, in order.
@@ -475,7 +494,8 @@ impl ObservedKafkaClient {
         &self,
         partition: PartitionKey,
     ) -> impl Iterator<Item = (u64, &PendingBatch)> {
-        let pending = self.producing.get(&partition).into_iter().flat_map(|state| &state.pending);
+        let pending =
+            self.producer.partitions.get(&partition).into_iter().flat_map(|state| &state.pending);
         pending.map(|(number, batch)| (*number, batch))
     }
 
@@ -484,7 +504,7 @@ impl ObservedKafkaClient {
         partition: PartitionKey,
         number: u64,
     ) -> Option<&mut PendingBatch> {
-        self.producing.get_mut(&partition)?.pending.get_mut(&number)
+        self.producer.partitions.get_mut(&partition)?.pending.get_mut(&number)
     }
 
     pub fn pending_records(&self) -> u64 {
@@ -492,7 +512,7 @@ impl ObservedKafkaClient {
     }
 
     pub(super) fn send_blocked(&mut self, now: Instant) {
-        self.blocked_since.get_or_insert(now);
+        self.producer.blocked_since.get_or_insert(now);
     }
 
     pub(super) fn offered(
@@ -502,11 +522,11 @@ impl ObservedKafkaClient {
         records: u32,
         now: Moment,
     ) {
-        if let Some(since) = self.blocked_since.take() {
+        if let Some(since) = self.producer.blocked_since.take() {
             self.waits.end(None, Symptom::SendBlocks, since, now);
         }
         self.counts.offered += u64::from(records);
-        let pending = &mut self.producing.entry(partition).or_default().pending;
+        let pending = &mut self.producer.partitions.entry(partition).or_default().pending;
         let batch = pending.entry(number).or_insert(PendingBatch {
             partition,
             records: 0,
@@ -544,7 +564,7 @@ impl ObservedKafkaClient {
     /// The offset and checksum of the most recently acknowledged batch, if batch `number` directly
     /// follows it, with no pending or failed batch in between.
     pub fn acked_predecessor(&self, partition: PartitionKey, number: u64) -> Option<(Offset, u32)> {
-        let producing = self.producing.get(&partition)?;
+        let producing = self.producer.partitions.get(&partition)?;
         let acked = producing.last_acked?;
         let is_next = acked.number < number
             && producing.pending.keys().next() == Some(&number)
@@ -553,7 +573,7 @@ impl ObservedKafkaClient {
     }
 
     pub(super) fn last_acked(&self, partition: PartitionKey) -> Option<BatchAck> {
-        self.producing.get(&partition)?.last_acked
+        self.producer.partitions.get(&partition)?.last_acked
     }
 
     /// Records an acknowledgement. `copies` is the number of times the batch appears in the
@@ -578,10 +598,10 @@ impl ObservedKafkaClient {
         if is_lost {
             self.counts.lost += records;
         }
-        let partition = self.producing.get_mut(&partition)?;
+        let partition = self.producer.partitions.get_mut(&partition)?;
 
         if partition.last_acked.is_some_and(|last| last.number > number && last.base < base) {
-            self.reordered_batches += 1;
+            self.producer.reordered_batches += 1;
         }
         partition.last_acked = Some(ack);
         if base == Offset::UNKNOWN {
@@ -611,53 +631,63 @@ impl ObservedKafkaClient {
             RequestFailure::Error(_) => self.counts.rejected += records,
             _ => self.counts.given_up += records,
         }
-        match self.failed_records.iter_mut().find(|(failure, _)| *failure == reason) {
+        match self.producer.failed_records.iter_mut().find(|(failure, _)| *failure == reason) {
             Some((_, count)) => *count += records,
-            None => self.failed_records.push((reason, records)),
+            None => self.producer.failed_records.push((reason, records)),
         }
         if reason == RequestFailure::Expired {
             self.counts.expired += records;
         }
-        let since = &mut self.producing.entry(partition).or_default().failing_since;
+        let since = &mut self.producer.partitions.entry(partition).or_default().failing_since;
         *since = Some(since.unwrap_or(Instant::NEVER).min(batch.offered_at));
     }
 
     pub(super) fn unanswered_batches(
         &self,
     ) -> impl Iterator<Item = (PartitionKey, &[UnansweredBatch])> {
-        let all = self.producing.iter().map(|(key, partition)| (*key, &partition.unanswered[..]));
+        let all = self
+            .producer
+            .partitions
+            .iter()
+            .map(|(key, partition)| (*key, &partition.unanswered[..]));
         all.filter(|(_, batches)| !batches.is_empty())
     }
 
     /// The partitions whose most recent batches failed.
     pub(super) fn failing_partitions(&self) -> impl Iterator<Item = PartitionKey> {
-        let failing =
-            self.producing.iter().filter(|(_, partition)| partition.failing_since.is_some());
+        let failing = self
+            .producer
+            .partitions
+            .iter()
+            .filter(|(_, partition)| partition.failing_since.is_some());
         failing.map(|(key, _)| *key)
     }
 
     pub(super) fn stop_failing(&mut self, key: PartitionKey, now: Moment) {
-        if let Some(since) =
-            self.producing.get_mut(&key).and_then(|partition| partition.failing_since.take())
+        if let Some(since) = self
+            .producer
+            .partitions
+            .get_mut(&key)
+            .and_then(|partition| partition.failing_since.take())
         {
             self.waits.end(Some(key.index()), Symptom::Fails, since, now);
         }
     }
 
     fn batch_done(&mut self, key: PartitionKey, number: u64, now: Moment) -> Option<PendingBatch> {
-        let batch = self.producing.get_mut(&key)?.pending.remove(&number)?;
+        let batch = self.producer.partitions.get_mut(&key)?.pending.remove(&number)?;
         self.record_waited(Some(key), Symptom::Stalls, batch.offered_at, now);
         Some(batch)
     }
 
     pub(super) fn transaction_ended(&mut self, result: TransactionResult, now: Moment) {
-        self.ended_transactions[result as usize] += 1;
+        self.producer.ended_transactions[result as usize] += 1;
         self.call_ended(now);
     }
 
     /// Records that a batch is missing on a new leader.
     pub(super) fn batch_lost(&mut self, partition: PartitionKey, base: Offset, crc: u32) {
-        if let Some(partition) = self.producing.get_mut(&partition)
+        if let Some(partition) = self.producer.partitions.get_mut(&partition)
             && let Some(records) = partition.remove_acknowledged(base, crc)
         {
             self.counts.lost += u64::from(records);
@@ -673,7 +703,7 @@ impl ObservedKafkaClient {
     /// Ends the startup wait: the consumer has its first position, or knows that it has nothing to
     /// read.
     fn has_started(&mut self, now: Moment) {
-        if let Some(since) = self.starting_since.take() {
+        if let Some(since) = self.consumer.starting_since.take() {
             self.waits.end(None, self.starting_symptom(), since, now);
         }
         self.waits.succeeded(now.at);
@@ -681,13 +711,12 @@ impl ObservedKafkaClient {
 
     /// Records a poll timeout. The member leaves its group and waits for a new assignment.
     pub(super) fn poll_timer_expired(&mut self, now: Instant) {
-        self.poll_timer_expired_at = Some(now);
-        self.starting_since.get_or_insert(now);
+        self.consumer.starting_since.get_or_insert(now);
     }
 
     fn consuming_mut(&mut self, key: PartitionKey, now: Instant) -> &mut ConsumerPartition {
-        let fetch_due_at = now + self.fetch_wait;
-        self.consuming.entry(key).or_insert_with(|| ConsumerPartition {
+        let fetch_due_at = now + self.config.fetch_wait;
+        self.consumer.partitions.entry(key).or_insert_with(|| ConsumerPartition {
             fetch_due_at,
             has_failed: false,
             empty_at: Instant::ZERO,
@@ -699,11 +728,11 @@ impl ObservedKafkaClient {
 
     /// Records a new assignment. The group has given all other partitions to other members.
     pub(super) fn assigned(&mut self, partitions: &[PartitionKey], generation: i32, now: Moment) {
-        let previous: Vec<_> = self.consuming.keys().copied().collect();
+        let previous: Vec<_> = self.consumer.partitions.keys().copied().collect();
         for key in previous.into_iter().filter(|key| !partitions.contains(key)) {
             self.stop_consuming(key, now);
         }
-        self.consuming.retain(|_, partition| !partition.is_taken_over);
+        self.consumer.partitions.retain(|_, partition| !partition.is_taken_over);
         for key in partitions {
             self.consuming_mut(*key, now.at);
         }
@@ -713,8 +742,8 @@ impl ObservedKafkaClient {
                 self.stop_failing(key, now);
             }
         }
-        self.generation = generation;
-        self.assigned_partitions = partitions.len() as u64;
+        self.membership.generation = generation;
+        self.membership.assigned_partitions = partitions.len() as u64;
         self.has_started(now);
     }
 
@@ -722,7 +751,7 @@ impl ObservedKafkaClient {
         for key in partitions {
             self.stop_consuming(*key, now);
         }
-        self.assigned_partitions = self.consuming.len() as u64;
+        self.membership.assigned_partitions = self.consumer.partitions.len() as u64;
     }
 
     /// Records that `partitions` were assigned to another member. If that happened in a generation
@@ -733,11 +762,11 @@ impl ObservedKafkaClient {
         generation: i32,
         now: Moment,
     ) {
-        if generation <= self.generation {
+        if generation <= self.membership.generation {
             return;
         }
         for key in partitions {
-            if !self.consuming.contains_key(key) {
+            if !self.consumer.partitions.contains_key(key) {
                 continue;
             }
             let mut waits = self.waits_of_process(now.at);
@@ -762,17 +791,17 @@ impl ObservedKafkaClient {
     /// Whether the client is running and owns this partition.
     pub(super) fn reads(&self, key: PartitionKey) -> bool {
         self.waits.is_running()
-            && self.consuming.get(&key).is_some_and(|partition| !partition.is_taken_over)
+            && self.consumer.partitions.get(&key).is_some_and(|partition| !partition.is_taken_over)
     }
 
     /// Records that a record arrived in a partition that no member of the group is consuming.
     pub(super) fn orphan_grew(&mut self, key: PartitionKey, now: Instant) {
-        self.orphans.entry(key).or_insert(now);
+        self.membership.orphans.entry(key).or_insert(now);
     }
 
     /// Records that some member is now consuming this partition.
     pub(super) fn orphan_adopted(&mut self, key: PartitionKey, now: Moment) {
-        if let Some(since) = self.orphans.remove(&key) {
+        if let Some(since) = self.membership.orphans.remove(&key) {
             self.waits.end(Some(key.index()), Symptom::NoMemberReads, since, now);
         }
     }
@@ -781,8 +810,8 @@ impl ObservedKafkaClient {
         // End the open waits for a fetch and for unread records, so that they are recorded.
         self.fetch_succeeded(key, now);
         self.move_to(key, Offset(i64::MAX), now);
-        self.positions.remove(&key);
-        self.consuming.remove(&key);
+        self.consumer.positions.remove(&key);
+        self.consumer.partitions.remove(&key);
     }
 
     pub(super) fn set_position(&mut self, key: PartitionKey, to: Offset, now: Moment) {
@@ -803,7 +832,7 @@ impl ObservedKafkaClient {
         if has_passed && let Some((symptom, since)) = oldest {
             self.record_waited(Some(key), symptom, since, now);
         }
-        self.positions.insert(key, to)
+        self.consumer.positions.insert(key, to)
     }
 
     /// Records a consumed batch. Returns the previous position.
@@ -836,13 +865,13 @@ impl ObservedKafkaClient {
         replica: BrokerId,
         now: Instant,
     ) {
-        let until = now + self.metadata_age_max;
+        let until = now + self.config.metadata_age_max;
         self.consuming_mut(key, now).read_replica = Some((replica, until));
     }
 
     /// The follower from which the consumer fetches this partition, if any.
     pub fn read_replica(&self, key: PartitionKey, now: Instant) -> Option<BrokerId> {
-        let (replica, until) = self.consuming.get(&key)?.read_replica?;
+        let (replica, until) = self.consumer.partitions.get(&key)?.read_replica?;
         if now < until { Some(replica) } else { None }
     }
 
@@ -859,7 +888,7 @@ impl ObservedKafkaClient {
     }
 
     fn fetch_succeeded(&mut self, key: PartitionKey, now: Moment) {
-        let next = now.at + self.fetch_wait;
+        let next = now.at + self.config.fetch_wait;
         let partition = self.consuming_mut(key, now.at);
         partition.has_failed = false;
         let due_at = std::mem::replace(&mut partition.fetch_due_at, next);
@@ -890,7 +919,7 @@ impl ObservedKafkaClient {
     pub(super) fn partition_removed(&mut self, key: PartitionKey, now: Moment) {
         self.truncated(key, Offset::ZERO, now);
         self.orphan_adopted(key, now);
-        if let Some(partition) = self.producing.get_mut(&key) {
+        if let Some(partition) = self.producer.partitions.get_mut(&key) {
             partition.unanswered.clear();
         }
     }

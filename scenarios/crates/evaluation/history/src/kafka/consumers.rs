@@ -44,7 +44,7 @@ impl KafkaState {
                 let batch =
                     ConsumedBatch { client, partition, base, last, position, skipped, differs_at };
                 self.changes.push(StateChange::Consumed(batch));
-                if *records == 0 || self.clients[index].reads_committed {
+                if *records == 0 || self.clients[index].config.reads_committed {
                     let batch = BatchKey { partition, base, crc };
                     let is_dropped = *records == 0;
                     self.changes.push(StateChange::Filtered { client, batch, is_dropped });
@@ -57,7 +57,7 @@ impl KafkaState {
                 }
                 self.clients[index].set_position(partition, *offset, now);
                 // If the application is slow, the wait for the existing backlog starts now.
-                if self.clients[index].processing_time > machine::Duration::ZERO {
+                if self.clients[index].config.processing_time > machine::Duration::ZERO {
                     let end = self.partition(partition).committed.end();
                     self.clients[index].appended(partition, end, now.at);
                 }
@@ -74,7 +74,6 @@ impl KafkaState {
                 self.clients[index].read_replica_chosen(partition, *replica, now.at);
             }
             KafkaClientEvent::FetchesDeferred { partitions, busy_for } => {
-                self.clients[index].busy_until = now.at + *busy_for;
                 for partition in partitions.iter() {
                     let partition = self.key_or_insert(partition);
                     self.clients[index].fetch_deferred(partition, *busy_for, now);
@@ -125,7 +124,7 @@ impl KafkaState {
     /// broker keeps leading until it learns of the deletion.
     fn may_serve_deleted_topic(&self, key: PartitionKey) -> bool {
         let current = self.partition(key);
-        let mut retired = self.retired_replicas.iter();
+        let mut retired = self.retired.replicas.iter();
         current.deletions > 0
             && (current.state.is_none()
                 || retired.any(|(&(broker, of), &partition)| {

@@ -25,7 +25,8 @@ impl KafkaState {
     /// Every partition whose failure can make a client wait.
     pub fn partitions_needed_by(&self, client: &ObservedKafkaClient) -> Vec<&ObservedPartition> {
         // An open transaction blocks the consumer until its coordinator can write the outcome.
-        let transactions = if client.reads_committed { Some(TRANSACTION_STATE) } else { None };
+        let transactions =
+            if client.config.reads_committed { Some(TRANSACTION_STATE) } else { None };
         // An undeliverable batch also blocks the batches for the topic's other partitions.
         let topics = [client.topic.as_deref(), client.output_topic.as_deref(), transactions];
         let mut partitions = self.partitions_blocking(client);

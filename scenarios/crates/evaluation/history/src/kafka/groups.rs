@@ -270,7 +270,9 @@ impl KafkaState {
             KafkaClientEvent::PollTimerExpired { .. } => {
                 self.clients[index].poll_timer_expired(now.at)
             }
-            KafkaClientEvent::LeaveGroupSent => self.clients[index].left_at = Some(now.at),
+            KafkaClientEvent::LeaveGroupSent => {
+                self.clients[index].membership.left_at = Some(now.at)
+            }
             KafkaClientEvent::GroupRequestRejected { is_commit, code, .. } => {
                 self.clients[index].last_error = Some(RequestFailure::Error(*code));
                 if *is_commit {

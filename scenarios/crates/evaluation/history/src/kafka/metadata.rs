@@ -71,11 +71,12 @@ impl KafkaState {
 
     pub(super) fn registrations_changed(&mut self) {
         let brokers = self
-            .registered_brokers
+            .registrations
+            .current
             .iter()
-            .map(|id| (*id, self.racks.get(id).cloned().flatten()))
+            .map(|id| (*id, self.registrations.racks.get(id).cloned().flatten()))
             .collect();
-        self.registration_history.push((self.now, brokers));
+        self.registrations.history.push((self.now, brokers));
     }
 
     /// Applies a new partition state. `is_eligible` means that the leader may be elected even if it

@@ -152,7 +152,7 @@ impl KafkaState {
         }
         self.hand_metadata_to(MetadataOwner::KRaft);
         self.topics_to_be_deleted.clear();
-        self.registered_brokers.clear();
+        self.registrations.current.clear();
         let image = &self.metadata;
         let gone = self
             .topics
@@ -198,7 +198,7 @@ impl KafkaState {
         let mut delta = MetadataDelta::default();
         if self.metadata.load_snapshot(&values, &mut delta).is_ok() && is_owner {
             self.controller_epoch = batches.last().map(|last| ControllerEpoch(last.epoch.0));
-            self.registered_brokers.clear();
+            self.registrations.current.clear();
             self.count_records_of_vanished_topics(&delta);
             self.apply_delta(&delta, Offset::ZERO);
             self.keep_only_losses();
@@ -217,7 +217,7 @@ impl KafkaState {
             });
             let lost: u64 = records.sum();
             if lost > 0 {
-                *self.lost_with_metadata.entry(topic.clone()).or_default() += lost;
+                *self.lost.with_metadata.entry(topic.clone()).or_default() += lost;
             }
         }
     }
@@ -233,7 +233,7 @@ impl KafkaState {
                 if let Some(lost @ 1..) =
                     observed.map(|partition| self.records_without_copy(partition))
                 {
-                    *self.lost_before_deletion.entry(topic.clone()).or_default() += lost;
+                    *self.lost.before_deletion.entry(topic.clone()).or_default() += lost;
                 }
                 self.retire_replicas(&name, image.id);
             }
@@ -245,12 +245,12 @@ impl KafkaState {
         for id in &delta.brokers {
             let broker = self.metadata.brokers.get(id);
             if let Some(broker) = broker {
-                self.racks.insert(*id, broker.rack.as_deref().map(Into::into));
+                self.registrations.racks.insert(*id, broker.rack.as_deref().map(Into::into));
             }
             if broker.is_none_or(|broker| broker.fenced) {
-                self.registered_brokers.remove(id);
+                self.registrations.current.remove(id);
             } else {
-                self.registered_brokers.insert(*id);
+                self.registrations.current.insert(*id);
             }
             self.registrations_changed();
         }
@@ -289,19 +289,19 @@ impl KafkaState {
         let replicas = std::mem::take(&mut self.partitions[key.index()].replicas);
         let retired_key = PartitionKey(self.partitions.len() as u32);
         for (broker, _) in (0..).zip(&replicas).filter(|(_, replica)| replica.exists) {
-            self.retired_replicas.insert((BrokerKey(broker), key), retired_key);
+            self.retired.replicas.insert((BrokerKey(broker), key), retired_key);
         }
-        self.retired_partitions.insert((topic_id, name.partition), retired_key);
+        self.retired.by_topic_id.insert((topic_id, name.partition), retired_key);
         self.partitions.push(retired);
     }
 
     /// A broker may process a topic's creation after its deletion has already been committed.
     pub(super) fn retire_late_replica(&mut self, by: BrokerKey, name: &TopicPartition, id: Uuid) {
-        let Some(&retired) = self.retired_partitions.get(&(id, name.partition)) else { return };
+        let Some(&retired) = self.retired.by_topic_id.get(&(id, name.partition)) else { return };
         // Metadata loss can undo a deletion.
         if self.metadata.topic_name(id).is_none() {
             let key = self.key_or_insert(name);
-            self.retired_replicas.insert((by, key), retired);
+            self.retired.replicas.insert((by, key), retired);
         }
     }
 
@@ -313,14 +313,14 @@ impl KafkaState {
         let is_present = log.topic_id == Uuid::ZERO || log.topic_id == topic.id;
         let key = self.key_or_insert(&log.partition);
         if is_present {
-            self.retired_replicas.remove(&(broker, key));
+            self.retired.replicas.remove(&(broker, key));
             return;
         }
         let retired = self
             .partition_keys()
             .filter(|candidate| self.partition(*candidate).name == log.partition);
         if let Some(retired) = retired.last().filter(|retired| *retired != key) {
-            self.retired_replicas.entry((broker, key)).or_insert(retired);
+            self.retired.replicas.entry((broker, key)).or_insert(retired);
         }
     }
 

@@ -46,7 +46,10 @@ use world::NodeId;
 use super::waits::Moment;
 pub use batches::BatchInfo;
 pub use brokers::ObservedBroker;
-pub use clients::{BatchAck, ClientRecordCounts, ObservedKafkaClient, PendingBatch};
+pub use clients::{
+    AdminProgress, BatchAck, ClientRecordCounts, ConsumerProgress, ObservedClientConfig,
+    ObservedKafkaClient, ObservedMembership, PendingBatch, ProducerProgress,
+};
 pub use cluster_limits::ClusterLimits;
 pub use metadata::{MetadataOwner, ObservedTopic};
 pub use metadata_log::ObservedController;
@@ -119,12 +122,7 @@ pub struct KafkaState {
     pub metadata: MetadataImage,
     /// The migration state. `None` unless the cluster has both ZooKeeper and KRaft controllers.
     pub migration: Option<Box<ObservedMigration>>,
-    /// Replicas of topics that were deleted in KRaft mode, each mapped to the retired partition
-    /// that now holds it.
-    pub retired_replicas: SortedMap<(BrokerKey, PartitionKey), PartitionKey>,
-    /// The retired partitions of topics that were deleted in KRaft mode, keyed by topic id and
-    /// partition number.
-    retired_partitions: SortedMap<(Uuid, i32), PartitionKey>,
+    pub retired: RetiredPartitions,
     pub clients: Vec<ObservedKafkaClient>,
     pub readers: Vec<Reader>,
     pub transactions: ObservedTransactions,
@@ -132,25 +130,16 @@ pub struct KafkaState {
     /// All partitions that ever existed.
     pub partitions: Vec<ObservedPartition>,
     pub topics: SortedMap<Arc<str>, ObservedTopic>,
-    /// The brokers that the controller may use: those in `/brokers/ids`, or the unfenced ones.
-    pub registered_brokers: SortedSet<BrokerId>,
-    /// Every set of registered brokers so far, with the time at which it took effect. The last
-    /// entry is the current set.
-    pub registration_history: Vec<(Instant, Vec<RackedBroker>)>,
+    pub registrations: BrokerRegistrations,
     /// `/admin/delete_topics`
     pub topics_to_be_deleted: SortedSet<Arc<str>>,
     /// Topics that were created with an explicit replica assignment.
     pub manually_assigned_topics: SortedSet<Arc<str>>,
-
     /// Whether clients may reach brokers of another cluster.
     pub has_foreign_brokers: bool,
     /// Whether ZooKeeper or the controllers may have lost committed data.
     pub may_have_lost_metadata: bool,
-    /// The number of records that had no surviving replica when their topic was deleted, keyed by
-    /// topic.
-    lost_before_deletion: SortedMap<Arc<str>, u64>,
-    /// The number of committed records in each topic that disappeared because of metadata loss.
-    pub lost_with_metadata: SortedMap<Arc<str>, u64>,
+    pub lost: RecordLosses,
     pub lowest_redundancy: Option<report::impact::LowestRedundancy>,
     /// The changes made by the last event.
     pub changes: Vec<StateChange>,
@@ -158,21 +147,58 @@ pub struct KafkaState {
     /// Only set when running real Kafka.
     real_logs: Option<real_logs::RealLogs>,
     controller_epoch: Option<ControllerEpoch>,
-    /// Each broker's rack, from its latest registration.
-    racks: SortedMap<BrokerId, Option<Arc<str>>>,
     /// Unclean elections that an operator requested and that have not been confirmed yet.
     unclean_requests: Vec<(ClientKey, Arc<Command>)>,
     /// The systems that have owned the metadata, each with the time at which it took over.
     /// ZooKeeper is the owner before the first entry.
     owners: Vec<(Instant, MetadataOwner)>,
-    losses: Vec<LostRecords>,
     node_roles: Vec<NodeRole>,
-    partition_keys: PartitionMap<PartitionKey>,
+    partition_lookup: PartitionLookup,
     topology_version: u64,
-    last_lookup: Option<(TopicPartition, PartitionKey)>,
     /// The time and step of the event being applied.
     now: Instant,
     step: u32,
+}
+
+/// Which brokers are registered, and which were in the past.
+#[derive(Clone, Debug, Default)]
+pub struct BrokerRegistrations {
+    /// The brokers that the controller may use: those in `/brokers/ids`, or the unfenced ones.
+    pub current: SortedSet<BrokerId>,
+    /// Every set of registered brokers so far, with the time at which it took effect. The last
+    /// entry is the current set.
+    pub history: Vec<(Instant, Vec<RackedBroker>)>,
+    /// Each broker's rack, from its latest registration.
+    racks: SortedMap<BrokerId, Option<Arc<str>>>,
+}
+
+/// What remains of deleted topics in KRaft mode, where brokers delete their replicas later.
+#[derive(Clone, Debug, Default)]
+pub struct RetiredPartitions {
+    /// Replicas of topics that were deleted in KRaft mode, each mapped to the retired partition
+    /// that now holds it.
+    pub replicas: SortedMap<(BrokerKey, PartitionKey), PartitionKey>,
+    /// The retired partitions of topics that were deleted in KRaft mode, keyed by topic id and
+    /// partition number.
+    by_topic_id: SortedMap<(Uuid, i32), PartitionKey>,
+}
+
+/// The records that the cluster has lost, by how the loss was detected.
+#[derive(Clone, Debug, Default)]
+pub struct RecordLosses {
+    /// The number of records that had no surviving replica when their topic was deleted, keyed by
+    /// topic.
+    before_deletion: SortedMap<Arc<str>, u64>,
+    /// The number of committed records in each topic that disappeared because of metadata loss.
+    pub with_metadata: SortedMap<Arc<str>, u64>,
+    on_leaders: Vec<LostRecords>,
+}
+
+/// Maps partition names to keys, and caches the last result.
+#[derive(Clone, Debug, Default)]
+struct PartitionLookup {
+    keys: PartitionMap<PartitionKey>,
+    last: Option<(TopicPartition, PartitionKey)>,
 }
 
 /// Acknowledged or committed records of one partition that are missing on a confirmed leader.
@@ -274,11 +300,14 @@ impl KafkaState {
             NodeRole::Client(key) => {
                 let now = self.moment();
                 let client = &mut self.clients[usize::from(key.0)];
-                let has_left =
-                    client.left_at.take().is_some_and(|at| now.at < at + client.request_timeout);
+                let has_left = client
+                    .membership
+                    .left_at
+                    .take()
+                    .is_some_and(|at| now.at < at + client.config.request_timeout);
                 // A static member's next process takes over its session.
                 if !has_left && !client.is_static() {
-                    self.groups.member_died(key, now.at + client.session_timeout);
+                    self.groups.member_died(key, now.at + client.config.session_timeout);
                 }
                 client.process_exited(now);
                 self.transactions.process_exited(key);
@@ -364,7 +393,7 @@ impl KafkaState {
     /// Returns the key of a partition, adding the partition if it is new.
     #[inline(always)]
     fn key_or_insert(&mut self, name: &TopicPartition) -> PartitionKey {
-        if let Some((last, key)) = &self.last_lookup
+        if let Some((last, key)) = &self.partition_lookup.last
             && last.partition == name.partition
             && kafka_wire::id::is_same_name(last.topic.as_bytes(), name.topic.as_bytes())
         {
@@ -377,12 +406,12 @@ impl KafkaState {
     fn look_up_or_insert(&mut self, name: &TopicPartition) -> PartitionKey {
         let new = PartitionKey(u32::try_from(self.partitions.len()).unwrap_or(u32::MAX));
         let key = self.find_partition_key(&name.topic, name.partition).unwrap_or_else(|| {
-            self.partition_keys.insert(name, new);
-            let name = self.partition_keys.topic_partition(&name.topic, name.partition);
+            self.partition_lookup.keys.insert(name, new);
+            let name = self.partition_lookup.keys.topic_partition(&name.topic, name.partition);
             self.partitions.push(ObservedPartition::new(name));
             new
         });
-        self.last_lookup = Some((name.clone(), key));
+        self.partition_lookup.last = Some((name.clone(), key));
         key
     }
 
@@ -429,7 +458,7 @@ impl KafkaState {
 
     /// All record losses, in order of detection.
     pub fn losses(&self) -> &[LostRecords] {
-        &self.losses
+        &self.lost.on_leaders
     }
 
     // -- broker events
@@ -510,8 +539,8 @@ impl KafkaState {
     #[inline(always)]
     fn replica_key(&mut self, broker: BrokerKey, partition: &TopicPartition) -> ReplicaKey {
         let mut partition = self.key_or_insert(partition);
-        if !self.retired_replicas.is_empty() {
-            partition = *self.retired_replicas.get(&(broker, partition)).unwrap_or(&partition);
+        if !self.retired.replicas.is_empty() {
+            partition = *self.retired.replicas.get(&(broker, partition)).unwrap_or(&partition);
         }
         ReplicaKey { broker, partition }
     }
@@ -542,7 +571,7 @@ impl KafkaState {
             .iter()
             .map(|log| (self.replica_key(by, &log.partition).partition, log))
             .collect();
-        self.retired_replicas.retain(|(on, _), key| *on != by || recovered.contains_key(key));
+        self.retired.replicas.retain(|(on, _), key| *on != by || recovered.contains_key(key));
         for (number, partition) in (0..).zip(&mut self.partitions) {
             let key = PartitionKey(number);
             if let Some(log) = recovered.get(&key) {
@@ -635,7 +664,7 @@ impl KafkaState {
             }
             let records = u64::from(batch.count);
             // Consecutive batches that were lost in the same way are reported as one loss.
-            if let Some(loss) = self.losses.last_mut()
+            if let Some(loss) = self.lost.on_leaders.last_mut()
                 && loss.partition == partition
                 && loss.cause == cause
                 && loss.is_committed == is_committed
@@ -646,7 +675,7 @@ impl KafkaState {
                 loss.last_offset = loss.last_offset.max(batch.last_offset());
                 loss.records += records;
             } else {
-                self.losses.push(LostRecords {
+                self.lost.on_leaders.push(LostRecords {
                     topic: topic.clone(),
                     partition,
                     first_offset: batch.base_offset,
@@ -658,7 +687,7 @@ impl KafkaState {
                     leader,
                 });
             }
-            let index = self.losses.len() - 1;
+            let index = self.lost.on_leaders.len() - 1;
             match self.changes.last_mut() {
                 Some(StateChange::RecordsLost { index: last, records: sum }) if *last == index => {
                     *sum += records;
@@ -679,7 +708,7 @@ impl KafkaState {
         let partitions = (0..).map(PartitionKey).zip(&self.partitions);
         let readable = partitions
             .filter(|(_, partition)| topic.is_none_or(|name| *name == *partition.name.topic));
-        self.clients[index].committed_at_start =
+        self.clients[index].consumer.committed_at_start =
             readable.map(|(key, partition)| (key, partition.lowest_visible_end())).collect();
         let mut assigned = Vec::new();
         if let Some(reader) = self.clients[index].reader {
@@ -734,7 +763,7 @@ impl KafkaState {
             let is_forming = reader.first_position_at().is_some_and(|began_at| {
                 self.now < began_at + GROUP_FORMATION_TIME
                     && self.clients.iter().filter(|client| is_member(client)).all(|member| {
-                        member.has_consumer_protocol && member.has_run_since(began_at)
+                        member.config.has_consumer_protocol && member.has_run_since(began_at)
                     })
             });
             if reader.is_group
@@ -806,19 +835,19 @@ impl KafkaState {
                     self.limits.allow_dynamic_config(config);
                 }
                 self.clients[index].call_began(now.at);
-                self.clients[index].has_abandoned_request = false;
+                self.clients[index].admin.has_abandoned_request = false;
                 self.changes.push(StateChange::CommandStarted(client, command.clone()));
             }
             KafkaClientEvent::AdminRequestAbandoned => {
-                self.clients[index].has_abandoned_request = true;
+                self.clients[index].admin.has_abandoned_request = true;
             }
             KafkaClientEvent::AdminCommandFinished { id, result } => {
                 // A tool that takes longer than `SINGLE_ATTEMPT_TIME` may have retried its request,
                 // so a duplicate can still arrive.
-                let is_single_attempt = !self.clients[index].has_abandoned_request
+                let is_single_attempt = !self.clients[index].admin.has_abandoned_request
                     && now.at <= self.clients[index].started_at + guarantees::SINGLE_ATTEMPT_TIME;
                 self.clients[index].call_ended(now);
-                self.clients[index].admin_results.insert(id.clone(), result.clone());
+                self.clients[index].admin.results.insert(id.clone(), result.clone());
                 if result.exit_code == 0 {
                     self.unclean_requests.retain(|(by, _)| *by != client || !is_single_attempt);
                     self.changes.push(StateChange::CommandSucceeded(client));

@@ -165,13 +165,13 @@ impl KafkaState {
     }
 
     pub fn is_id_registered(&self, id: BrokerId) -> bool {
-        self.registered_brokers.contains(&id)
+        self.registrations.current.contains(&id)
     }
 
     /// Whether a broker is fenced. In ZooKeeper mode, this means that it was registered but no
     /// longer is.
     pub fn is_fenced(&self, id: BrokerId) -> bool {
-        self.racks.contains_key(&id) && !self.is_id_registered(id)
+        self.registrations.racks.contains_key(&id) && !self.is_id_registered(id)
     }
 
     pub fn allows_unclean_election(&self, partition: &TopicPartition) -> bool {
@@ -268,7 +268,7 @@ impl KafkaState {
             .partitions
             .iter()
             .map(|partition| (&*partition.name.topic, self.records_without_copy(partition)));
-        let deleted = self.lost_before_deletion.iter().map(|(topic, lost)| (&**topic, *lost));
+        let deleted = self.lost.before_deletion.iter().map(|(topic, lost)| (&**topic, *lost));
         current.chain(deleted).filter(|(_, lost)| *lost > 0)
     }
 
@@ -329,7 +329,7 @@ impl KafkaState {
     /// not learnt of a deletion keep serving the topic.
     pub fn may_know_deleted_topic(&self, client: &ObservedKafkaClient, topic: &str) -> bool {
         let deleted_at = self.topics.get(topic).and_then(|topic| topic.deleted_at);
-        let mut retired = self.retired_replicas.keys().map(|(_, key)| self.partition(*key));
+        let mut retired = self.retired.replicas.keys().map(|(_, key)| self.partition(*key));
         deleted_at.is_some_and(|at| client.started_at < at + self.limits.max_failover_time())
             || retired.any(|partition| *partition.name.topic == *topic)
     }
@@ -559,6 +559,6 @@ impl KafkaState {
     }
 
     pub fn find_partition_key(&self, topic: &str, partition: i32) -> Option<PartitionKey> {
-        self.partition_keys.get_by_name(topic, partition).copied()
+        self.partition_lookup.keys.get_by_name(topic, partition).copied()
     }
 }

@@ -127,7 +127,7 @@ impl KafkaState {
                 if std::mem::take(self.replica_mut(at)).role != ReplicaRole::None {
                     self.changes.push(StateChange::ReplicaDeleted(at));
                 }
-                self.retired_replicas.retain(|(on, _), key| (*on, *key) != (by, at.partition));
+                self.retired.replicas.retain(|(on, _), key| (*on, *key) != (by, at.partition));
                 let leader = &mut self.partitions[at.partition.index()].confirmed_leader;
                 leader.take_if(|leader| *leader == by);
             }
@@ -161,7 +161,7 @@ impl KafkaState {
     }
 
     fn high_watermark_moved(&mut self, at: ReplicaKey, to: Offset, as_leader: bool) {
-        if as_leader && !self.retired_replicas.is_empty() {
+        if as_leader && !self.retired.replicas.is_empty() {
             // Clients identify partitions by name, so they cannot tell a deleted topic's partition
             // from its replacement.
             let named = self.key_or_insert(&self.partition(at.partition).name.clone());

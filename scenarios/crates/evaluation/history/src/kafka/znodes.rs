@@ -97,7 +97,7 @@ impl KafkaState {
             }
         }
         self.hand_metadata_to(MetadataOwner::ZooKeeper);
-        self.registered_brokers = self.ephemerals.brokers.keys().copied().collect();
+        self.registrations.current = self.ephemerals.brokers.keys().copied().collect();
         self.registrations_changed();
         for name in self.metadata.topics.keys().cloned().collect::<Vec<_>>() {
             if !znodes.contains_key(&znode::topic_path(&name)) {
@@ -134,7 +134,7 @@ impl KafkaState {
         }
         self.ephemerals = EphemeralZnodes::default();
         self.controller_epoch = None;
-        self.registered_brokers.clear();
+        self.registrations.current.clear();
         self.registrations_changed();
         self.topics_to_be_deleted.clear();
         // The topics were never deleted, so brokers are right to keep their replicas.
@@ -197,10 +197,10 @@ impl KafkaState {
             KafkaZnode::Broker(id) => {
                 // The znode is created and then set in the same transaction.
                 let rack = BrokerInfo::from_json(data).and_then(|broker| broker.rack);
-                self.racks.insert(id, rack.map(Into::into));
+                self.registrations.racks.insert(id, rack.map(Into::into));
                 if is_new {
                     self.ephemerals.brokers.insert(id, session);
-                    self.registered_brokers.insert(id);
+                    self.registrations.current.insert(id);
                 }
                 self.registrations_changed();
             }
@@ -251,7 +251,7 @@ impl KafkaState {
             }
             KafkaZnode::Broker(id) => {
                 self.ephemerals.brokers.remove(&id);
-                self.registered_brokers.remove(&id);
+                self.registrations.current.remove(&id);
                 self.registrations_changed();
             }
             KafkaZnode::PartitionState(topic, number) => {
@@ -275,10 +275,10 @@ impl KafkaState {
 
     fn session_closed(&mut self, session: SessionId) {
         self.ephemerals.controller.take_if(|(_, owner)| *owner == session);
-        let before = self.registered_brokers.len();
+        let before = self.registrations.current.len();
         self.ephemerals.brokers.retain(|_, owner| *owner != session);
-        self.registered_brokers.retain(|id| self.ephemerals.brokers.contains_key(id));
-        if self.registered_brokers.len() != before {
+        self.registrations.current.retain(|id| self.ephemerals.brokers.contains_key(id));
+        if self.registrations.current.len() != before {
             self.registrations_changed();
         }
     }

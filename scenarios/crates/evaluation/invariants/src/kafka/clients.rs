@@ -111,7 +111,7 @@ impl Invariant for ProducerOrder {
         let StateChange::AckReceived(ReceivedAck { batch, overtaken_by, .. }) = change else {
             return;
         };
-        if !cx.state.kafka.client(batch.client).keeps_order {
+        if !cx.state.kafka.client(batch.client).config.keeps_order {
             return;
         }
         cx.mark_evaluated();
@@ -320,7 +320,7 @@ impl Invariant for RefusalReasons {
         let mut may_have_expired = false;
         let although = match *error {
             ErrorCode::NOT_ENOUGH_REPLICAS | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
-                if client.needs_only_leader =>
+                if client.config.needs_only_leader =>
             {
                 phrase!("acks-not-all", "the producer does not use acks=all")
             }
@@ -509,7 +509,7 @@ impl Invariant for ConsumerPositions {
         let client = kafka.client(client);
         let partition = kafka.partition(key);
         let is_rejected = matches!(change, StateChange::PositionRejected { .. });
-        let is_member = client.assigned_partitions > 0;
+        let is_member = client.membership.assigned_partitions > 0;
         let is_retained = partition.replicas.iter().all(|replica| replica.log_start < offset);
         if !is_retained || is_member && !is_rejected {
             return;
@@ -521,7 +521,7 @@ impl Invariant for ConsumerPositions {
         cx.mark_evaluated_if(!may_be_of_deleted_topic && !has_lost_data);
         let who = &client.name;
         let name = &partition.name;
-        let end = client.committed_at_start.get(&key).copied().unwrap_or_default();
+        let end = client.consumer.committed_at_start.get(&key).copied().unwrap_or_default();
         let detection = if is_rejected {
             let message = message!(
                 "valid-position-reset",
@@ -579,7 +579,8 @@ const FETCH_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 impl Invariant for FetchWait {
     fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(cx.state.kafka.clients.iter().any(|client| {
-            client.request_timeout >= FETCH_TIMEOUT_MIN && client.positions().next().is_some()
+            client.config.request_timeout >= FETCH_TIMEOUT_MIN
+                && client.positions().next().is_some()
         }));
     }
 
@@ -589,7 +590,7 @@ impl Invariant for FetchWait {
         let kafka = &cx.state.kafka;
         let client = kafka.client(key);
         let who = &client.name;
-        let timeout = client.request_timeout;
+        let timeout = client.config.request_timeout;
         let limit = timeout + kafka.limits.max_failover_time();
         let since = self.connected_since.entry(key).or_insert(state.now);
         if timeout >= FETCH_TIMEOUT_MIN

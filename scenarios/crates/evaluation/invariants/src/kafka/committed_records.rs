@@ -133,7 +133,7 @@ impl Invariant for AcksOne {
         let kafka = &cx.state.kafka;
         let elected = kafka.partitions.iter().filter(|partition| has_had_election(partition));
         let mut clients = elected.flat_map(|partition| &partition.clients);
-        cx.mark_evaluated_if(clients.any(|client| kafka.client(*client).needs_only_leader));
+        cx.mark_evaluated_if(clients.any(|client| kafka.client(*client).config.needs_only_leader));
     }
 
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {

@@ -222,7 +222,7 @@ fn wrong_assignment(
     if state.kafka.metadata_owner() == MetadataOwner::KRaft {
         return uneven_stripes(topic, now, &state.kafka);
     }
-    let history = &state.kafka.registration_history;
+    let history = &state.kafka.registrations.history;
     // Start with the list that was current `METADATA_AGE_MAX` ago.
     let recent = history
         .iter()
@@ -442,7 +442,7 @@ impl Invariant for TopicDeletion {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
-        for (broker, partition) in kafka.retired_replicas.keys() {
+        for (broker, partition) in kafka.retired.replicas.keys() {
             let condition = (broker.index(), partition.index());
             let name = &kafka.partition(*partition).name;
             let applies = cx.stability.broker_stable_for(*broker, state) >= Some(limit);

@@ -159,7 +159,7 @@ impl Invariant for GroupProgress {
                         // assignment epoch until `group.consumer.assignment.interval.ms` has
                         // elapsed.
                         (true, false)
-                            if (member.has_consumer_protocol || !member.is_static())
+                            if (member.config.has_consumer_protocol || !member.is_static())
                                 && *started_at != member.started_at => {}
                         (true, false) => {
                             let message = message!(

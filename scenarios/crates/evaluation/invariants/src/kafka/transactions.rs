@@ -93,7 +93,7 @@ impl Invariant for ReadCommitted {
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(batch.partition);
         cx.mark_evaluated_if(
-            kafka.client(client).reads_committed && !kafka.transactions.ids.is_empty(),
+            kafka.client(client).config.reads_committed && !kafka.transactions.ids.is_empty(),
         );
         let outcome = kafka.transactions.outcome(batch, partition);
         let (what, skip) = match (outcome, is_dropped) {

@@ -94,7 +94,7 @@ fn has_missed_deletion(
 fn has_deleted_replica(node: NodeId, name: &TopicPartition, kafka: &KafkaState) -> Option<bool> {
     let broker = kafka.broker_by_id(kafka.broker_on(node)?.id)?;
     let partition = kafka.find_partition_key(&name.topic, name.partition)?;
-    Some(kafka.retired_replicas.contains_key(&(broker, partition)))
+    Some(kafka.retired.replicas.contains_key(&(broker, partition)))
 }
 
 /// Returns `true` if a ZooKeeper-mode broker's replica is assigned to a log directory that the

@@ -256,7 +256,7 @@ pub(super) fn reached_transactions(
     name: &TopicPartition,
     kafka: &KafkaState,
 ) -> Option<impl Iterator<Item = (Participant, Offset)>> {
-    let consumer = kafka.client_on(client).filter(|client| client.reads_committed)?;
+    let consumer = kafka.client_on(client).filter(|client| client.config.reads_committed)?;
     let key = kafka.find_partition_key(&name.topic, name.partition)?;
     let (_, position) = consumer.positions().find(|(partition, _)| *partition == key)?;
     let open = kafka.transactions.open_in(key, &kafka.partition(key).leader_replica()?.log);

@@ -879,7 +879,7 @@ impl Deployment {
                 .filter(|(code, _)| *code != 0)
                 .map(|(_, why)| why.to_owned());
         };
-        let results = &client.admin_results;
+        let results = &client.admin.results;
         let result =
             results.get(self.world.name_of(tool)).filter(|result| result.exit_code != 0)?;
         // kafka-topics may print a warning about metric names before the error.

@@ -63,7 +63,7 @@ pub(crate) fn evaluate_admin_steps(
         let was_executed = view.firings.contains_key(&step.id);
         let name = view.deployment.world.name_of(*node);
         let client = view.deployment.history.kafka.client_on(*node);
-        let result = client.and_then(|client| client.admin_results.get(name));
+        let result = client.and_then(|client| client.admin.results.get(name));
         let exit = admin.expect_exit.map(|exit| {
             (format!("exits {exit}"), result.is_some_and(|result| result.exit_code == exit))
         });

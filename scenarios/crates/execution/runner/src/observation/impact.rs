@@ -260,7 +260,7 @@ fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
     for (topic, records) in kafka.losses_without_copy() {
         *counts.entry((topic, NO_COPY_LEFT)).or_default() += records;
     }
-    for (topic, records) in &kafka.lost_with_metadata {
+    for (topic, records) in &kafka.lost.with_metadata {
         *counts.entry((topic, LossCause::ExternalDamage.keyword())).or_default() += records;
     }
     let loss = |((topic, cause), records): ((&str, &str), u64)| {

@@ -385,7 +385,7 @@ impl RecordingBuilder {
             state
                 .kafka
                 .client_on(client)
-                .is_some_and(|observed| observed.protocol == GroupProtocol::Eager)
+                .is_some_and(|observed| observed.config.protocol == GroupProtocol::Eager)
         };
         let (partitions, are_revoked) = match event {
             KafkaClientEvent::PartitionsAssigned { partitions, .. } => (&partitions[..], false),
@@ -541,8 +541,8 @@ impl RecordingBuilder {
         let kafka = &state.kafka;
         let at = now.as_micros();
         self.recording.controller.set(at, controller.map(|id| id.0));
-        if self.registrations != kafka.registration_history.len() {
-            self.registrations = kafka.registration_history.len();
+        if self.registrations != kafka.registrations.history.len() {
+            self.registrations = kafka.registrations.history.len();
             for (known, broker) in self.recording.brokers.iter_mut().zip(&kafka.brokers) {
                 known.id = broker.id.0;
                 known.registered.set(at, kafka.is_id_registered(broker.id));

@@ -164,7 +164,7 @@ pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
             summary.rejected = counts.rejected;
             summary.given_up = counts.given_up;
             summary.expired = counts.expired;
-            for (failure, records) in &known.failed_records {
+            for (failure, records) in &known.producer.failed_records {
                 let exception = failure.producer_exception(deployment.release);
                 *summary.exceptions.entry(exception).or_default() += records;
             }

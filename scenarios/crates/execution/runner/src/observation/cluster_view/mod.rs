@@ -621,9 +621,9 @@ impl KafkaQuery for ClusterView<'_> {
 
     fn producer_metric(&self, client: &str, metric: ProducerMetric) -> u64 {
         let Some(client) = self.kafka_client(client) else { return 0 };
-        let [aborts, commits] = client.ended_transactions;
+        let [aborts, commits] = client.producer.ended_transactions;
         match metric {
-            ProducerMetric::Reordered => client.reordered_batches,
+            ProducerMetric::Reordered => client.producer.reordered_batches,
             ProducerMetric::Commits => commits,
             ProducerMetric::Aborts => aborts,
             ProducerMetric::Reprocessed => self.kafka().reprocessed_records(client.node),
@@ -631,13 +631,13 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn assigned_partitions(&self, client: &str) -> u64 {
-        self.kafka_client(client).map_or(0, |client| client.assigned_partitions)
+        self.kafka_client(client).map_or(0, |client| client.membership.assigned_partitions)
     }
 
     fn lost_records(&self, topic: &str) -> u64 {
         let losses = self.kafka().losses().iter().filter(|loss| &*loss.topic == topic);
         let without_copy = self.kafka().losses_without_copy().filter(|(of, _)| *of == topic);
-        let with_metadata = self.kafka().lost_with_metadata.get(topic).copied();
+        let with_metadata = self.kafka().lost.with_metadata.get(topic).copied();
         let without_copy = without_copy.map(|(_, records)| records);
         let mut lost =
             losses.map(|loss| loss.records).chain(without_copy).chain(with_metadata).sum();
