@@ -10,9 +10,8 @@ const CONTEXT: usize = 3;
 
 /// Describes the first difference; `None` if the runs are the same.
 pub fn first_difference(left: &Run, right: &Run, style: &Style) -> Option<String> {
-    let lines = |run: &Run| run_data::timeline(run).iter().map(line).collect::<Vec<_>>();
-    let left_lines = lines(left);
-    let right_lines = lines(right);
+    let left_lines: Vec<_> = run_data::timeline(left).iter().map(line).collect();
+    let right_lines: Vec<_> = run_data::timeline(right).iter().map(line).collect();
     let same = left_lines.iter().zip(&right_lines).take_while(|(a, b)| a == b).count();
     if same == left_lines.len() && same == right_lines.len() {
         if left.fingerprint == right.fingerprint {
@@ -32,16 +31,16 @@ pub fn first_difference(left: &Run, right: &Run, style: &Style) -> Option<String
     let first = format_seconds(first.min().unwrap_or_default());
     let heading = format!("The first difference is at {first}, after {same} identical lines:");
     let mut text = format!("{}\n\n", style.paint(Paint::Bold, &heading));
-    let mut add = |mark: &str, paint: Paint, lines: &[String]| {
-        for line in lines {
+    for (mark, paint, lines) in [
+        ("  ", Paint::Dim, &left_lines[same.saturating_sub(CONTEXT)..same]),
+        ("- ", Paint::Failure, &left_lines[same..]),
+        ("+ ", Paint::Success, &right_lines[same..]),
+    ] {
+        for line in lines.iter().take(CONTEXT) {
             let line = style.wrap_after(mark, line);
             text.push_str(&format!("{}\n", style.paint(paint, line.trim_end())));
         }
-    };
-    add("  ", Paint::Dim, &left_lines[same.saturating_sub(CONTEXT)..same]);
-    let after = |lines: &[String]| lines[same..lines.len().min(same + CONTEXT)].to_vec();
-    add("- ", Paint::Failure, &after(&left_lines));
-    add("+ ", Paint::Success, &after(&right_lines));
+    }
     Some(text)
 }
 

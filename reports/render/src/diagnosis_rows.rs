@@ -23,7 +23,8 @@ pub fn cause_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<Row> 
         steps.iter().map(|step| (run.steps[*step].at, step_text(*step, run, diagnoses))).collect();
     let mut events = Vec::new();
     // A stall has its own reasons, so its first event is not crowded out by those of an outage.
-    let stalls = diagnoses.iter().filter(|one| matches!(one.subject, Subject::Stall(_)));
+    let stalls =
+        diagnoses.iter().filter(|diagnosis| matches!(diagnosis.subject, Subject::Stall(_)));
     let first = stalls.filter_map(|diagnosis| diagnosis.events.first());
     for event in first.chain(diagnoses.iter().flat_map(|diagnosis| &diagnosis.events)) {
         let is_listed =
@@ -113,23 +114,26 @@ pub fn mitigation_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<
     for experiment in &shown {
         let mut results = Vec::new();
         for diagnosis in diagnoses {
-            let same = diagnosis.mitigations().find(|other| other.change == experiment.change);
-            results.extend(same.map(|same| result(diagnosis, same.left, run)));
+            if let Some(same) =
+                diagnosis.mitigations().find(|other| other.change == experiment.change)
+            {
+                results.push(result(diagnosis, same.left, run));
+            }
         }
         rows.push(Row::new("", format!("{}: {}", experiment.change, results.join(", "))));
         rows.push(Row::new("", format!("trade-off: {}", experiment.trade_off)));
     }
-    for diagnosis in diagnoses.iter().filter(|one| one.mitigations().next().is_none()) {
+    for diagnosis in diagnoses.iter().filter(|diagnosis| diagnosis.mitigations().next().is_none()) {
         if Some(diagnosis) == diagnoses.first() && !diagnosis.experiments.is_empty() {
             rows.push(Row::new("", what_was_tried(diagnosis, run)));
         }
-        let has_price =
-            |one: &&Experiment| one.harm.as_ref().is_some_and(|harm| *harm != Harm::OtherOutages);
-        let mut harmful = diagnosis.experiments.iter().filter(has_price);
-        if let Some(one) = harmful.find(|one| shown.iter().all(|other| other.change != one.change))
-        {
-            rows.push(Row::new("", experiment_text(one, diagnosis, run)));
-            shown.push(one);
+        for experiment in &diagnosis.experiments {
+            let has_price = !matches!(experiment.harm, None | Some(Harm::OtherOutages));
+            if has_price && shown.iter().all(|other| other.change != experiment.change) {
+                rows.push(Row::new("", experiment_text(experiment, diagnosis, run)));
+                shown.push(experiment);
+                break;
+            }
         }
     }
     rows
@@ -137,7 +141,8 @@ pub fn mitigation_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<
 
 fn what_was_tried(diagnosis: &Diagnosis, run: &Run) -> String {
     // A change that helped must not be listed as if it had not.
-    if let Some(helped) = diagnosis.experiments.iter().find(|one| one.effect == Effect::Unconfirmed)
+    if let Some(helped) =
+        diagnosis.experiments.iter().find(|experiment| experiment.effect == Effect::Unconfirmed)
     {
         return format!(
             "none; {} helped with this seed, but others did not confirm it",

@@ -52,7 +52,8 @@ impl<'a> Explanation<'a> {
         let Some(diagnosis) = subject.and_then(|subject| run.diagnosis(subject)) else {
             return Self::of_event(run, at?);
         };
-        let known_issue = diagnosis.subject.violation(run).and_then(|one| one.kind.known());
+        let known_issue =
+            diagnosis.subject.violation(run).and_then(|violation| violation.kind.known());
         Some(Self {
             run,
             heading: heading(diagnosis, run),
@@ -88,9 +89,9 @@ impl<'a> Explanation<'a> {
         }
         let heading = style.paint(Paint::Bold, "Event chain");
         text += &format!("\n{heading}\n{}", chain(&self.events, style));
-        if let Some(known) = self.known_issue {
-            let heading = style.paint(Paint::Bold, &format!("Known issue: {}", known.name));
-            text += &format!("\n{heading}\n{}", known.render("  ", style));
+        if let Some(issue) = self.known_issue {
+            let heading = style.paint(Paint::Bold, &format!("Known issue: {}", issue.name));
+            text += &format!("\n{heading}\n{}", issue.render("  ", style));
         }
         text
     }

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use report::run::{ClientSummary, Outage, Run, Symptom, Work};
+use report::run::{Outage, Run, Symptom, Work};
 use report::service::QuorumKind;
 use report::style::{first_names, format_length, group_digits, pluralize};
 use report::subject::Subject;
@@ -96,12 +96,14 @@ fn sentence(subject: Subject, run: &Run) -> Option<String> {
                     && other.period.from.abs_diff(period.from) < SIMULTANEOUS
             });
             let mut text = stall_text(&[stall]);
+            // `alike` includes the stall itself.
             let others = match alike.count() as u64 - 1 {
                 count if count == 0 || !stall.kind.is_node() => String::new(),
                 count => {
                     format!(", and {} stalled too", pluralize(count, "other node", "other nodes"))
                 }
             };
+            // The name of a node keeps its case.
             if !stall.kind.is_node() {
                 text[..1].make_ascii_uppercase();
             }
@@ -205,54 +207,59 @@ fn outages(run: &Run) -> Option<String> {
         .partition(|outage| outage.to.is_none());
     temporary.retain(|outage| !lasting.iter().any(|other| is_same_workload(outage, other)));
     let longest = temporary.iter().max_by_key(|outage| run.length_of(outage));
-    let length = longest.map(|outage| format_length(run.length_of(outage)));
-    // A client that starts during an outage does not change the reported start time.
-    let is_first = |outage: &&&Outage| {
-        let mut similar = lasting.iter().filter(|other| is_same_workload(outage, other));
-        similar.all(|other| outage.from <= other.from)
-    };
-    let starts = || lasting.iter().filter(is_first).map(|outage| outage.from);
-    let since = starts().min().zip(starts().max()).map(|(first, last)| {
-        if last - first < SIMULTANEOUS {
-            format_length(last)
-        } else {
-            format!("{} ({} for some clients)", format_length(first), format_length(last))
-        }
-    });
-    Some(match (since, length) {
+    Some(match (lasting_since(&lasting), longest) {
         (None, None) => {
             format!("Consumer {} was slow to close.", run.impact.outages.first()?.client)
         }
         (Some(since), None) => {
             format!("From {since} until the end of the run, {}.", describe(run, &lasting))
         }
-        (Some(since), Some(length)) => format!(
-            "From {since} until the end of the run, {}. In addition, {} for up to {length}.",
+        (Some(since), Some(longest)) => format!(
+            "From {since} until the end of the run, {}. In addition, {} for up to {}.",
             describe(run, &lasting),
-            describe(run, &temporary)
+            describe(run, &temporary),
+            format_length(run.length_of(longest))
         ),
-        (None, Some(length)) => {
-            let first = temporary.iter().map(|outage| outage.from).min()?;
-            let longest_from = longest?.from;
-            let impact = describe(run, &temporary);
-            let is_one = temporary.iter().all(|outage| {
-                longest.is_some_and(|longest| outage.period().overlaps(longest.period()))
-                    || outage.from - first < SIMULTANEOUS
-            });
-            if is_one && longest_from - first < SIMULTANEOUS {
-                let is_uniform =
-                    temporary.iter().all(|outage| format_length(run.length_of(outage)) == length);
-                let up_to = if is_uniform { "" } else { "up to " };
-                format!("Starting at {}, {impact} for {up_to}{length}.", format_length(first))
-            } else {
-                let at = format_length(longest_from);
-                format!(
-                    "There were several outages, during which {impact}. The longest started at \
-                     {at} and lasted {length}."
-                )
-            }
-        }
+        (None, Some(longest)) => temporary_outages(run, &temporary, longest),
     })
+}
+
+/// Says when the outages began that last until the end of the run; `None` if there are none.
+fn lasting_since(lasting: &[&Outage]) -> Option<String> {
+    let mut starts = Vec::new();
+    for outage in lasting {
+        // A client that starts during an outage does not change the reported start time.
+        let mut similar = lasting.iter().filter(|other| is_same_workload(outage, other));
+        if similar.all(|other| outage.from <= other.from) {
+            starts.push(outage.from);
+        }
+    }
+    let first = *starts.iter().min()?;
+    let last = *starts.iter().max()?;
+    if last - first < SIMULTANEOUS {
+        return Some(format_length(last));
+    }
+    Some(format!("{} ({} for some clients)", format_length(first), format_length(last)))
+}
+
+fn temporary_outages(run: &Run, outages: &[&Outage], longest: &Outage) -> String {
+    let first = outages.iter().map(|outage| outage.from).min().expect("`longest` is one of them");
+    let length = format_length(run.length_of(longest));
+    let impact = describe(run, outages);
+    let is_one = outages.iter().all(|outage| {
+        outage.period().overlaps(longest.period()) || outage.from - first < SIMULTANEOUS
+    });
+    if is_one && longest.from - first < SIMULTANEOUS {
+        let is_uniform =
+            outages.iter().all(|outage| format_length(run.length_of(outage)) == length);
+        let up_to = if is_uniform { "" } else { "up to " };
+        return format!("Starting at {}, {impact} for {up_to}{length}.", format_length(first));
+    }
+    let at = format_length(longest.from);
+    format!(
+        "There were several outages, during which {impact}. The longest started at {at} and \
+         lasted {length}."
+    )
 }
 
 fn is_same_workload(outage: &Outage, other: &Outage) -> bool {
@@ -335,13 +342,12 @@ fn topic_impact(run: &Run, outages: &[&Outage]) -> TopicImpact {
 
 /// Whether another client with the same workload type and topic made progress without any outage.
 fn has_unaffected_client(run: &Run, outage: &Outage) -> bool {
-    let is_unaffected = |client: &ClientSummary| {
+    run.clients.iter().any(|client| {
         client.work == Some(outage.work)
             && client.topic == outage.topic
             && client.acknowledged + client.read > 0
             && run.impact.outages.iter().all(|other| other.operation != client.operation)
-    };
-    run.clients.iter().any(is_unaffected)
+    })
 }
 
 /// Formats `topic a`, `topics a and b`, or `5 topics (a, b and 3 more)`.

@@ -60,7 +60,10 @@ impl SeedCount {
 impl std::fmt::Display for SeedCount {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&pluralize(self.runs, "run", "runs"))?;
-        self.first_seed.map_or(Ok(()), |seed| write!(f, " (first: seed {seed})"))
+        if let Some(seed) = self.first_seed {
+            write!(f, " (first: seed {seed})")?;
+        }
+        Ok(())
     }
 }
 
@@ -101,9 +104,9 @@ impl ImpactCounts {
     pub fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for (cause, runs) in &self.losses {
-            let counts = || runs.iter().map(|(_, records)| *records);
-            let [min, max] =
-                [counts().min(), counts().max()].map(|count| group_digits(count.unwrap_or(0)));
+            let counts = runs.iter().map(|(_, records)| *records);
+            let min = group_digits(counts.clone().min().unwrap_or(0));
+            let max = group_digits(counts.max().unwrap_or(0));
             let range = if min == max { min } else { format!("{min} to {max}") };
             let seeds: BTreeSet<_> = runs.iter().map(|(seed, _)| *seed).collect();
             let label = if seeds.len() == 1 { "seed" } else { "seeds" };
@@ -139,18 +142,22 @@ impl ImpactCounts {
 
     /// The warning that follows the verdict if any run lost data.
     pub fn data_loss_text(&self) -> Option<String> {
+        if self.data_loss.runs == 0 {
+            return None;
+        }
         let runs = pluralize(self.data_loss.runs, "run", "runs");
-        (self.data_loss.runs > 0).then(|| {
-            format!("{runs} lost acknowledged records. Use `--deny data-loss` to fail such runs.")
-        })
+        Some(format!("{runs} lost acknowledged records. Use `--deny data-loss` to fail such runs."))
     }
 
     pub fn to_json(&self) -> Value {
-        let loss = |(cause, runs): (&String, &Vec<(u64, u64)>)| {
+        let mut losses = Vec::new();
+        for (cause, runs) in &self.losses {
             let seeds: BTreeSet<_> = runs.iter().map(|(seed, _)| seed).collect();
             let records: u64 = runs.iter().map(|(_, records)| records).sum();
-            json!({ "cause": cause, "runs": runs.len(), "records": records, "seeds": seeds })
-        };
-        json!({ "runs": self, "losses": self.losses.iter().map(loss).collect::<Vec<_>>() })
+            losses.push(
+                json!({ "cause": cause, "runs": runs.len(), "records": records, "seeds": seeds }),
+            );
+        }
+        json!({ "runs": self, "losses": losses })
     }
 }

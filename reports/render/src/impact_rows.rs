@@ -22,7 +22,7 @@ const IN_FLIGHT_MICROS: u64 = 1_000_000;
 
 /// A row with a time. If there are too many, those with the lowest rank are kept, and then the
 /// longest.
-struct Fact {
+struct ImpactFact {
     at: Duration,
     length: Duration,
     text: String,
@@ -45,7 +45,7 @@ pub fn impact_rows(run: &Run) -> Vec<Row> {
 
 /// Like [`impact_rows`], but at most `limit` rows have a time. Also returns how many were omitted.
 pub(crate) fn main_impact_rows(run: &Run, limit: usize) -> (Vec<Row>, usize) {
-    let mut facts = Facts { run, leading: run.leading_subjects(), all: Vec::new() };
+    let mut facts = ImpactFacts { run, leading: run.leading_subjects(), all: Vec::new() };
     facts.quorums();
     facts.node_failures();
     facts.client_outages();
@@ -65,8 +65,12 @@ pub(crate) fn main_impact_rows(run: &Run, limit: usize) -> (Vec<Row>, usize) {
         let text = format!("the ZooKeeper servers do not form one ensemble: [{ensembles}]");
         rows.insert(0, Row::new("", text));
     }
-    rows.extend(records(run).map(|text| Row::new("records", text)));
-    rows.extend(run.impact.unknown_loss_text().map(|text| Row::new("", text)));
+    if let Some(text) = records(run) {
+        rows.push(Row::new("records", text));
+    }
+    if let Some(text) = run.impact.unknown_loss_text() {
+        rows.push(Row::new("", text));
+    }
     match &run.metadata_loss {
         Some(loss) if loss.at.is_some() => rows.push(Row::new("", metadata_loss(loss))),
         _ if run.impact.lost_metadata && !run.impact.metadata_has_intact_copy => {
@@ -74,31 +78,34 @@ pub(crate) fn main_impact_rows(run: &Run, limit: usize) -> (Vec<Row>, usize) {
         }
         _ => {}
     }
-    rows.extend(margin(run).map(|text| Row::new("margin", text)));
+    if let Some(text) = margin(run) {
+        rows.push(Row::new("margin", text));
+    }
     (rows, omitted)
 }
 
-struct Facts<'r> {
+struct ImpactFacts<'r> {
     run: &'r Run,
     leading: Vec<Subject>,
-    all: Vec<Fact>,
+    all: Vec<ImpactFact>,
 }
 
-impl Facts<'_> {
-    /// Adds a row about these subjects, of which there is at least one.
+impl ImpactFacts<'_> {
+    /// Adds a row about these subjects.
     fn add(&mut self, subjects: &[Subject], rank: Rank, text: String) {
-        let periods = || subjects.iter().map(|subject| subject.period(self.run));
-        let at = periods().map(|period| period.from).min().unwrap_or_default();
+        assert!(!subjects.is_empty(), "a row takes its time from its subjects");
+        let periods: Vec<_> = subjects.iter().map(|subject| subject.period(self.run)).collect();
+        let at = periods.iter().map(|period| period.from).min().unwrap_or_default();
         let rank = if subjects.iter().any(|subject| self.leading.contains(subject)) {
             Rank::Leading
-        } else if rank == Rank::Other && periods().any(|period| period.to.is_none()) {
+        } else if rank == Rank::Other && periods.iter().any(|period| period.to.is_none()) {
             Rank::Lasting
         } else {
             rank
         };
         let length =
-            periods().map(|period| period.length(self.run.end())).max().unwrap_or_default();
-        self.all.push(Fact { at, length, text, rank });
+            periods.iter().map(|period| period.length(self.run.end())).max().unwrap_or_default();
+        self.all.push(ImpactFact { at, length, text, rank });
     }
 
     fn quorums(&mut self) {
@@ -121,10 +128,7 @@ impl Facts<'_> {
 
     fn node_failures(&mut self) {
         let failures = &self.run.impact.node_failures;
-        let is_similar = |a: &NodeFailure, b: &NodeFailure| {
-            a.is_startup == b.is_startup && a.has_error(&b.error) && b.at - a.at < SIMULTANEOUS
-        };
-        for group in groups(failures, is_similar) {
+        for group in groups(failures, are_similar_failures) {
             let first = &failures[group[0]];
             let last = failures[group[group.len() - 1]].at;
             let nodes = names(group.iter().map(|index| failures[*index].node.clone()));
@@ -147,16 +151,7 @@ impl Facts<'_> {
     fn client_outages(&mut self) {
         let run = self.run;
         let outages = &run.impact.outages;
-        let is_similar = |a: &Outage, b: &Outage| {
-            // A ZooKeeper client's session and its requests are interrupted together.
-            let has_same_symptom = a.symptom == b.symptom || a.work == Work::ZooKeeper;
-            (a.work, a.to.is_none(), a.is_rejected, a.longest_stretch.is_some())
-                == (b.work, b.to.is_none(), b.is_rejected, b.longest_stretch.is_some())
-                && has_same_symptom
-                && a.is_closing == b.is_closing
-                && b.from - a.from < SIMULTANEOUS
-        };
-        for group in groups(outages, is_similar) {
+        for group in groups(outages, are_similar_client_outages) {
             let members: Vec<&Outage> = group.iter().map(|index| &outages[*index]).collect();
             let rank = if members[0].is_rejected {
                 Rank::Lasting
@@ -172,25 +167,23 @@ impl Facts<'_> {
 
     fn partitions(&mut self) {
         let outages = &self.run.impact.partitions;
-        let is_similar = |a: &PartitionOutage, b: &PartitionOutage| {
-            (a.state, a.to.is_none()) == (b.state, b.to.is_none()) && b.from - a.from < SIMULTANEOUS
-        };
-        for group in groups(outages, is_similar) {
-            let members = || group.iter().map(|index| &outages[*index]);
-            let (internal, own): (Vec<_>, Vec<_>) =
-                members().partition(|outage| outage.partition.starts_with("__"));
-            let shown = if own.is_empty() { &internal } else { &own };
+        for group in groups(outages, are_similar_partition_outages) {
+            let members = group.iter().map(|index| &outages[*index]);
+            let (internal, of_users): (Vec<_>, Vec<_>) =
+                members.clone().partition(|outage| outage.partition.starts_with("__"));
+            let shown = if of_users.is_empty() { &internal } else { &of_users };
             let mut partitions = names(shown.iter().map(|outage| outage.partition.clone()));
-            if !own.is_empty() && !internal.is_empty() {
+            if !of_users.is_empty() && !internal.is_empty() {
                 partitions += &format!(" (and {} internal)", internal.len());
             }
             let state = match outages[group[0]].state {
                 PartitionState::Offline => "had no working leader",
                 _ => "had fewer in-sync replicas than min.insync.replicas",
             };
-            let length = how_long_at_most(members().map(PartitionOutage::period));
-            let is_short = members().all(|one| one.period().length(self.run.end()) < SIMULTANEOUS);
-            let rank = if own.is_empty() || is_short { Rank::Detail } else { Rank::Other };
+            let mut periods = members.map(PartitionOutage::period);
+            let length = how_long_at_most(periods.clone());
+            let is_short = periods.all(|period| period.length(self.run.end()) < SIMULTANEOUS);
+            let rank = if of_users.is_empty() || is_short { Rank::Detail } else { Rank::Other };
             let subjects: Vec<_> = group.iter().copied().map(Subject::Partition).collect();
             self.add(&subjects, rank, format!("{partitions} {state} {length}"));
         }
@@ -198,12 +191,8 @@ impl Facts<'_> {
 
     fn commits(&mut self) {
         let outages = &self.run.impact.commit_outages;
-        let is_similar = |a: &CommitOutage, b: &CommitOutage| {
-            a.group == b.group && a.period.to.is_none() == b.period.to.is_none()
-        };
-        for group in groups(outages, is_similar) {
-            let periods = || group.iter().map(|index| &outages[*index]);
-            let members = distinct(periods().map(|outage| outage.member.clone()));
+        for group in groups(outages, are_similar_commit_outages) {
+            let members = distinct(group.iter().map(|index| outages[*index].member.clone()));
             let times = match group.len() {
                 count if count == members.len() => String::new(),
                 count => format!(" ({count} times in all)"),
@@ -213,7 +202,7 @@ impl Facts<'_> {
                 first_names(&members, NAMES_MAX),
                 outages[group[0]].group,
                 missed_commits(&outages[group[0]]),
-                how_long_at_most(periods().map(|outage| outage.period)),
+                how_long_at_most(group.iter().map(|index| outages[*index].period)),
             );
             let subjects: Vec<_> = group.into_iter().map(Subject::CommitOutage).collect();
             let is_long = subjects.iter().any(|subject| self.run.outlasts_client_outages(*subject));
@@ -243,11 +232,11 @@ impl Facts<'_> {
         }
         for (index, handover) in impact.lock_handovers.iter().enumerate() {
             let subject = if handover.has_two_holders() {
-                Subject::SharedLock
+                Subject::SharedLock(index)
             } else {
-                Subject::LockHandover
+                Subject::LockHandover(index)
             };
-            self.add(&[subject(index)], Rank::Other, lock_handover(handover));
+            self.add(&[subject], Rank::Other, lock_handover(handover));
         }
         let sessions = &impact.expired_sessions;
         for group in groups(sessions, |a, b| b.at - a.at < SIMULTANEOUS) {
@@ -258,7 +247,7 @@ impl Facts<'_> {
             if last >= sessions[group[0]].at + NOTABLE {
                 text += &format!(", the last at {}", format_length(last));
             }
-            self.all.push(Fact {
+            self.all.push(ImpactFact {
                 at: sessions[group[0]].at,
                 length: Duration::ZERO,
                 text,
@@ -273,6 +262,34 @@ pub(crate) fn missed_commits(outage: &CommitOutage) -> &'static str {
     if outage.period.to.is_some() { "had overdue offset commits" } else { "committed no offsets" }
 }
 
+fn are_similar_failures(first: &NodeFailure, later: &NodeFailure) -> bool {
+    first.is_startup == later.is_startup
+        && first.has_error(&later.error)
+        && later.at - first.at < SIMULTANEOUS
+}
+
+fn are_similar_client_outages(first: &Outage, later: &Outage) -> bool {
+    // A ZooKeeper client's session and its requests are interrupted together.
+    let has_same_symptom = first.symptom == later.symptom || first.work == Work::ZooKeeper;
+    has_same_symptom
+        && first.work == later.work
+        && first.to.is_none() == later.to.is_none()
+        && first.is_rejected == later.is_rejected
+        && first.longest_stretch.is_some() == later.longest_stretch.is_some()
+        && first.is_closing == later.is_closing
+        && later.from - first.from < SIMULTANEOUS
+}
+
+fn are_similar_partition_outages(first: &PartitionOutage, later: &PartitionOutage) -> bool {
+    first.state == later.state
+        && first.to.is_none() == later.to.is_none()
+        && later.from - first.from < SIMULTANEOUS
+}
+
+fn are_similar_commit_outages(first: &CommitOutage, later: &CommitOutage) -> bool {
+    first.group == later.group && first.period.to.is_none() == later.period.to.is_none()
+}
+
 fn are_similar_stalls(first: &Stall, later: &Stall) -> bool {
     first.kind == later.kind
         && first.period.to.is_none() == later.period.to.is_none()
@@ -283,7 +300,7 @@ fn are_similar_stalls(first: &Stall, later: &Stall) -> bool {
 /// Describes stalls of one kind, without their length.
 pub(crate) fn stall_text(stalls: &[&Stall]) -> String {
     let who = names(stalls.iter().map(|stall| stall.name.clone()));
-    let was = if stalls.iter().all(|stall| stall.name == who) { "was" } else { "were" };
+    let was = if stalls.iter().all(|stall| stall.name == stalls[0].name) { "was" } else { "were" };
     match stalls[0].kind {
         StallKind::QuorumMember => {
             format!("{who} {was} running but not in sync with the quorum's leader")
@@ -335,8 +352,11 @@ fn names(all: impl Iterator<Item = String>) -> String {
 
 /// `for 9 s`, `for up to 9 s` or `until the end`.
 fn how_long_at_most(periods: impl Iterator<Item = Period>) -> String {
-    let lengths: Option<Vec<Duration>> = periods.map(|one| Some(one.to? - one.from)).collect();
-    let Some(lengths) = lengths else { return "until the end".to_owned() };
+    let mut lengths = Vec::new();
+    for period in periods {
+        let Some(to) = period.to else { return "until the end".to_owned() };
+        lengths.push(to - period.from);
+    }
     let longest = length_text(lengths.iter().copied().max().unwrap_or_default());
     let is_uniform = lengths.iter().all(|length| length_text(*length) == longest);
     format!("for {}{longest}", if is_uniform { "" } else { "up to " })
@@ -443,8 +463,7 @@ pub(crate) fn lock_handover(handover: &LockHandover) -> String {
 
 /// The record accounting of all producers and consumers; `None` if there was nothing to count.
 fn records(run: &Run) -> Option<String> {
-    let producers = run.clients.iter().filter(|client| client.counts_records);
-    let acknowledged: u64 = producers.map(|client| client.acknowledged).sum();
+    let acknowledged = client_total(run, |client| client.acknowledged);
     let mut parts = missing_records(run);
     if acknowledged == 0 && parts.is_empty() {
         return None;
@@ -467,22 +486,31 @@ fn records(run: &Run) -> Option<String> {
 /// How many more failures the cluster could have taken.
 pub fn margin(run: &Run) -> Option<String> {
     let margin = &run.impact.margin;
-    let more = |count: usize, one: &str| match count {
-        0 => format!("no further {one}"),
-        1 => format!("1 more {one}"),
-        count => format!("{count} more {one}s"),
-    };
+    let mut whole = "quorum";
+    let mut parts = Vec::new();
+    if let Some(count) = margin.voters {
+        parts.push(how_many_more(count, "voter"));
+    }
     // Without a quorum, no ISR can shrink, so spare replicas would not have helped.
     let has_lost_quorum = run.impact.quorum_outages.iter().any(|outage| !outage.voters.could_elect);
-    let replicas = margin.in_sync_replicas.filter(|_| !has_lost_quorum);
-    let whole = if replicas.is_some() { "cluster" } else { "quorum" };
-    let voters = margin.voters.map(|count| more(count, "voter"));
-    let replicas = replicas.map(|count| more(count, "in-sync replica"));
-    let parts: Vec<String> = voters.into_iter().chain(replicas).collect();
+    if let Some(count) = margin.in_sync_replicas
+        && !has_lost_quorum
+    {
+        whole = "cluster";
+        parts.push(how_many_more(count, "in-sync replica"));
+    }
     if parts.is_empty() {
         return None;
     }
     Some(format!("at worst, the {whole} could lose {}", parts.join(" and ")))
+}
+
+fn how_many_more(count: usize, noun: &str) -> String {
+    match count {
+        0 => format!("no further {noun}"),
+        1 => format!("1 more {noun}"),
+        count => format!("{count} more {noun}s"),
+    }
 }
 
 /// Formats an allowed metadata loss: `metadata: lost at 26.549 s (loss allowed by rule
@@ -507,16 +535,17 @@ fn missing_records(run: &Run) -> Vec<String> {
     let impact = &run.impact;
     let mut parts = Vec::new();
     for loss in &impact.lost {
-        let is_allowed = run.losses.iter().any(|own| own.topic == loss.topic && own.records > 0);
+        let is_allowed =
+            run.losses.iter().any(|allowed| allowed.topic == loss.topic && allowed.records > 0);
         let is_denied = !loss.is_internal
-            && run.violations.iter().any(|one| one.is_expectation() && !one.is_about_outages());
+            && run
+                .violations
+                .iter()
+                .any(|violation| violation.is_expectation() && !violation.is_about_outages());
         let allowed = if is_allowed && !is_denied { ", allowed by the scenario" } else { "" };
         let records = group_digits(loss.records);
         parts.push(format!("{records} LOST from {} ({}{allowed})", loss.topic, loss.cause));
     }
-    let sum = |count: fn(&ClientSummary) -> u64| {
-        run.clients.iter().filter(|client| client.counts_records).map(count).sum::<u64>()
-    };
     let counts = [
         (impact.reappeared, "of them back under a later leader"),
         (
@@ -525,11 +554,11 @@ fn missing_records(run: &Run) -> Vec<String> {
         ),
         (impact.never_stored.values().sum(), "sent with acks=0 and never stored"),
         (impact.duplicated, "duplicated"),
-        (sum(|client| client.rejected), "rejected"),
-        (sum(|client| client.expired), "expired in the producer"),
-        (sum(|client| client.given_up - client.expired), "abandoned by the producer"),
-        (sum(|client| client.stranded), "unacknowledged when the producer exited"),
-        (sum(overdue_records), "still pending in the producer"),
+        (client_total(run, |client| client.rejected), "rejected"),
+        (client_total(run, |client| client.expired), "expired in the producer"),
+        (client_total(run, |client| client.given_up - client.expired), "abandoned by the producer"),
+        (client_total(run, |client| client.stranded), "unacknowledged when the producer exited"),
+        (client_total(run, overdue_records), "still pending in the producer"),
         (
             run.readers.iter().map(|reader| reader.unnoticed).sum(),
             "unread in new partitions that consumers have not discovered",
@@ -541,6 +570,11 @@ fn missing_records(run: &Run) -> Vec<String> {
     parts.extend(of_readers(run, "skipped by", |reader| reader.skipped));
     parts.extend(of_readers(run, "redelivered to", |reader| reader.redelivered));
     parts
+}
+
+/// Sums a count over the Kafka clients.
+fn client_total(run: &Run, count: fn(&ClientSummary) -> u64) -> u64 {
+    run.clients.iter().filter(|client| client.counts_records).map(count).sum()
 }
 
 /// The lost records that a leader acknowledged only after their producer had stopped waiting. The

@@ -55,7 +55,8 @@ pub fn describe_series(
     scrapes: RangeInclusive<u32>,
     style: &Style,
 ) -> String {
-    let [from, to] = [scrapes.start(), scrapes.end()].map(|at| format_length(metrics.time_of(*at)));
+    let from = format_length(metrics.time_of(*scrapes.start()));
+    let to = format_length(metrics.time_of(*scrapes.end()));
     let title = if scrapes.start() == scrapes.end() {
         format!("Metrics at {from}")
     } else {
@@ -67,52 +68,64 @@ pub fn describe_series(
     }
     for family in series.chunk_by(|series, next| series.metric == next.metric) {
         text += &format!("{}\n", family[0].metric);
-        let name = |series: &Series| {
-            let labels = match series.partition() {
-                Some(name) => Vec::from_iter(
-                    series.label("consumergroup").map(str::to_owned).into_iter().chain([name]),
-                ),
-                None => series
-                    .labels
-                    .iter()
-                    .filter(|(name, _)| *name != "clientId")
-                    .map(|(_, value)| value.clone())
-                    .collect(),
-            };
-            let is_anonymous = series.node.is_empty() && labels.is_empty();
-            let node = if is_anonymous { "cluster" } else { &series.node };
-            format!("{node} {}", labels.join(" ")).trim().to_owned()
-        };
-        let width = family.iter().map(|series| name(series).len()).max().unwrap_or(0);
+        let width = family.iter().map(|series| series_name(series).len()).max().unwrap_or(0);
         for series in family {
-            let label = format!("  {:<width$}  ", name(series));
+            let label = format!("  {:<width$}  ", series_name(series));
             text += &style.wrap_after(&label, &describe_values(metrics, series, &scrapes));
         }
     }
     text
 }
 
+/// The node and the labels that distinguish a series from the others of its metric.
+fn series_name(series: &Series) -> String {
+    let mut labels = Vec::new();
+    if let Some(partition) = series.partition() {
+        if let Some(group) = series.label("consumergroup") {
+            labels.push(group.to_owned());
+        }
+        labels.push(partition);
+    } else {
+        for (name, value) in &series.labels {
+            if *name != "clientId" {
+                labels.push(value.clone());
+            }
+        }
+    }
+    let is_anonymous = series.node.is_empty() && labels.is_empty();
+    let node = if is_anonymous { "cluster" } else { &series.node };
+    format!("{node} {}", labels.join(" ")).trim().to_owned()
+}
+
+fn value_text(value: Option<i64>) -> String {
+    value.map_or("absent".to_owned(), |value| value.to_string())
+}
+
+fn change_text(metrics: &Metrics, scrape: u32, value: Option<i64>) -> String {
+    format!("{} at {} s", value_text(value), metrics.time_of(scrape) as f64 / 1e6)
+}
+
 fn describe_values(metrics: &Metrics, series: &Series, scrapes: &RangeInclusive<u32>) -> String {
-    let number = |value: Option<i64>| value.map_or("absent".to_owned(), |value| value.to_string());
-    let change = |(at, value): &(u32, Option<i64>)| {
-        format!("{} at {} s", number(*value), metrics.time_of(*at) as f64 / 1e6)
-    };
-    let first = number(series.value_at(*scrapes.start()));
+    let mut text = value_text(series.value_at(*scrapes.start()));
     let changes =
         series.changes.iter().filter(|(at, _)| at > scrapes.start() && scrapes.contains(at));
-    let changes = Vec::from_iter(changes);
+    let changes = Vec::from_iter(changes.copied());
     if changes.len() <= LISTED_CHANGES_MAX {
-        return Vec::from_iter([first].into_iter().chain(changes.into_iter().map(change)))
-            .join(" → ");
+        for (scrape, value) in changes {
+            text += &format!(" → {}", change_text(metrics, scrape, value));
+        }
+        return text;
     }
-    let last = changes[changes.len() - 1];
-    let mut text = format!("{first} → … → {}", change(last));
-    let highest = changes.iter().rev().max_by_key(|(_, value)| *value).filter(|it| it.1 > last.1);
-    if let Some(highest) = highest {
-        text += &format!("; highest: {}", change(highest));
+    let (last_scrape, last_value) = changes[changes.len() - 1];
+    text += &format!(" → … → {}", change_text(metrics, last_scrape, last_value));
+    // Searching backwards finds the first of equally high values.
+    if let Some(&(scrape, highest)) = changes.iter().rev().max_by_key(|(_, value)| *value)
+        && highest > last_value
+    {
+        text += &format!("; highest: {}", change_text(metrics, scrape, highest));
     }
-    if let Some(gap) = changes.iter().find(|(_, value)| value.is_none()) {
-        text += &format!("; {}", change(gap));
+    if let Some(&(scrape, _)) = changes.iter().find(|(_, value)| value.is_none()) {
+        text += &format!("; {}", change_text(metrics, scrape, None));
     }
     text
 }

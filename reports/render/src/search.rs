@@ -120,9 +120,13 @@ impl Search {
         for violation in run.violations.iter().skip(1) {
             text += &labelled("also", &violation.message, style);
         }
-        let call_fault = run.application.as_ref().and_then(|own| own.call_fault.as_ref());
-        let is_new = |title: &&String| call_fault.is_none_or(|fault| !fault.starts_with(*title));
-        text.extend(self.point.iter().filter(is_new).map(|title| labelled("fault", title, style)));
+        let call_fault = run.application.as_ref().and_then(|report| report.call_fault.as_ref());
+        // The application's section below names a call fault, so the title would only repeat it.
+        if let Some(title) = &self.point
+            && call_fault.is_none_or(|fault| !fault.starts_with(title))
+        {
+            text += &labelled("fault", title, style);
+        }
         for (index, step) in run.steps.iter().enumerate() {
             let line = format!("{} at {}", step.action, format_length(step.at));
             text += &labelled(if index == 0 { "steps" } else { "" }, &line, style);
@@ -151,21 +155,24 @@ impl Search {
         text
     }
 
+    fn points_with(&self, outcome: PointOutcome) -> impl Iterator<Item = &TriedPoint> {
+        self.points.iter().filter(move |point| point.outcome == outcome)
+    }
+
     /// Summarises how many injection points were tested (`all 64 injection points`), with any
     /// exceptions.
     fn coverage(&self) -> String {
         use PointOutcome::*;
-        let with = |outcome| self.points.iter().filter(move |point| point.outcome == outcome);
         let all = pluralize(self.points.len() as u64, "injection point", "injection points");
-        let mut text = match with(NotTried).chain(with(Skipped)).count() {
+        let mut text = match self.points_with(NotTried).chain(self.points_with(Skipped)).count() {
             0 => format!("all {all}"),
             left => format!("{} of {all}", self.points.len() - left),
         };
         for outcome in [StalledByLibrary, Skipped, PassedAfterCrash, NotReached, NotComparable] {
-            if let Some(first) = with(outcome).next() {
+            if let Some(first) = self.points_with(outcome).next() {
                 text += &format!(
                     "; {} {} (first: {})",
-                    with(outcome).count(),
+                    self.points_with(outcome).count(),
                     outcome.words(),
                     first.title
                 );

@@ -49,11 +49,13 @@ fn wrapped_length(text: &str, room: usize) -> usize {
 
 /// The maximum of `measure` over the cells of each column.
 fn widths(columns: &[String], rows: &[Vec<String>], measure: impl Fn(&str) -> usize) -> Vec<usize> {
-    let width = |(place, heading): (usize, &String)| {
-        let cells = rows.iter().filter_map(|row| row.get(place));
-        cells.map(|cell| measure(cell)).fold(measure(heading), usize::max).max(1)
-    };
-    columns.iter().enumerate().map(width).collect()
+    let mut widths: Vec<usize> = columns.iter().map(|heading| measure(heading).max(1)).collect();
+    for row in rows {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = measure(cell).max(*width);
+        }
+    }
+    widths
 }
 
 fn longest_words(columns: &[String], rows: &[Vec<String>]) -> Vec<usize> {

@@ -124,7 +124,8 @@ pub fn everything(run: &Run, style: &Style) -> String {
     writer.rows(CAUSE, &cause_rows(run, &run.diagnoses, usize::MAX));
     for diagnosis in &run.diagnoses {
         let experiments = diagnosis.experiments.iter();
-        let lines: Vec<_> = experiments.map(|one| experiment_text(one, diagnosis, run)).collect();
+        let lines: Vec<_> =
+            experiments.map(|experiment| experiment_text(experiment, diagnosis, run)).collect();
         let noun = escape_control_chars(&diagnosis.subject.noun(run));
         writer.list(&format!("Changes tried for the {noun}"), &lines);
     }
@@ -185,20 +186,21 @@ pub(crate) fn verdict_text(verdict: Verdict, style: &Style) -> String {
 
 /// Formats the application's results and, unless the run passed, its last lines of output.
 pub(crate) fn application(run: &Run, style: &Style) -> String {
-    let shown = match run.verdict {
+    let output_lines = match run.verdict {
         Verdict::Pass => 0,
         Verdict::Fail => 4,
         Verdict::Inconclusive => 12,
     };
-    run.application.iter().map(|report| report.render(shown, style)).collect()
+    run.application.iter().map(|report| report.render(output_lines, style)).collect()
 }
 
 /// The reason why a run did not pass.
 pub(crate) fn first_reason(run: &Run) -> Option<String> {
-    let failed = if run.violations.is_empty() { None } else { run.main_violation() };
-    let failed =
-        failed.map(|v| format!("{} at {}: {}", v.invariant, format_seconds(v.at), v.message));
-    failed.or_else(|| run.inconclusive_reasons.first().map(ToString::to_string))
+    if run.violations.is_empty() {
+        return run.inconclusive_reasons.first().map(ToString::to_string);
+    }
+    let Violation { invariant, at, message, .. } = run.main_violation()?;
+    Some(format!("{invariant} at {}: {message}", format_seconds(*at)))
 }
 
 /// Builds a text report, which starts with the verdict.
@@ -225,8 +227,10 @@ impl<'r> TextReport<'r> {
             summary += &style.wrap_after("Warning: ", &format!("{warning}."));
         }
         // If a Kafka version was requested explicitly, the title already includes it.
-        let version = run.kafka_version.as_ref().filter(|_| run.kafka_variant.is_none());
-        let version = version.map(|version| format!("  Kafka {version}")).unwrap_or_default();
+        let version = match &run.kafka_version {
+            Some(version) if run.kafka_variant.is_none() => format!("  Kafka {version}"),
+            _ => String::new(),
+        };
         Self { run, style, text: format!("{word}  {name}  seed {}{version}\n{summary}", run.seed) }
     }
 
@@ -244,7 +248,9 @@ impl<'r> TextReport<'r> {
     fn list(&mut self, title: &str, items: &[impl ToString]) {
         if !items.is_empty() {
             self.heading(title, "");
-            items.iter().for_each(|item| self.wrapped("  - ", &item.to_string()));
+            for item in items {
+                self.wrapped("  - ", &item.to_string());
+            }
         }
     }
 
@@ -272,11 +278,9 @@ impl<'r> TextReport<'r> {
             rows.push(Row::new("", format!("and {more} more (--verbose)")));
         }
         // `accept` lists outages, and never raises a limit.
-        let exceeds_limit = self
-            .run
-            .expectations
-            .iter()
-            .any(|one| one.kind == ExpectationKind::OutageLimit && !one.has_held());
+        let exceeds_limit = self.run.expectations.iter().any(|expectation| {
+            expectation.kind == ExpectationKind::OutageLimit && !expectation.has_held()
+        });
         if violations.iter().any(Violation::is_about_outages) && !exceeds_limit {
             let hint = "if these outages are intended, `rehearsal accept FILE` records them";
             rows.push(Row::new("", hint.to_owned()));
@@ -307,7 +311,9 @@ impl<'r> TextReport<'r> {
             }
             if !preceding_steps.is_empty() {
                 self.text.push_str("    preceding events\n");
-                preceding_steps.iter().for_each(|step| self.wrapped("      ", step));
+                for step in preceding_steps {
+                    self.wrapped("      ", step);
+                }
             }
         }
     }
@@ -345,6 +351,7 @@ impl<'r> TextReport<'r> {
             };
             let text = format!("{condition}: {explanation}");
             let text = self.style.wrap_after(&format!("  {word:7}  "), &text);
+            // Add the colour after wrapping, because escape sequences would count as characters.
             self.text.push_str(&text.replacen(word, &self.style.paint(paint, word), 1));
         }
     }
@@ -393,25 +400,32 @@ impl<'r> TextReport<'r> {
     }
 
     fn losses(&mut self) {
-        let losses = self.run.losses.iter().map(|loss| {
+        let mut lines = Vec::new();
+        for loss in &self.run.losses {
             let topic = &loss.topic;
             let rule = &loss.allowed_by;
             if loss.records == 0 {
-                return format!("{topic}: no records lost (rule {rule} would have allowed a loss)");
+                lines.push(format!(
+                    "{topic}: no records lost (rule {rule} would have allowed a loss)"
+                ));
+                continue;
             }
             let records = pluralize(loss.records, "acknowledged record", "acknowledged records");
-            format!("{topic}: lost {records} (allowed by rule {rule})")
-        });
-        let metadata = self.run.metadata_loss.iter().map(metadata_loss);
-        self.list("Data loss", &losses.chain(metadata).collect::<Vec<_>>());
+            lines.push(format!("{topic}: lost {records} (allowed by rule {rule})"));
+        }
+        if let Some(loss) = &self.run.metadata_loss {
+            lines.push(metadata_loss(loss));
+        }
+        self.list("Data loss", &lines);
     }
 
     fn final_state(&mut self) {
         for state in self.run.final_state.iter().filter(|table| !table.rows.is_empty()) {
             self.heading("Final state", "");
-            let escaped =
-                |row: &Vec<String>| row.iter().map(|cell| escape_control_chars(cell)).collect();
-            let rows = state.rows.iter().map(escaped).collect();
+            let mut rows = Vec::new();
+            for row in &state.rows {
+                rows.push(row.iter().map(|cell| escape_control_chars(cell)).collect());
+            }
             self.text.push_str(&table(&state.columns, rows, self.style));
         }
         if !self.run.topics.is_empty() {
@@ -593,6 +607,7 @@ impl ExemptionGroup {
         }
         let subjects =
             if subjects.is_empty() { "the cluster".to_owned() } else { first_names(&subjects, 3) };
+        // If any period lasts until the end of the run, so does the group.
         let ends: Option<Vec<_>> = periods.iter().map(|period| period.to).collect();
         let to = ends.into_iter().flatten().max().map_or("the end".to_owned(), format_seconds);
         let from =
@@ -614,9 +629,12 @@ impl ExemptionGroup {
 /// Formats a reader's totals: `group billing read 507 of 509 committed records from orders, 2
 /// unread`.
 pub(crate) fn reader_summary(reader: &ReaderSummary) -> String {
-    let [committed, read, skipped, unread] =
-        [reader.committed, reader.read, reader.skipped, reader.unread].map(group_digits);
-    let share = if read == committed { "all".to_owned() } else { format!("{read} of") };
+    let committed = group_digits(reader.committed);
+    let share = if reader.read == reader.committed {
+        "all".to_owned()
+    } else {
+        format!("{} of", group_digits(reader.read))
+    };
     let name = reader_name(reader);
     let topic = &reader.topic;
     let mut text = match (reader.committed, reader.read) {
@@ -625,10 +643,10 @@ pub(crate) fn reader_summary(reader: &ReaderSummary) -> String {
         _ => format!("{name} read {share} {committed} committed records from {topic}"),
     };
     if reader.unread > 0 {
-        text += &format!(", {unread} unread");
+        text += &format!(", {} unread", group_digits(reader.unread));
     }
     if reader.skipped > 0 {
-        text += &format!(", {skipped} SKIPPED");
+        text += &format!(", {} SKIPPED", group_digits(reader.skipped));
     }
     if reader.redelivered > 0 {
         text += &format!(", {} redelivered", group_digits(reader.redelivered));

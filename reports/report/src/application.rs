@@ -12,6 +12,8 @@ const SIMULATED_CLOCK: &str = "simulated (time advances only while the applicati
 const REAL_DEPENDENCY: &str =
     "simulated (a seed reproduces the run only if the dependencies respond identically)";
 const REAL_CLOCK: &str = "real (a seed reproduces the faults, but not the exact run)";
+/// Longer lines of the application's output are truncated in the terminal.
+const OUTPUT_LINE_CHARS_MAX: usize = 240;
 
 /// The results of the application under test.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -153,10 +155,18 @@ impl ClientProfile {
             words.push(if acks < 0 { "acks=all".to_owned() } else { format!("acks={acks}") });
             words.push(format!("enable.idempotence={}", self.is_idempotent));
         }
-        words.extend(self.transactional_id.iter().map(|id| format!("transactional.id={id}")));
-        words.extend(self.group.iter().map(|id| format!("group.id={id}")));
-        words.extend(self.session_timeout_ms.map(|ms| format!("session.timeout.ms={ms}")));
-        words.extend(self.max_poll_interval_ms.map(|ms| format!("max.poll.interval.ms={ms}")));
+        if let Some(id) = &self.transactional_id {
+            words.push(format!("transactional.id={id}"));
+        }
+        if let Some(id) = &self.group {
+            words.push(format!("group.id={id}"));
+        }
+        if let Some(ms) = self.session_timeout_ms {
+            words.push(format!("session.timeout.ms={ms}"));
+        }
+        if let Some(ms) = self.max_poll_interval_ms {
+            words.push(format!("max.poll.interval.ms={ms}"));
+        }
         if let Some(reads_committed) = self.reads_committed {
             let level = if reads_committed { "read_committed" } else { "read_uncommitted" };
             words.push(format!("isolation.level={level}"));
@@ -198,9 +208,10 @@ impl ApplicationReport {
             self.facts().iter().map(|(label, text)| labelled(label, text, style)).collect();
         let from = self.excerpt_from.unwrap_or(Duration::MAX);
         let first = self.output.partition_point(|line| line.at < from);
+        // Start earlier if fewer than `shown` lines follow.
         let first = first.min(self.output.len().saturating_sub(shown));
         for (index, line) in self.output[first..].iter().take(shown).enumerate() {
-            let start: String = line.text.chars().take(240).collect();
+            let start: String = line.text.chars().take(OUTPUT_LINE_CHARS_MAX).collect();
             text += &labelled(if index == 0 { "output" } else { "" }, &format!("| {start}"), style);
         }
         text

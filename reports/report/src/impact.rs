@@ -184,19 +184,22 @@ impl Impact {
 
     /// [`Self::lost_old_data`] as a phrase; `None` if it is empty.
     pub fn lost_old_data_text(&self) -> Option<String> {
-        (!self.lost_old_data.is_empty())
-            .then(|| format!("pre-existing data lost in {}", first_names(&self.lost_old_data, 3)))
+        if self.lost_old_data.is_empty() {
+            return None;
+        }
+        Some(format!("pre-existing data lost in {}", first_names(&self.lost_old_data, 3)))
     }
 
     /// [`Self::may_have_lost`] as a sentence; `None` if it is empty.
     pub fn unknown_loss_text(&self) -> Option<String> {
-        (!self.may_have_lost.is_empty()).then(|| {
-            let partitions = first_names(&self.may_have_lost, 3);
-            format!(
-                "{partitions} may have lost records: all replicas are on disks that lost power or \
-                 were corrupted, and none of those brokers has restarted"
-            )
-        })
+        if self.may_have_lost.is_empty() {
+            return None;
+        }
+        let partitions = first_names(&self.may_have_lost, 3);
+        Some(format!(
+            "{partitions} may have lost records: all replicas are on disks that lost power or \
+             were corrupted, and none of those brokers has restarted"
+        ))
     }
 
     /// Whether a client was still unavailable at the end of the run.

@@ -74,8 +74,7 @@ impl KnownIssueInfo {
 
     /// The description and the labelled fields as a single paragraph.
     pub fn paragraph(&self) -> String {
-        let [affects, source, evidence, workaround] = self.facts().map(|(_, fact)| fact);
-        let what = &self.what_happens;
+        let Self { what_happens: what, affects, source, evidence, workaround, .. } = self;
         format!("{what} Affects {affects}. Source: {source}; {evidence}. Workaround: {workaround}")
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::impact::PartitionOutage;
 use crate::run::{Outage, Run, Symptom, Violation};
-use crate::service::{LockHandover, Stall, StallKind};
+use crate::service::{LockHandover, QuorumOutage, Stall, StallKind};
 use crate::style::format_length;
 use crate::subject::{Amount, NOTABLE, Subject};
 use crate::time::Period;
@@ -29,17 +29,17 @@ impl Subject {
 
     /// The time of the subject, if that is needed to tell it from similar ones.
     fn qualifier(self, run: &Run) -> String {
-        let own = self.period(run);
+        let period = self.period(run);
         let is_unique = if let Self::NodeFailure(index) = self {
             let failures = &run.impact.node_failures;
             failures.iter().filter(|other| other.node == failures[index].node).count() == 1
         } else {
-            self.similar_periods(run, run).iter().flatten().all(|other| other.overlaps(own))
+            self.similar_periods(run, run).iter().flatten().all(|other| other.overlaps(period))
         };
-        let from = format_length(own.from);
-        match own.to {
+        let from = format_length(period.from);
+        match period.to {
             _ if is_unique => String::new(),
-            Some(to) if to < own.from + 5 * NOTABLE => format!(" at {from}"),
+            Some(to) if to < period.from + 5 * NOTABLE => format!(" at {from}"),
             Some(to) => format!(" between {from} and {}", format_length(to)),
             None => format!(" after {from}"),
         }
@@ -91,7 +91,6 @@ impl Subject {
     /// When the subject occurs in `run`. Totals, such as the lost records, cover the whole run.
     pub fn period(self, run: &Run) -> Period {
         let impact = &run.impact;
-        let moment = |at| Period { from: at, to: Some(at) };
         match self {
             Self::Violation(index) => moment(run.violations[index].at),
             Self::KnownIssue(index) => moment(run.accepted[index].at),
@@ -128,38 +127,39 @@ impl Subject {
     }
 
     fn similar_periods(self, run: &Run, other: &Run) -> Option<Vec<Period>> {
-        let (own, impact) = (&run.impact, &other.impact);
+        let (original, impact) = (&run.impact, &other.impact);
         Some(match self {
             Self::Outage(index) => {
-                let similar = |outage: &&Outage| has_same_victim(outage, &own.outages[index]);
-                impact.outages.iter().filter(similar).map(Outage::period).collect()
+                let similar = impact
+                    .outages
+                    .iter()
+                    .filter(|outage| has_same_victim(outage, &original.outages[index]));
+                similar.map(Outage::period).collect()
             }
             Self::QuorumOutage(index) => {
-                let kind = own.quorum_outages[index].kind;
+                let kind = original.quorum_outages[index].kind;
                 let similar = impact.quorum_outages.iter().filter(|outage| outage.kind == kind);
                 similar.map(|outage| outage.period).collect()
             }
             Self::ControllerOutage(_) => impact.controller_outages.clone(),
             Self::Stall(index) => {
+                let Stall { kind, name, .. } = &original.stalls[index];
                 let similar =
-                    impact.stalls.iter().filter(|stall| stall.kind == own.stalls[index].kind);
-                similar
-                    .filter(|stall| stall.name == own.stalls[index].name)
-                    .map(|stall| stall.period)
-                    .collect()
+                    impact.stalls.iter().filter(|stall| stall.kind == *kind && stall.name == *name);
+                similar.map(|stall| stall.period).collect()
             }
             Self::Partition(index) => {
-                let name = &own.partitions[index].partition;
+                let name = &original.partitions[index].partition;
                 let similar = impact.partitions.iter().filter(|outage| outage.partition == *name);
                 similar.map(PartitionOutage::period).collect()
             }
             Self::CommitOutage(index) => {
-                let group = &own.commit_outages[index].group;
+                let group = &original.commit_outages[index].group;
                 let similar = impact.commit_outages.iter().filter(|outage| outage.group == *group);
                 similar.map(|outage| outage.period).collect()
             }
             Self::LockHandover(index) => {
-                let path = &own.lock_handovers[index].path;
+                let path = &original.lock_handovers[index].path;
                 let similar = impact.lock_handovers.iter().filter(|lock| lock.path == *path);
                 similar.map(|lock| lock.period).collect()
             }
@@ -182,15 +182,16 @@ impl Subject {
         }
         let impact = &other.impact;
         Amount::Count(match self {
-            _ if let Some(own) = self.violation(run) => {
+            _ if let Some(original) = self.violation(run) => {
                 let mut all = other.violations.iter().chain(&other.accepted);
-                u64::from(all.any(|other| is_same_failure(other, own)))
+                u64::from(all.any(|other| is_same_failure(other, original)))
             }
             Self::NodeFailure(index) => {
-                let own = &run.impact.node_failures[index];
+                let original = &run.impact.node_failures[index];
                 let all = impact.node_failures.iter();
-                let similar =
-                    all.filter(|other| other.node == own.node && own.has_error(&other.error));
+                let similar = all.filter(|other| {
+                    other.node == original.node && original.has_error(&other.error)
+                });
                 similar.map(|failure| failure.count).sum()
             }
             Self::FailedOperation(index) => {
@@ -209,6 +210,10 @@ impl Subject {
             _ => unreachable!("the other subjects are periods"),
         })
     }
+}
+
+fn moment(at: Duration) -> Period {
+    Period { from: at, to: Some(at) }
 }
 
 fn stall_noun(Stall { kind, name, .. }: &Stall) -> String {
@@ -258,23 +263,18 @@ impl Run {
     /// leads only if there is no other.
     pub fn leading_subjects(&self) -> Vec<Subject> {
         let impact = &self.impact;
-        let quorum = (0..impact.quorum_outages.len()).filter(|index| {
-            let outage = &impact.quorum_outages[*index];
-            // After a migration, ZooKeeper is switched off.
-            let is_retired = !outage.serves_kafka
-                && self.kafka_version.is_some()
-                && outage.period.to.is_none()
-                && !impact.has_lasting_outage()
-                && impact.stalls.iter().all(|stall| stall.period.to.is_some());
-            !is_retired
-                && (!outage.voters.could_elect || outage.period.length(self.end()) >= NOTABLE)
-        });
+        let quorum = (0..impact.quorum_outages.len())
+            .filter(|index| self.is_notable(&impact.quorum_outages[*index]));
         let commits = self.longest((0..impact.commit_outages.len()).map(Subject::CommitOutage));
         let shared_lock = impact.lock_handovers.iter().position(LockHandover::has_two_holders);
-        let handovers = (0..impact.lock_handovers.len()).filter(|_| shared_lock.is_none());
+        let handover = match shared_lock {
+            Some(_) => None,
+            None => self.longest((0..impact.lock_handovers.len()).map(Subject::LockHandover)),
+        };
         let quorum = self.longest(quorum.map(Subject::QuorumOutage));
         let outage = self.leading_outage();
-        let known_issue = self.accepted.iter().position(|one| one.kind.known().is_some());
+        let known_issue =
+            self.accepted.iter().position(|violation| violation.kind.known().is_some());
         let worst = [
             self.leading_violation().or(known_issue.map(Subject::KnownIssue)),
             self.if_present(Subject::LostRecords),
@@ -285,7 +285,7 @@ impl Run {
             quorum,
             impact.node_failures.first().map(|_| Subject::NodeFailure(0)),
             self.if_present(Subject::DuplicatedRecords),
-            self.longest(handovers.map(Subject::LockHandover)),
+            handover,
             commits.filter(|subject| self.outlasts_client_outages(*subject)),
         ];
         let mut subjects = Vec::from_iter(worst.into_iter().flatten());
@@ -310,6 +310,16 @@ impl Run {
         subjects
     }
 
+    fn is_notable(&self, outage: &QuorumOutage) -> bool {
+        // After a migration, ZooKeeper is switched off.
+        let is_retired = !outage.serves_kafka
+            && self.kafka_version.is_some()
+            && outage.period.to.is_none()
+            && !self.impact.has_lasting_outage()
+            && self.impact.stalls.iter().all(|stall| stall.period.to.is_some());
+        !is_retired && (!outage.voters.could_elect || outage.period.length(self.end()) >= NOTABLE)
+    }
+
     fn is_minor(&self, outage: &Outage) -> bool {
         outage.is_brief() && !outage.is_rejected
     }
@@ -326,20 +336,22 @@ impl Run {
         let period = subject.period(self);
         let widened = Period { from: period.from.saturating_sub(NOTABLE), ..period };
         let is_partition = matches!(subject, Subject::Partition(_));
+        let is_node_stall =
+            matches!(subject, Subject::Stall(index) if self.impact.stalls[index].kind.is_node());
         let outages =
             self.impact.outages.iter().filter(|outage| is_partition || !self.is_minor(outage));
         let periods = leading.iter().filter_map(|other| other.periods_in(self, self)).flatten();
         periods.chain(outages.map(Outage::period)).all(|other| {
-            !other.overlaps(widened)
-                || period.from + 10 * NOTABLE < other.from && matches!(subject, Subject::Stall(index) if self.impact.stalls[index].kind.is_node())
-                || period.length(self.end()) > 2 * other.length(self.end())
+            let starts_well_before = is_node_stall && period.from + 10 * NOTABLE < other.from;
+            let lasts_well_beyond = period.length(self.end()) > 2 * other.length(self.end());
+            !other.overlaps(widened) || starts_well_before || lasts_well_beyond
         })
     }
 
     fn user_partition_outages(&self) -> Vec<Subject> {
         let outages = self.impact.partitions.iter().enumerate();
-        let own = outages.filter(|(_, outage)| !outage.partition.starts_with("__"));
-        own.map(|(index, _)| Subject::Partition(index)).collect()
+        let of_users = outages.filter(|(_, outage)| !outage.partition.starts_with("__"));
+        of_users.map(|(index, _)| Subject::Partition(index)).collect()
     }
 
     /// The first of [`Self::leading_subjects`].
@@ -357,7 +369,7 @@ impl Run {
     }
 
     fn if_present(&self, subject: Subject) -> Option<Subject> {
-        (!subject.amount_in(self, self).is_zero()).then_some(subject)
+        if subject.amount_in(self, self).is_zero() { None } else { Some(subject) }
     }
 
     fn longest(&self, subjects: impl DoubleEndedIterator<Item = Subject>) -> Option<Subject> {
@@ -370,9 +382,8 @@ impl Run {
 
     fn leading_violation(&self) -> Option<Subject> {
         let main = self.main_violation().filter(|violation| !violation.is_about_outages());
-        let mut violations = self.violations.iter();
-        let main = violations.clone().position(|violation| Some(violation) == main);
-        let any = violations.position(|violation| !violation.is_about_outages());
+        let main = self.violations.iter().position(|violation| Some(violation) == main);
+        let any = self.violations.iter().position(|violation| !violation.is_about_outages());
         main.or(any).map(Subject::Violation)
     }
 
@@ -393,18 +404,18 @@ impl Run {
     }
 
     fn lesser_subject(&self) -> Option<Subject> {
+        // A client that has lost its session reconnects quickly, but without its ephemeral znodes.
+        if !self.impact.expired_sessions.is_empty() && self.impact.controller_outages.is_empty() {
+            return Some(Subject::ExpiredSessions);
+        }
+        if let Some(index) = self.leading_outage() {
+            return Some(Subject::Outage(index));
+        }
+        if self.impact.redelivered > 0 {
+            return Some(Subject::RedeliveredRecords);
+        }
         let controller = (0..self.impact.controller_outages.len()).map(Subject::ControllerOutage);
         let elections = (0..self.impact.quorum_outages.len()).map(Subject::QuorumOutage);
-        let candidates = [
-            // A client that has lost its session reconnects quickly, but without its ephemeral
-            // znodes.
-            self.if_present(Subject::ExpiredSessions)
-                .filter(|_| self.impact.controller_outages.is_empty()),
-            self.leading_outage().map(Subject::Outage),
-            self.if_present(Subject::RedeliveredRecords),
-            self.longest(controller),
-            self.longest(elections),
-        ];
-        candidates.into_iter().flatten().next()
+        self.longest(controller).or_else(|| self.longest(elections))
     }
 }

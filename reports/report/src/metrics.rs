@@ -62,7 +62,7 @@ impl Series {
     }
 
     pub fn label(&self, name: &str) -> Option<&str> {
-        self.labels.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str())
+        self.labels.iter().find(|(label, _)| *label == name).map(|(_, value)| value.as_str())
     }
 
     /// The partition that the series is about, such as `orders-0`.

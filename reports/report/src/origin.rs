@@ -59,8 +59,9 @@ impl Origin {
 
     /// Formats the origin, with long paths shortened to the file name.
     pub fn short(&self) -> String {
+        const PATH_BYTES_MAX: usize = 40;
         match self {
-            Self::File(Location { path, line, .. }) if path.len() > 40 => {
+            Self::File(Location { path, line, .. }) if path.len() > PATH_BYTES_MAX => {
                 format!("{}:{line}", path.rsplit('/').next().unwrap_or(path))
             }
             other => other.to_string(),

@@ -95,10 +95,13 @@ impl Outage {
     /// controlled leader change.
     pub fn is_brief(&self) -> bool {
         let Some(to) = self.to else { return false };
-        self.longest_stretch.unwrap_or(to - self.from) <= Duration::from_secs(3)
-            && self.symptom != Symptom::Exited
-// Every reconnection fails the pending requests of a ZooKeeper client.
- && (self.symptom != Symptom::Fails || self.work == Work::ZooKeeper)
+        let has_only_waited = match self.symptom {
+            Symptom::Exited => false,
+            // Every reconnection fails the pending requests of a ZooKeeper client.
+            Symptom::Fails => self.work == Work::ZooKeeper,
+            _ => true,
+        };
+        self.longest_stretch.unwrap_or(to - self.from) <= Duration::from_secs(3) && has_only_waited
     }
 
     /// Who had the outage: `producer p1`, `group billing`.

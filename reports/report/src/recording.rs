@@ -374,10 +374,11 @@ impl Events {
 
 /// Returns the index of `item` in a short list, appending the item if it is new.
 fn index_of<T: Clone + PartialEq>(list: &mut Vec<T>, item: &T) -> usize {
-    list.iter().position(|known| known == item).unwrap_or_else(|| {
-        list.push(item.clone());
-        list.len() - 1
-    })
+    if let Some(index) = list.iter().position(|listed| listed == item) {
+        return index;
+    }
+    list.push(item.clone());
+    list.len() - 1
 }
 
 /// A value that changes at certain times.
@@ -463,10 +464,10 @@ impl Column {
 /// `[samples since the last change, difference, …]`
 impl Serialize for Column {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut before = (0, 0);
-        serializer.collect_seq(self.0.iter().flat_map(|(sample, value)| {
-            let change = [(*sample - before.0) as i64, *value - before.1];
-            before = (*sample, *value);
+        let (mut last_sample, mut last_value) = (0, 0);
+        serializer.collect_seq(self.0.iter().flat_map(|&(sample, value)| {
+            let change = [(sample - last_sample) as i64, value - last_value];
+            (last_sample, last_value) = (sample, value);
             change
         }))
     }

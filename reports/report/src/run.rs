@@ -682,7 +682,11 @@ impl Run {
     pub fn known_issues(&self) -> Vec<&KnownIssueInfo> {
         let mut found = Vec::new();
         for violation in self.violations.iter().chain(&self.accepted) {
-            found.extend(violation.kind.known().filter(|known| !found.contains(known)));
+            if let Some(issue) = violation.kind.known()
+                && !found.contains(&issue)
+            {
+                found.push(issue);
+            }
         }
         found
     }
@@ -698,11 +702,10 @@ impl Run {
         if self.violations.iter().any(Violation::is_file_error) {
             return None;
         }
-        let command = self.shrink.as_deref().unwrap_or("rehearsal shrink FILE --seed N");
-        self.violations
-            .iter()
-            .any(|violation| violation.kind == ViolationKind::Unexplained)
-            .then_some(command)
+        if !self.violations.iter().any(|violation| violation.kind == ViolationKind::Unexplained) {
+            return None;
+        }
+        Some(self.shrink.as_deref().unwrap_or("rehearsal shrink FILE --seed N"))
     }
 
     /// Whether a run that did not go as planned has Kafka clients, of which none completed a

@@ -83,9 +83,12 @@ pub struct NodeFailure {
 impl NodeFailure {
     /// Whether `error` is this failure's error, apart from words with numbers, such as session ids.
     pub fn has_error(&self, error: &str) -> bool {
-        let has_no_number = |word: &&str| !word.contains(|letter: char| letter.is_ascii_digit());
-        self.error.split(' ').filter(has_no_number).eq(error.split(' ').filter(has_no_number))
+        words_without_numbers(&self.error).eq(words_without_numbers(error))
     }
+}
+
+fn words_without_numbers(text: &str) -> impl Iterator<Item = &str> {
+    text.split(' ').filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()))
 }
 
 /// A period in which a group member had read records, and missed at least one automatic commit.

@@ -5,6 +5,10 @@ use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
 use crate::time::Micros;
 
+const COLUMNS_MIN: usize = 40;
+/// Wrapped text gets at least this many columns, however far it is indented.
+const WRAPPED_COLUMNS_MIN: usize = 20;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Style {
     /// Whether to add colour (ANSI escapes).
@@ -33,7 +37,7 @@ pub enum Paint {
 
 impl Style {
     pub fn columns(&self) -> usize {
-        self.width.max(40)
+        self.width.max(COLUMNS_MIN)
     }
 
     pub fn paint(&self, paint: Paint, text: &str) -> String {
@@ -56,10 +60,12 @@ impl Style {
     /// width.
     pub fn wrap_after(&self, first: &str, text: &str) -> String {
         let indent = first.chars().count();
-        let room = self.columns().saturating_sub(indent).max(20);
+        let room = self.columns().saturating_sub(indent).max(WRAPPED_COLUMNS_MIN);
         let mut lines = wrap_words(text, room).into_iter();
         let mut text = format!("{first}{}\n", lines.next().unwrap_or_default());
-        lines.for_each(|line| text.push_str(&format!("{:indent$}{line}\n", "")));
+        for line in lines {
+            text.push_str(&format!("{:indent$}{line}\n", ""));
+        }
         text
     }
 
@@ -99,10 +105,15 @@ pub fn wrap_words(text: &str, room: usize) -> Vec<String> {
 /// Escapes control characters in `text`, so that names from users' files cannot send control
 /// sequences to the terminal.
 pub fn escape_control_chars(text: &str) -> String {
-    let escape = |letter: char| {
-        if letter.is_control() { letter.escape_default().to_string() } else { letter.to_string() }
-    };
-    text.chars().map(escape).collect()
+    let mut escaped = String::new();
+    for letter in text.chars() {
+        if letter.is_control() {
+            escaped.extend(letter.escape_default());
+        } else {
+            escaped.push(letter);
+        }
+    }
+    escaped
 }
 
 pub fn pad_to(text: &str, width: usize) -> String {
@@ -141,6 +152,7 @@ pub fn format_length(time: impl Micros) -> String {
 /// Formats a size with up to three significant digits, in powers of 1000: `950 B`, `1.25 TB`.
 pub fn format_bytes(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["B", "KB", "MB", "GB", "TB", "PB", "EB"];
+    // Round before choosing the unit, so that 999,999 bytes become `1 MB`.
     let step = 10_u128.pow(bytes.checked_ilog10().unwrap_or(0).saturating_sub(2));
     let rounded = (u128::from(bytes) + step / 2) / step * step;
     let power = rounded.checked_ilog10().unwrap_or(0) / 3;
@@ -151,14 +163,18 @@ pub fn format_bytes(bytes: u64) -> String {
 
 /// Formats a long duration in its largest convenient unit: `90 s`, `25 min`, `3.5 h`, `12 days`.
 pub fn format_long_time(seconds: u64) -> String {
-    match seconds {
-        0..120 => format!("{seconds} s"),
-        120..7_200 => format!("{} min", (seconds + 30) / 60),
-        7_200..172_800 => {
-            let tenths = (seconds + 180) / 360;
-            format!("{}.{} h", tenths / 10, tenths % 10)
-        }
-        _ => format!("{} days", group_digits(seconds.saturating_add(43_200) / 86_400)),
+    const MINUTE: u64 = 60;
+    const HOUR: u64 = 60 * MINUTE;
+    const DAY: u64 = 24 * HOUR;
+    if seconds < 2 * MINUTE {
+        format!("{seconds} s")
+    } else if seconds < 2 * HOUR {
+        format!("{} min", (seconds + MINUTE / 2) / MINUTE)
+    } else if seconds < 2 * DAY {
+        let tenths = (10 * seconds + HOUR / 2) / HOUR;
+        format!("{}.{} h", tenths / 10, tenths % 10)
+    } else {
+        format!("{} days", group_digits(seconds.saturating_add(DAY / 2) / DAY))
     }
 }
 
@@ -168,6 +184,7 @@ pub fn first_names<T: AsRef<str>>(names: &[T], max: usize) -> String {
     match &names[..] {
         [] => String::new(),
         [only] => (*only).to_owned(),
+        // A single further name is listed, rather than counted as `and 1 more`.
         _ if names.len() > max + 1 => {
             format!("{} and {} more", names[..max].join(", "), names.len() - max)
         }

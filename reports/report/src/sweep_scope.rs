@@ -41,7 +41,9 @@ impl SweepScope {
 
     /// A notice for a single run, if any expectation does not apply to it.
     pub fn warning(&self) -> Option<String> {
-        let list = self.not_applicable.join("; ");
-        (!list.is_empty()).then(|| format!("not applicable under random faults: {list}"))
+        if self.not_applicable.is_empty() {
+            return None;
+        }
+        Some(format!("not applicable under random faults: {}", self.not_applicable.join("; ")))
     }
 }

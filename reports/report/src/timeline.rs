@@ -64,7 +64,10 @@ impl TimelineEntry {
 
     /// Returns false only if the entry refers to a different partition than `partition`.
     pub fn may_concern(&self, partition: Option<&str>) -> bool {
-        self.partition.as_deref().zip(partition).is_none_or(|(own, wanted)| own == wanted)
+        match (&self.partition, partition) {
+            (Some(actual), Some(wanted)) => actual == wanted,
+            _ => true,
+        }
     }
 }
 
@@ -199,8 +202,9 @@ struct NearestSteps([u32; 4]);
 
 impl NearestSteps {
     fn with(mut self, step: u32) -> Self {
-        let place = self.0.iter().position(|other| *other <= step);
-        if let Some(place) = place.filter(|place| self.0[*place] != step) {
+        if let Some(place) = self.0.iter().position(|other| *other <= step)
+            && self.0[place] != step
+        {
             self.0[place..].rotate_right(1);
             self.0[place] = step;
         }
@@ -281,10 +285,10 @@ impl Timeline {
         let before = self.entries[..self.index_after(at)].iter().enumerate();
         let mut lines: Vec<_> = before.filter(|(_, line)| line.may_concern(partition)).collect();
         if let Some(from) = from {
-            let events = || lines.iter().map(|(_, line)| *line).filter(|line| line.is_event());
-            let found =
-                self.causal_predecessors(from, max, &events().map(|line| line.step).collect());
-            let in_chain = events().filter(|line| found.contains(&line.step));
+            let events = lines.iter().map(|(_, line)| *line).filter(|line| line.is_event());
+            let steps = events.clone().map(|line| line.step).collect();
+            let found = self.causal_predecessors(from, max, &steps);
+            let in_chain = events.filter(|line| found.contains(&line.step));
             let nodes: BTreeSet<&String> = in_chain.map(|line| &line.node).collect();
             lines.retain(|(_, line)| match line.kind {
                 TimelineKind::Fault => line.targets.iter().any(|node| nodes.contains(node)),
@@ -297,7 +301,7 @@ impl Timeline {
     /// Returns the indices of each entry's direct causes: the nearest events in its causal chain,
     /// and the last fault injected into their nodes. An outage or violation without such a fault is
     /// attributed to the last fault on any node.
-    pub fn direct_causes<'a>(&'a self) -> Vec<Vec<usize>> {
+    pub fn direct_causes(&self) -> Vec<Vec<usize>> {
         let mut event_of_step = vec![None; self.steps.len() + 1];
         for (index, line) in self.entries.iter().enumerate() {
             if line.is_event() && line.step > 0 {
@@ -307,40 +311,48 @@ impl Timeline {
         // For each step, the nearest steps in its causal chain that have events, including the step
         // itself.
         let mut nearest = vec![NearestSteps::default(); self.steps.len() + 1];
-        let behind = |nearest: &[NearestSteps], step: usize| match self.steps.get(step) {
-            Some(links) => nearest[links.cause as usize].with(links.notable_before),
-            None => NearestSteps::default(),
-        };
         for step in 1..=self.steps.len() {
             nearest[step] = match event_of_step[step] {
                 Some(_) => NearestSteps::default().with(step as u32),
-                None => behind(&nearest, step),
+                None => self.nearest_before(&nearest, step),
             };
         }
         let mut last_fault_of = BTreeMap::new();
-        let causes = |(index, line): (usize, &'a TimelineEntry)| {
+        let mut all_causes = vec![Vec::new(); self.entries.len()];
+        for (index, line) in self.entries.iter().enumerate() {
             last_fault_of.extend(line.targets.iter().map(|node| (node, index)));
             let step = line.step as usize;
             let steps = match line.kind {
-                TimelineKind::Fault | TimelineKind::IdleStep => return Vec::new(),
-                TimelineKind::Event | TimelineKind::KeyEvent => behind(&nearest, step),
+                TimelineKind::Fault | TimelineKind::IdleStep => continue,
+                TimelineKind::Event | TimelineKind::KeyEvent => self.nearest_before(&nearest, step),
                 TimelineKind::Outage | TimelineKind::Violation => nearest[step],
             };
             let events = steps.0.iter().filter_map(|step| event_of_step[*step as usize]);
             let mut causes: Vec<usize> = events.collect();
             let nodes = causes.iter().map(|cause| &self.entries[*cause].node).chain([&line.node]);
-            let fault = nodes.filter_map(|node| last_fault_of.get(node)).max();
-            let any_fault = || last_fault_of.values().max().filter(|_| !line.is_event());
-            causes.extend(fault.or_else(any_fault));
-            causes
-        };
-        self.entries.iter().enumerate().map(causes).collect()
+            let mut fault = nodes.filter_map(|node| last_fault_of.get(node)).max();
+            if fault.is_none() && !line.is_event() {
+                fault = last_fault_of.values().max();
+            }
+            causes.extend(fault);
+            all_causes[index] = causes;
+        }
+        all_causes
+    }
+
+    /// The nearest steps with events in the causal chain of `step`, excluding `step` itself.
+    fn nearest_before(&self, nearest: &[NearestSteps], step: usize) -> NearestSteps {
+        match self.steps.get(step) {
+            Some(links) => nearest[links.cause as usize].with(links.notable_before),
+            None => NearestSteps::default(),
+        }
     }
 
     /// Returns the latest `max` steps from `wanted` in the causal chain of step `from`.
     fn causal_predecessors(&self, from: u32, max: usize, wanted: &BTreeSet<u32>) -> BTreeSet<u32> {
         let mut found = BTreeSet::new();
         let mut seen = BTreeSet::new();
+        // Links point to earlier steps, so a max-heap visits the latest steps first.
         let mut open = BinaryHeap::from([from]);
         while let Some(step) = open.pop() {
             let links = self.steps.get(step as usize);
@@ -359,13 +371,18 @@ impl Timeline {
 
 /// Formats entries as aligned lines.
 pub fn to_text(lines: &[TimelineEntry], style: &Style) -> String {
-    let time = lines.iter().map(|line| format_seconds(line.at).len()).max().unwrap_or(0);
-    let node = lines.iter().map(|line| line.node.chars().count()).max().unwrap_or(0);
-    let node = node.min(NODE_WIDTH_MAX);
-    lines.iter().map(|line| line_to_text(line, time, node, style)).collect()
+    let time_width = lines.iter().map(|line| format_seconds(line.at).len()).max().unwrap_or(0);
+    let node_width = lines.iter().map(|line| line.node.chars().count()).max().unwrap_or(0);
+    let node_width = node_width.min(NODE_WIDTH_MAX);
+    lines.iter().map(|line| line_to_text(line, time_width, node_width, style)).collect()
 }
 
-fn line_to_text(line: &TimelineEntry, time: usize, node: usize, style: &Style) -> String {
+fn line_to_text(
+    line: &TimelineEntry,
+    time_width: usize,
+    node_width: usize,
+    style: &Style,
+) -> String {
     let paint = match line.kind {
         TimelineKind::Fault => Paint::Warning,
         TimelineKind::IdleStep => Paint::Dim,
@@ -373,9 +390,9 @@ fn line_to_text(line: &TimelineEntry, time: usize, node: usize, style: &Style) -
         TimelineKind::Outage => Paint::Bold,
         TimelineKind::Violation => Paint::Failure,
     };
-    let at = format!("{:>time$}", format_seconds(line.at));
+    let at = format!("{:>time_width$}", format_seconds(line.at));
     let mark = line.kind.mark();
-    let name = pad_to(&escape_control_chars(&line.node), node);
+    let name = pad_to(&escape_control_chars(&line.node), node_width);
     let before = format!("  {at} {mark} {name}  ");
     let text = style.wrap_after(&before, &line.message.to_string());
     if !style.colour {

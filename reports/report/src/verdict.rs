@@ -32,6 +32,7 @@ impl Run {
                 }
             }
         }
+        // An earlier call may have added the same reasons.
         missing.retain(|reason| !self.inconclusive_reasons.contains(reason));
         self.inconclusive_reasons.append(&mut missing);
         self.verdict = if has_failed {

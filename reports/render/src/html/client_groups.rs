@@ -12,7 +12,7 @@ const LASTING_TOPICS_MAX: usize = 4;
 const NAMED_TOPICS_MAX: usize = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Impact {
+pub enum ClientImpact {
     /// Still unavailable at the end of the run.
     Lasting,
     Temporary,
@@ -28,32 +28,35 @@ pub struct ClientRow<'r> {
 }
 
 pub struct ClientGroup<'g, 'r> {
-    pub impact: Impact,
+    pub impact: ClientImpact,
     pub members: Vec<&'g ClientRow<'r>>,
 }
 
 impl ClientRow<'_> {
-    pub fn impact(&self) -> Impact {
-        let impact = |outage: &&Outage| {
-            if outage.to.is_none() { Impact::Lasting } else { Impact::Temporary }
-        };
-        self.outages.iter().map(impact).min().unwrap_or(Impact::None)
+    pub fn impact(&self) -> ClientImpact {
+        if self.outages.is_empty() {
+            ClientImpact::None
+        } else if self.outages.iter().any(|outage| outage.to.is_none()) {
+            ClientImpact::Lasting
+        } else {
+            ClientImpact::Temporary
+        }
     }
 }
 
 /// Returns one row per client. If there are many, they are sorted by impact.
 pub fn rows<'r>(run: &'r Run, recording: &'r Recording) -> Vec<ClientRow<'r>> {
-    let row = |operation, topic| ClientRow { operation, topic, outages: Vec::new() };
-    let clients = recording.clients.iter();
-    let mut rows: Vec<_> =
-        clients.map(|client| row(&client.operation, client.topic.as_deref())).collect();
+    let mut rows = Vec::new();
+    for client in &recording.clients {
+        let topic = client.topic.as_deref();
+        rows.push(ClientRow { operation: &client.operation, topic, outages: Vec::new() });
+    }
     for outage in &run.impact.outages {
-        let known = rows.iter().position(|row| row.operation == outage.operation);
-        let place = known.unwrap_or(rows.len());
-        if known.is_none() {
-            rows.push(row(&outage.operation, None));
+        let operation = outage.operation.as_str();
+        match rows.iter_mut().find(|row| row.operation == operation) {
+            Some(row) => row.outages.push(outage),
+            None => rows.push(ClientRow { operation, topic: None, outages: vec![outage] }),
         }
-        rows[place].outages.push(outage);
     }
     if rows.len() > CLIENTS_MAX {
         rows.sort_by_key(ClientRow::impact);
@@ -71,17 +74,18 @@ pub fn groups<'g, 'r>(rows: &'g [ClientRow<'r>]) -> Vec<ClientGroup<'g, 'r>> {
     if rows.len() <= CLIENTS_MAX {
         return Vec::new();
     }
-    let lasting = rows.iter().filter(|row| row.impact() == Impact::Lasting);
+    let lasting = rows.iter().filter(|row| row.impact() == ClientImpact::Lasting);
     let is_by_topic = topics(lasting).len() <= LASTING_TOPICS_MAX;
-    let key = |row: &ClientRow<'r>| match row.impact() {
-        Impact::Lasting if is_by_topic => (Impact::Lasting, row.topic),
-        impact => (impact, None),
-    };
     let mut groups: Vec<ClientGroup<'g, 'r>> = Vec::new();
     for row in rows {
-        match groups.iter_mut().find(|group| key(group.members[0]) == key(row)) {
+        let impact = row.impact();
+        let needs_same_topic = is_by_topic && impact == ClientImpact::Lasting;
+        let group = groups.iter_mut().find(|group| {
+            group.impact == impact && (!needs_same_topic || group.members[0].topic == row.topic)
+        });
+        match group {
             Some(group) => group.members.push(row),
-            None => groups.push(ClientGroup { impact: row.impact(), members: vec![row] }),
+            None => groups.push(ClientGroup { impact, members: vec![row] }),
         }
     }
     groups

@@ -64,14 +64,18 @@ fn headline(run: &Run) -> String {
     let mut violations = run.violations.iter();
     if run.impact.lost_records() > 0 {
         // The loss leads the headline.
-    } else if let Some(violation) = violations.find(|one| !is_expectation(&one.invariant)) {
+    } else if let Some(violation) =
+        violations.find(|violation| !is_expectation(&violation.invariant))
+    {
         sentences.push(format!("Invariant violated: {}.", violation.message));
     } else if !run.violations.is_empty() {
         sentences.push("The run did not meet the scenario's expectations.".to_owned());
     }
     sentences.push(crate::headline::headline(run));
-    if run.verdict == Verdict::Pass {
-        sentences.extend(run.application.iter().map(|application| sentence(&application.summary)));
+    if run.verdict == Verdict::Pass
+        && let Some(application) = &run.application
+    {
+        sentences.push(sentence(&application.summary));
     }
     sentences.retain(|sentence| !sentence.is_empty());
     sentences.join(" ")

@@ -86,7 +86,11 @@ const ON_KRAFT: [(&str, (&str, &str)); 6] = [
 ];
 
 fn for_mode(entry: (&'static str, &'static str), is_kraft: bool) -> (&'static str, &'static str) {
-    ON_KRAFT.iter().find(|(term, _)| is_kraft && *term == entry.0).map_or(entry, |(_, new)| *new)
+    if !is_kraft {
+        return entry;
+    }
+    let (term, _) = entry;
+    ON_KRAFT.iter().find(|(replaced, _)| *replaced == term).map_or(entry, |(_, new)| *new)
 }
 
 /// Formats the basic terms that occur in `text` as a margin note.

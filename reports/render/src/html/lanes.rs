@@ -3,15 +3,15 @@
 
 use locales::{Message, Phrase, message, phrase};
 use report::recording::{
-    Broker, BrokerState, ClientState, Ensemble, Instance, Loss, Partition, Recording, Server,
+    Broker, BrokerState, ClientState, Ensemble, Instance, Partition, Recording, Server,
     ServerState, Step, StepKind,
 };
-use report::run::{Outage, Run, Violation};
+use report::run::{Outage, Run};
 use report::style::format_length;
 use report::time::Micros;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
-use super::client_groups::{self, ClientGroup, ClientRow, Impact};
+use super::client_groups::{self, ClientGroup, ClientImpact, ClientRow};
 
 /// The maximum number of lanes for overlapping steps.
 const STEP_LANES_MAX: usize = 6;
@@ -54,7 +54,7 @@ pub struct Lane {
     pub is_folded: bool,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Bar {
     /// The start time in µs.
@@ -62,7 +62,8 @@ pub struct Bar {
     /// The end time in µs. Equal to `from` for an instantaneous event.
     pub to: u64,
     /// The CSS class of the bar.
-    pub look: &'static str,
+    #[cfg_attr(feature = "typescript", ts(type = "string"))]
+    pub look: Look,
     /// A short label.
     #[cfg_attr(feature = "typescript", ts(type = "Localizable"))]
     pub text: Message,
@@ -76,16 +77,68 @@ pub struct Bar {
 }
 
 impl Bar {
-    fn new(from: u64, to: u64, look: &'static str, text: Message) -> Self {
-        Self { from, to, look, text, ..Self::default() }
+    fn new(from: u64, to: u64, look: Look, text: Message) -> Self {
+        Self { from, to, look, text, broker: None, height: None }
+    }
+}
+
+/// How a bar is drawn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Look {
+    Fault,
+    Repair,
+    Command,
+    Failure,
+    Works,
+    Expected,
+    Unexpected,
+    Stopped,
+    NoQuorum,
+    Electing,
+    Paused,
+    Down,
+    Starting,
+    Leads,
+    Session,
+    Led,
+    Leaderless,
+}
+
+impl Look {
+    pub fn css_class(self) -> &'static str {
+        match self {
+            Self::Fault => "fault",
+            Self::Repair => "repair",
+            Self::Command => "command",
+            Self::Failure => "failure",
+            Self::Works => "works",
+            Self::Expected => "expected",
+            Self::Unexpected => "unexpected",
+            Self::Stopped => "stopped",
+            Self::NoQuorum => "no-quorum",
+            Self::Electing => "electing",
+            Self::Paused => "paused",
+            Self::Down => "down",
+            Self::Starting => "starting",
+            Self::Leads => "leads",
+            Self::Session => "session",
+            Self::Led => "led",
+            Self::Leaderless => "leaderless",
+        }
+    }
+}
+
+impl Serialize for Look {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.css_class())
     }
 }
 
 pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
     let mut lanes = steps(recording);
-    let instances = recording.instances.iter();
-    lanes
-        .extend(instances.map(|node| lane(APPLICATION, &node.name, instance(node, recording.end))));
+    for node in &recording.instances {
+        lanes.push(lane(APPLICATION, &node.name, instance(node, recording.end)));
+    }
     lanes.extend(clients(run, recording));
     let several = recording.ensembles.iter().filter(|ensemble| !ensemble.is_kraft).count() > 1;
     for (index, ensemble) in recording.ensembles.iter().enumerate() {
@@ -108,10 +161,10 @@ pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
     let count = partitions.len();
     if count > PARTITIONS_MAX {
         partitions.sort_by_cached_key(|partition| importance(partition, recording.end));
-        let own = partitions
+        let important = partitions
             .iter()
             .filter(|partition| !partition.is_internal || !partition.losses.is_empty());
-        partitions.truncate(PARTITIONS_MAX.min(own.count() + INTERNAL_PARTITIONS_MAX));
+        partitions.truncate(PARTITIONS_MAX.min(important.count() + INTERNAL_PARTITIONS_MAX));
     }
     let more = count - partitions.len();
     lanes.extend(partitions.into_iter().map(|shown| partition(shown, recording)));
@@ -130,34 +183,46 @@ pub fn impact_lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
     let clients = clients(run, recording).into_iter().filter(|lane| !lane.is_folded);
     let mut lanes = Vec::from_iter(clients.chain(lost_records(recording)));
     for lane in &mut lanes {
-        lane.bars.retain(|bar| bar.look != "expected");
-        lane.bars
-            .iter_mut()
-            .filter(|bar| bar.look == "unexpected")
-            .for_each(|bar| bar.look = "stopped");
+        lane.bars.retain(|bar| bar.look != Look::Expected);
+        for bar in &mut lane.bars {
+            if bar.look == Look::Unexpected {
+                bar.look = Look::Stopped;
+            }
+        }
     }
     lanes
 }
 
 fn lost_records(recording: &Recording) -> Option<Lane> {
-    let losses = recording.partitions.iter().flat_map(|partition| {
-        let mark =
-            |loss: &Loss| Bar::new(loss.at, loss.at, "failure", Message::verbatim(&partition.name));
-        partition.losses.iter().map(mark)
-    });
-    let mut losses: Vec<_> = losses.collect();
-    losses.sort_by_key(|loss| loss.from);
-    (!losses.is_empty()).then(|| lane(LOST_RECORDS, "", losses))
+    let mut marks = Vec::new();
+    for partition in &recording.partitions {
+        for loss in &partition.losses {
+            marks.push(Bar::new(
+                loss.at,
+                loss.at,
+                Look::Failure,
+                Message::verbatim(&partition.name),
+            ));
+        }
+    }
+    lane_of_marks(LOST_RECORDS, marks)
 }
 
 fn violations(run: &Run) -> Option<Lane> {
-    let mark = |violation: &Violation| {
+    let mut marks = Vec::new();
+    for violation in &run.violations {
         let at = violation.at.micros();
-        Bar::new(at, at, "failure", Message::verbatim(&violation.invariant))
-    };
-    let mut marks = Vec::from_iter(run.violations.iter().map(mark));
+        marks.push(Bar::new(at, at, Look::Failure, Message::verbatim(&violation.invariant)));
+    }
+    lane_of_marks(VIOLATIONS, marks)
+}
+
+fn lane_of_marks(group: Phrase, mut marks: Vec<Bar>) -> Option<Lane> {
+    if marks.is_empty() {
+        return None;
+    }
     marks.sort_by_key(|mark| mark.from);
-    (!marks.is_empty()).then(|| lane(VIOLATIONS, "", marks))
+    Some(lane(group, "", marks))
 }
 
 fn lane(group: Phrase, name: &str, bars: Vec<Bar>) -> Lane {
@@ -185,21 +250,27 @@ fn steps(recording: &Recording) -> Vec<Lane> {
     let mut others: Vec<Bar> = Vec::new();
     for step in &recording.steps {
         let look = match step.kind {
-            StepKind::Process | StepKind::Network | StepKind::Condition => "fault",
-            StepKind::Repair => "repair",
-            StepKind::Command => "command",
+            StepKind::Process | StepKind::Network | StepKind::Condition => Look::Fault,
+            StepKind::Repair => Look::Repair,
+            StepKind::Command => Look::Command,
         };
         let bar = Bar::new(step.at, step.until, look, step.action.clone());
-        if look != "fault" {
+        if look != Look::Fault {
             others.push(bar);
             continue;
         }
-        let is_free = |lane: &Vec<Bar>| lane.last().is_none_or(|last| last.to <= bar.from);
-        let free = lanes.iter().position(is_free).unwrap_or(lanes.len()).min(STEP_LANES_MAX - 1);
-        lanes.resize_with(lanes.len().max(free + 1), Vec::new);
-        lanes[free].extend(split_at_repairs(bar, step, recording));
+        let free = lanes.iter().position(|lane| lane.last().is_none_or(|last| last.to <= bar.from));
+        let bars = split_at_repairs(bar, step, recording);
+        match free {
+            Some(index) => lanes[index].extend(bars),
+            None if lanes.len() < STEP_LANES_MAX => lanes.push(bars),
+            // The remaining faults overlap in the last lane.
+            None => lanes[STEP_LANES_MAX - 1].extend(bars),
+        }
     }
-    lanes.extend((!others.is_empty()).then_some(others));
+    if !others.is_empty() {
+        lanes.push(others);
+    }
     lanes.into_iter().map(|bars| lane(STEPS, "", bars)).collect()
 }
 
@@ -217,7 +288,7 @@ fn split_at_repairs(mut bar: Bar, step: &Step, recording: &Recording) -> Vec<Bar
             bar = Bar::new(
                 restart.at,
                 step.until,
-                "fault",
+                Look::Fault,
                 message!("bar-still-down", "still down: {nodes}", nodes = left.join(", ")),
             );
         }
@@ -245,11 +316,11 @@ fn clients(run: &Run, recording: &Recording) -> Vec<Lane> {
 
 /// The bar from a client's first successful operation to the end of the run.
 fn works(row: &ClientRow<'_>, recording: &Recording) -> Option<Bar> {
-    let known = recording.clients.iter().find(|client| client.operation == row.operation)?;
+    let recorded = recording.clients.iter().find(|client| client.operation == row.operation)?;
     Some(Bar::new(
-        recording.samples[known.done.first_change()?],
+        recording.samples[recorded.done.first_change()?],
         recording.end,
-        "works",
+        Look::Works,
         Message::default(),
     ))
 }
@@ -257,7 +328,7 @@ fn works(row: &ClientRow<'_>, recording: &Recording) -> Option<Bar> {
 fn stopped(outage: &Outage, recording: &Recording) -> Bar {
     let from = outage.from.micros();
     let to = outage.to.map_or(recording.end, Micros::micros);
-    let look = if outage.is_rejected { "unexpected" } else { "stopped" };
+    let look = if outage.is_rejected { Look::Unexpected } else { Look::Stopped };
     let length = format_length(to - from);
     let text = match outage.to {
         Some(_) => message!("bar-outage", "outage {length}"),
@@ -271,11 +342,12 @@ fn lasting_outage(length: &str) -> Message {
 }
 
 fn client(row: &ClientRow<'_>, recording: &Recording) -> Vec<Bar> {
-    let known = recording.clients.iter().find(|client| client.operation == row.operation);
-    let expected = known.into_iter().flat_map(|client| &client.expected);
+    let recorded = recording.clients.iter().find(|client| client.operation == row.operation);
+    let expected = recorded.into_iter().flat_map(|client| &client.expected);
     // An expected-outage window that covers the whole run is not worth showing.
     let expected = expected.filter(|(from, to)| *from > 0 || *to < recording.end);
-    let expected = expected.map(|(from, to)| Bar::new(*from, *to, "expected", Message::default()));
+    let expected =
+        expected.map(|(from, to)| Bar::new(*from, *to, Look::Expected, Message::default()));
     let outages = row.outages.iter().map(|outage| stopped(outage, recording));
     works(row, recording).into_iter().chain(expected).chain(outages).collect()
 }
@@ -288,18 +360,18 @@ fn client_group(group: &ClientGroup<'_, '_>, recording: &Recording) -> Lane {
     let mut bars: Vec<Bar> = Vec::new();
     let mut longest = 0;
     for bar in outages.into_iter().map(|outage| stopped(outage, recording)) {
-        let own = bar.to - bar.from;
+        let bar_length = bar.to - bar.from;
         let Some(last) = bars.last_mut().filter(|last| bar.from <= last.to) else {
-            longest = own;
+            longest = bar_length;
             bars.push(bar);
             continue;
         };
-        longest = longest.max(own);
+        longest = longest.max(bar_length);
         last.to = last.to.max(bar.to);
-        if bar.look == "unexpected" {
+        if bar.look == Look::Unexpected {
             last.look = bar.look;
         }
-        let lasts = group.impact == Impact::Lasting && last.to == recording.end;
+        let lasts = group.impact == ClientImpact::Lasting && last.to == recording.end;
         let length = format_length(longest);
         last.text = if lasts {
             lasting_outage(&length)
@@ -313,10 +385,11 @@ fn client_group(group: &ClientGroup<'_, '_>, recording: &Recording) -> Lane {
 }
 
 fn quorum(ensemble: &Ensemble, recording: &Recording) -> Vec<Bar> {
-    let servers = || ensemble.servers.iter().map(|index| &recording.servers[*index].state);
-    let leaders =
-        |at| servers().filter(|state| state.at(at) == Some(&ServerState::Leading)).count();
-    let changes = servers().flat_map(|state| state.intervals(recording.end).map(|(from, ..)| from));
+    let servers: Vec<_> =
+        ensemble.servers.iter().map(|index| &recording.servers[*index].state).collect();
+    // The number of servers that claim to lead can change while the ensemble's state does not.
+    let changes =
+        servers.iter().flat_map(|state| state.intervals(recording.end).map(|(from, ..)| from));
     let mut changes: Vec<u64> = changes.collect();
     changes.sort_unstable();
     changes.dedup();
@@ -325,14 +398,16 @@ fn quorum(ensemble: &Ensemble, recording: &Recording) -> Vec<Bar> {
         let within = changes.iter().copied().filter(|at| from < *at && *at < to);
         for at in std::iter::once(from).chain(within) {
             let (up, voters) = (state.up, state.voters);
-            let (look, text) = match (state.leader, leaders(at)) {
-                (Some(_), _) => ("works", message!("bar-quorum", "{up} of {voters}")),
-                (None, count @ 2..) => ("no-quorum", message!("bar-leaders", "{count} leaders")),
+            let leaders =
+                servers.iter().filter(|state| state.at(at) == Some(&ServerState::Leading));
+            let (look, text) = match (state.leader, leaders.count()) {
+                (Some(_), _) => (Look::Works, message!("bar-quorum", "{up} of {voters}")),
+                (None, count @ 2..) => (Look::NoQuorum, message!("bar-leaders", "{count} leaders")),
                 (None, _) if state.is_quorum => {
-                    ("electing", message!("bar-no-leader", "no leader"))
+                    (Look::Electing, message!("bar-no-leader", "no leader"))
                 }
                 (None, _) => {
-                    ("no-quorum", message!("bar-no-quorum", "no quorum: {up} of {voters}"))
+                    (Look::NoQuorum, message!("bar-no-quorum", "no quorum: {up} of {voters}"))
                 }
             };
             let bar = Bar::new(at, to, look, text);
@@ -350,9 +425,9 @@ fn quorum(ensemble: &Ensemble, recording: &Recording) -> Vec<Bar> {
 fn instance(instance: &Instance, end: u64) -> Vec<Bar> {
     let bars = instance.state.intervals(end).map(|(from, to, state)| {
         let (look, text) = match state {
-            ClientState::Running => ("works", Message::default()),
-            ClientState::Paused => ("paused", message!("bar-paused", "paused")),
-            ClientState::Down | ClientState::Ended => ("down", message!("bar-down", "down")),
+            ClientState::Running => (Look::Works, Message::default()),
+            ClientState::Paused => (Look::Paused, message!("bar-paused", "paused")),
+            ClientState::Down | ClientState::Ended => (Look::Down, message!("bar-down", "down")),
         };
         Bar::new(from, to, look, text)
     });
@@ -363,14 +438,14 @@ fn server(server: &Server, end: u64) -> Vec<Bar> {
     let bars = server.state.intervals(end).map(|(from, to, state)| {
         let epoch = server.epoch.at(from).unwrap_or(&0);
         let (look, text) = match state {
-            ServerState::Down => ("down", message!("bar-down", "down")),
-            ServerState::Paused => ("paused", message!("bar-paused", "paused")),
-            ServerState::Starting => ("starting", message!("bar-starting", "starting")),
-            ServerState::Looking => ("electing", message!("bar-looking", "looking")),
-            ServerState::Synchronizing => ("starting", message!("bar-syncing", "syncing")),
-            ServerState::Following => ("works", message!("bar-follower", "follower")),
-            ServerState::Leading => ("leads", message!("bar-leader", "leader, epoch {epoch}")),
-            ServerState::Standalone => ("leads", message!("bar-standalone", "standalone")),
+            ServerState::Down => (Look::Down, message!("bar-down", "down")),
+            ServerState::Paused => (Look::Paused, message!("bar-paused", "paused")),
+            ServerState::Starting => (Look::Starting, message!("bar-starting", "starting")),
+            ServerState::Looking => (Look::Electing, message!("bar-looking", "looking")),
+            ServerState::Synchronizing => (Look::Starting, message!("bar-syncing", "syncing")),
+            ServerState::Following => (Look::Works, message!("bar-follower", "follower")),
+            ServerState::Leading => (Look::Leads, message!("bar-leader", "leader, epoch {epoch}")),
+            ServerState::Standalone => (Look::Leads, message!("bar-standalone", "standalone")),
         };
         Bar::new(from, to, look, text)
     });
@@ -381,29 +456,30 @@ fn broker(broker: &Broker, recording: &Recording) -> Vec<Bar> {
     let end = recording.end;
     let states = broker.state.intervals(end).map(|(from, to, state)| {
         let (look, text) = match state {
-            BrokerState::Down => ("down", message!("bar-down", "down")),
-            BrokerState::Paused => ("paused", message!("bar-paused", "paused")),
-            BrokerState::Starting => ("starting", message!("bar-starting", "starting")),
-            BrokerState::Serving => ("works", Message::default()),
-            BrokerState::Stopping => ("starting", message!("bar-stopping", "stopping")),
+            BrokerState::Down => (Look::Down, message!("bar-down", "down")),
+            BrokerState::Paused => (Look::Paused, message!("bar-paused", "paused")),
+            BrokerState::Starting => (Look::Starting, message!("bar-starting", "starting")),
+            BrokerState::Serving => (Look::Works, Message::default()),
+            BrokerState::Stopping => (Look::Starting, message!("bar-stopping", "stopping")),
         };
         Bar::new(from, to, look, text)
     });
     let controls = broker.controller_epoch.intervals(end).filter(|(.., epoch)| epoch.is_some());
-    let controls = controls
-        .map(|(from, to, _)| Bar::new(from, to, "leads", message!("bar-controller", "controller")));
+    let controls = controls.map(|(from, to, _)| {
+        Bar::new(from, to, Look::Leads, message!("bar-controller", "controller"))
+    });
     let session = if recording.is_kraft {
         phrase!("bar-unfenced", "unfenced")
     } else {
         phrase!("bar-session", "ZooKeeper session")
     };
     let sessions = broker.registered.intervals(end).filter(|(.., is_registered)| **is_registered);
-    let sessions = sessions.map(|(from, to, _)| Bar::new(from, to, "session", session.message()));
+    let sessions =
+        sessions.map(|(from, to, _)| Bar::new(from, to, Look::Session, session.message()));
     states.chain(controls).chain(sessions).collect()
 }
 
 fn partition(partition: &Partition, recording: &Recording) -> Lane {
-    let index = |id: i32| recording.brokers.iter().position(|broker| broker.id == id);
     let states = partition.state.intervals(recording.end);
     let states: Vec<_> =
         states.filter_map(|(from, to, state)| Some((from, to, state.as_ref()?))).collect();
@@ -417,14 +493,14 @@ fn partition(partition: &Partition, recording: &Recording) -> Lane {
         {
             let from = from.max(since);
             let to = to.min(until);
-            let leader = index(state.leader);
+            let leader = recording.brokers.iter().position(|broker| broker.id == state.leader);
             let name = leader.map_or("none", |index| &recording.brokers[index].name);
             let (look, text) = match served_by {
                 Some(id) if *id == state.leader => (
-                    "led",
+                    Look::Led,
                     message!("bar-led-by", "{name} leads, epoch {epoch}", epoch = state.epoch),
                 ),
-                _ => ("leaderless", message!("bar-leaderless", "no live leader")),
+                _ => (Look::Leaderless, message!("bar-leaderless", "no live leader")),
             };
             // An offline partition may have an empty ISR, but must not look like a blank lane.
             let height = Some(state.isr.len().max(1) as f64 / replicas);

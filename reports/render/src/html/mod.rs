@@ -18,11 +18,11 @@ use report::run::{Outage, Run, Verdict};
 use report::run_data;
 use report::style::{format_length, format_seconds, pluralize};
 use report::time::Micros;
-use report::timeline::{TimelineEntry, TimelineKind};
+use report::timeline::TimelineKind;
 use serde::Serialize;
 
 use crate::text;
-use client_groups::{ClientGroup, ClientRow, Impact};
+use client_groups::{ClientGroup, ClientImpact, ClientRow};
 use lanes::{Lane, impact_lanes, lanes};
 
 /// The HTML template, built from `reports/page`.
@@ -91,7 +91,8 @@ pub fn page(run: &Run) -> Option<String> {
     let data = PageData::new(run)?;
     let title = format!("{} · {}", run.scenario, word(run.verdict));
     let body =
-        Writer { run, recording: data.recording, lanes: &data.lanes, html: String::new() }.write();
+        HtmlReport { run, recording: data.recording, lanes: &data.lanes, html: String::new() }
+            .write();
     // Reports are in English, so omit the Korean message catalogue. That makes them a quarter
     // smaller.
     let (before, korean) = PAGE.split_once(KOREAN_START).expect("the page has the catalogue");
@@ -134,11 +135,12 @@ pub fn overview_header(verdict: Verdict, subject: &str, headline: &str) -> Strin
 /// page connect to.
 fn fill(template: &str, connect: &str, title: &str, body: &str, data: &impl Serialize) -> String {
     let data = serde_json::to_string(data).expect("text, numbers and lists are always JSON");
-    // Neither `</script>` nor `<!--` may appear in a script.
     let title = escape(title);
+    // Neither `</script>` nor `<!--` may appear in a script.
     let data = data.replace('<', "\\u003c");
     let parts =
         [("{connect}", connect), ("{title}", &title), ("{report}", body), ("{data}", &data)];
+    // Only the template is searched, because the inserted texts may contain placeholders too.
     let mut page = String::new();
     let mut rest = template;
     for (placeholder, text) in parts {
@@ -167,22 +169,26 @@ pub fn escape(text: &str) -> String {
 
 /// Escapes text, and marks up the parts between backticks as code.
 pub fn with_code(text: &str) -> String {
-    let part = |(index, part): (usize, &str)| match index % 2 {
-        0 => part.to_owned(),
-        _ => format!("<code>{part}</code>"),
-    };
-    escape(text).split('`').enumerate().map(part).collect()
+    let mut html = String::new();
+    for (index, part) in escape(text).split('`').enumerate() {
+        if index % 2 == 0 {
+            html += part;
+        } else {
+            html += &format!("<code>{part}</code>");
+        }
+    }
+    html
 }
 
 /// Writes the static content of the report.
-struct Writer<'r> {
+struct HtmlReport<'r> {
     run: &'r Run,
     recording: &'r Recording,
     lanes: &'r [Lane],
     html: String,
 }
 
-impl Writer<'_> {
+impl HtmlReport<'_> {
     fn write(mut self) -> String {
         self.verdict();
         self.clients();
@@ -321,22 +327,25 @@ impl Writer<'_> {
         format!("<tr><th scope=\"row\">{name}{topic}</th><td>{outages}</td><td>{done}</td></tr>")
     }
 
+    fn length_micros(&self, outage: &Outage) -> u64 {
+        outage.to.map_or(self.recording.end, Micros::micros) - outage.from.micros()
+    }
+
     fn group_row(&self, group: &ClientGroup<'_, '_>) -> String {
-        let length = |outage: &&Outage| {
-            outage.to.map_or(self.recording.end, Micros::micros) - outage.from.micros()
-        };
-        let is_typical = |outage: &&Outage| outage.to.is_none() || group.impact != Impact::Lasting;
-        let what = match group.outages().filter(is_typical).max_by_key(length) {
+        let typical = group
+            .outages()
+            .filter(|outage| outage.to.is_none() || group.impact != ClientImpact::Lasting);
+        let what = match typical.max_by_key(|outage| self.length_micros(outage)) {
             None => "no outage".to_owned(),
             Some(longest) => {
                 let is_failure = group.outages().any(|outage| outage.is_rejected);
                 let class = if is_failure { "unexpected" } else { "stopped" };
                 let how = match group.impact {
-                    Impact::Lasting => "still unavailable at the end",
+                    ClientImpact::Lasting => "still unavailable at the end",
                     _ => "recovered",
                 };
                 let seconds = longest.from.micros() as f64 / 1e6;
-                let length = format_length(length(&longest));
+                let length = format_length(self.length_micros(longest));
                 format!(
                     "<a class=\"{class}\" href=\"#t={seconds}\">{how}</a> (longest outage: \
                      {length})"
@@ -355,7 +364,6 @@ impl Writer<'_> {
 
     fn outage(&self, outage: &Outage) -> String {
         let from = outage.from.micros();
-        let to = outage.to.map_or(self.recording.end, Micros::micros);
         let (class, expected) = match &outage.expected {
             Some(_) => ("stopped", ", as expected"),
             None if outage.is_rejected => ("unexpected", ", not expected"),
@@ -363,7 +371,7 @@ impl Writer<'_> {
         };
         let end = outage.to.map_or("the end".to_owned(), format_length);
         let seconds = from as f64 / 1e6;
-        let length = format_length(to - from);
+        let length = format_length(self.length_micros(outage));
         let from = format_length(from);
         format!(
             "<a class=\"{class}\" href=\"#t={seconds}\">unavailable for {length}</a>, from \
@@ -423,12 +431,11 @@ impl Writer<'_> {
 
     /// Writes the static list of key events, which the interactive report replaces.
     fn events(&mut self) {
-        let run = self.run;
-        let is_key_event = |line: &&TimelineEntry| {
-            !matches!(line.kind, TimelineKind::Event | TimelineKind::IdleStep)
-        };
+        let key_events = run_data::timeline(self.run)
+            .iter()
+            .filter(|line| !matches!(line.kind, TimelineKind::Event | TimelineKind::IdleStep));
         self.html.push_str("<ol class=\"events\">");
-        for line in run_data::timeline(run).iter().filter(is_key_event).take(EVENTS_MAX) {
+        for line in key_events.take(EVENTS_MAX) {
             let at = format_seconds(line.at);
             let message = escape(&line.message.to_string());
             let what = match line.kind {

@@ -3,19 +3,21 @@
 use report::style::format_length;
 
 use super::escape;
-use super::lanes::{Bar, Lane};
+use super::lanes::{Bar, Lane, Look};
 
 const WIDTH: f64 = 1000.0;
-/// The minimum and maximum width of the name column.
-const NAMES: (f64, f64) = (130.0, 280.0);
-const LANE: f64 = 24.0;
-const PARTITION_LANE: f64 = 53.0;
+const NAMES_WIDTH_MIN: f64 = 130.0;
+const NAMES_WIDTH_MAX: f64 = 280.0;
+const LANE_HEIGHT: f64 = 24.0;
+const PARTITION_LANE_HEIGHT: f64 = 53.0;
 const GROUP_GAP: f64 = 12.0;
-const BAR: f64 = 16.0;
+const BAR_HEIGHT: f64 = 16.0;
+/// The number of parts into which the labels divide the time axis.
+const AXIS_INTERVALS: u64 = 6;
 /// The number of broker colours in `style.css`.
 const BROKER_COLOURS: usize = 12;
 /// The approximate width of a character.
-const LETTER: f64 = 6.2;
+const LETTER_WIDTH: f64 = 6.2;
 /// The hatch pattern for expected outages.
 const HATCH: &str = "<defs><pattern id=\"hatch\" width=\"5\" height=\"5\" \
                      patternUnits=\"userSpaceOnUse\" patternTransform=\"rotate(45)\"><rect \
@@ -24,16 +26,18 @@ const HATCH: &str = "<defs><pattern id=\"hatch\" width=\"5\" height=\"5\" \
 pub fn svg(lanes: &[Lane], end: u64) -> String {
     let lanes: Vec<_> = lanes.iter().filter(|lane| !lane.is_folded).collect();
     let longest = lanes.iter().map(|lane| lane.name.to_string().chars().count()).max().unwrap_or(0);
-    let names = (longest as f64 * LETTER + 16.0).clamp(NAMES.0, NAMES.1);
+    let names = (longest as f64 * LETTER_WIDTH + 16.0).clamp(NAMES_WIDTH_MIN, NAMES_WIDTH_MAX);
     let scale = |at: u64| names + (WIDTH - names) * at as f64 / end.max(1) as f64;
     let mut y = 0.0;
     let mut group = None;
     let mut content = String::new();
     for lane in lanes {
         let is_first = group != Some(&lane.group);
-        y += if is_first && group.is_some() { GROUP_GAP } else { 0.0 };
+        if is_first && group.is_some() {
+            y += GROUP_GAP;
+        }
         group = Some(&lane.group);
-        let height = if lane.minimum.is_some() { PARTITION_LANE } else { LANE };
+        let height = if lane.minimum.is_some() { PARTITION_LANE_HEIGHT } else { LANE_HEIGHT };
         let name = lane.name.to_string();
         let name = if name.is_empty() && is_first { lane.group.to_string() } else { name };
         let middle = y + height / 2.0 + 4.0;
@@ -54,9 +58,9 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
         }
         y += height;
     }
-    for tick in 0..=6 {
-        let at = end * tick / 6;
-        let anchor = if tick == 6 { "end" } else { "start" };
+    for tick in 0..=AXIS_INTERVALS {
+        let at = end * tick / AXIS_INTERVALS;
+        let anchor = if tick == AXIS_INTERVALS { "end" } else { "start" };
         content.push_str(&format!(
             "<text class=\"tick\" x=\"{:.0}\" y=\"{:.0}\" text-anchor=\"{anchor}\">{}</text>",
             scale(at),
@@ -76,10 +80,10 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
 fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> String {
     let x = scale(bar.from);
     let width = (scale(bar.to) - scale(bar.from)).max(2.0);
-    let full = if bar.height.is_some() { lane - 8.0 } else { BAR };
+    let full = if bar.height.is_some() { lane - 8.0 } else { BAR_HEIGHT };
     let height = full * bar.height.unwrap_or(1.0);
     let (top, height) = match bar.look {
-        "session" => (y + lane - 4.0, 2.0),
+        Look::Session => (y + lane - 4.0, 2.0),
         _ => (y + (lane - full) / 2.0 + full - height, height),
     };
     let broker =
@@ -87,13 +91,13 @@ fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> 
     let shape = format!(
         "<rect class=\"{}{broker}\" x=\"{x:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" \
          height=\"{height:.1}\"/>",
-        bar.look
+        bar.look.css_class()
     );
-    let needed = bar.text.to_string().chars().count() as f64 * LETTER + 8.0;
+    let needed = bar.text.to_string().chars().count() as f64 * LETTER_WIDTH + 8.0;
     let (class, x) = match bar.look {
-        "session" => return shape,
-        look if needed <= width => (format!("{look}-text"), x + 5.0),
-        "fault" | "repair" | "command" | "failure" if x + width + needed <= end => {
+        Look::Session => return shape,
+        look if needed <= width => (format!("{}-text", look.css_class()), x + 5.0),
+        Look::Fault | Look::Repair | Look::Command | Look::Failure if x + width + needed <= end => {
             ("beside".to_owned(), x + width + 4.0)
         }
         _ => return shape,

@@ -40,12 +40,18 @@ pub fn for_each<J>(threads: usize, jobs: impl Iterator<Item = J> + Send, work: i
         return jobs.for_each(work);
     }
     let queue = Mutex::new(jobs.fuse());
+    // The lock is released when this returns, so it is not held while a job runs.
     let next = || queue.lock().expect("the iterator has not panicked").next();
     thread::scope(|scope| {
         for _ in 0..threads {
             let worker = thread::Builder::new().name("worker".to_owned()).stack_size(STACK_SIZE);
-            let work_through_queue = || std::iter::from_fn(next).for_each(&work);
-            worker.spawn_scoped(scope, work_through_queue).expect("the system can start a thread");
+            worker
+                .spawn_scoped(scope, || {
+                    while let Some(job) = next() {
+                        work(job);
+                    }
+                })
+                .expect("the system can start a thread");
         }
     });
 }
@@ -57,7 +63,9 @@ pub fn map<T: Send>(threads: usize, count: usize, work: impl Fn(usize) -> T + Sy
         let result = work(index);
         results.lock().expect("inserting does not panic").insert(index, result);
     });
-    results.into_inner().expect("inserting does not panic").into_values().collect()
+    let results = results.into_inner().expect("inserting does not panic");
+    assert_eq!(results.len(), count, "every job has a result");
+    results.into_values().collect()
 }
 
 /// Like [`map`], but uses all cores. `on_progress` receives the number of finished jobs and the

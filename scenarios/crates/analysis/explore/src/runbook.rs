@@ -75,6 +75,8 @@ const ZK_WRITE_LAG: NumericExpr = NumericExpr::Migration(MigrationMetric::ZkWrit
 
 /// The timeout for admin tools, which outlasts any fault injected during the operation.
 const TOOL_TIMEOUT: Duration = Duration::from_secs(600);
+/// The operator restarts the active controller if ZooKeeper is more records behind than this.
+const ZK_WRITE_LAG_MAX: u64 = 40;
 
 /// The ids of the migration stages, and of the final step of every runbook.
 pub const START_CONTROLLERS: &str = "start-controllers";
@@ -118,7 +120,7 @@ pub enum StageAction {
 /// Whether an upgrade to `release` can be simulated with both releases side by side. If not, its
 /// stages restart the nodes without changing them.
 pub fn mixes_releases(cluster: &Cluster, release: &KafkaRelease) -> bool {
-    let earlier: Vec<_> = KafkaRelease::all().take_while(|known| *known != release).collect();
+    let earlier: Vec<_> = KafkaRelease::all().take_while(|other| *other != release).collect();
     cluster.brokers.iter().all(|broker| broker.release.broker.has_topic_ids)
         && cluster.kafka_nodes().any(|node| earlier.contains(&node.release))
 }
@@ -202,21 +204,22 @@ impl Runbook<'_> {
     /// Converts the stages to scenario steps. The first step waits for the condition `start`.
     pub fn chain(&self, start: Condition, stages: &[Stage]) -> Vec<Step> {
         let mut previous = start;
-        let step = |stage: &Stage| {
+        let mut steps = Vec::new();
+        for stage in stages {
             let gates = stage
                 .safeguards
                 .iter()
                 .filter(|safeguard| self.has(**safeguard))
                 .filter_map(|safeguard| safeguard.condition());
-            let start = std::mem::replace(&mut previous, Condition::done(&stage.id));
             let step = match stage.step.clone() {
                 StageStep::Roll(step) => step.general(),
                 StageStep::Other(step) => step,
             };
-            let condition = gates.chain(stage.condition.clone()).fold(start, Condition::and);
-            step.id(&stage.id).when(condition).best_effort(true)
-        };
-        stages.iter().map(step).collect()
+            let condition = gates.chain(stage.condition.clone()).fold(previous, Condition::and);
+            steps.push(step.id(&stage.id).when(condition).best_effort(true));
+            previous = Condition::done(&stage.id);
+        }
+        steps
     }
 
     /// The steps that the operator takes on demand at any stage, such as restarting a stuck
@@ -231,7 +234,7 @@ impl Runbook<'_> {
         let has_not_begun =
             Condition::done("overdue").and(Condition::Migration(MigrationPhase::ZooKeeper));
         let falls_behind = Condition::Migration(MigrationPhase::DualWrite)
-            .and(ZK_WRITE_LAG.exceeds(40))
+            .and(ZK_WRITE_LAG.exceeds(ZK_WRITE_LAG_MAX))
             .and(Condition::Quorum(QuorumName::Zk));
         let steps = [
             build::nothing().id("overdue").when(all_registered).after(Duration::from_secs(120)),
@@ -313,15 +316,39 @@ impl Runbook<'_> {
     ) -> Vec<Stage> {
         let groups =
             [("controllers", &self.cluster.controllers), ("brokers", &self.cluster.brokers)];
-        let stages = groups.into_iter().filter_map(|(group, nodes)| {
-            let first = nodes.first()?;
-            Some(
-                self.roll(&format!("{id}-{group}"), &format!("{verb} the {group}"), nodes)
-                    .with(|step| change(step, first))
-                    .does(action.clone()),
-            )
-        });
-        stages.collect()
+        let mut stages = Vec::new();
+        for (group, nodes) in groups {
+            let Some(first) = nodes.first() else { continue };
+            let stage = self.roll(&format!("{id}-{group}"), &format!("{verb} the {group}"), nodes);
+            stages.push(stage.with(|step| change(step, first)).does(action.clone()));
+        }
+        stages
+    }
+
+    /// Restarts `nodes` in another metadata mode.
+    fn roll_to<'n>(
+        &self,
+        id: &str,
+        title: &str,
+        nodes: impl IntoIterator<Item = &'n Broker>,
+        mode: MetadataMode,
+    ) -> Stage {
+        self.roll(id, title, nodes).with(|step| step.mode(mode)).does(StageAction::SwitchMode(mode))
+    }
+
+    /// Like [`Self::roll_to`], for the nodes that have not reached `mode` yet, if there are any.
+    fn advance_to(
+        &self,
+        id: &str,
+        title: &str,
+        nodes: &[Broker],
+        mode: MetadataMode,
+    ) -> Option<Stage> {
+        let behind: Vec<_> = nodes.iter().filter(|node| MetadataMode::of(node) < mode).collect();
+        if behind.is_empty() {
+            return None;
+        }
+        Some(self.roll_to(id, title, behind, mode))
     }
 
     fn mixes_releases(&self) -> bool {
@@ -371,9 +398,10 @@ impl Runbook<'_> {
             .roll("replace", &format!("Replace the disk of {name}"), node)
             .with(|step| step.wipe(true))
             .does(StageAction::ReplaceDisk(name.to_owned()));
-        if node.is_none_or(|node| {
-            !node.is_controller() || node.property("controller.quorum.voters").is_some()
-        }) {
+        let is_dynamic_voter = node.is_some_and(|node| {
+            node.is_controller() && node.property("controller.quorum.voters").is_none()
+        });
+        if !is_dynamic_voter {
             return vec![replace];
         }
         vec![
@@ -408,11 +436,14 @@ impl Runbook<'_> {
         if steps.is_empty() {
             steps.push(build::nothing());
         }
-        let stage = |(number, step): (usize, Step)| {
+        let mut stages = Vec::new();
+        for (number, step) in (1..).zip(steps) {
             let title = if number == 1 { title } else { "" };
-            Stage::new(&format!("move-{number}"), title, step).does(StageAction::Reassign)
-        };
-        (1..).zip(steps).map(stage).collect()
+            stages.push(
+                Stage::new(&format!("move-{number}"), title, step).does(StageAction::Reassign),
+            );
+        }
+        stages
     }
 
     fn addition(&self, names: &[String]) -> Vec<Stage> {
@@ -451,12 +482,15 @@ impl Runbook<'_> {
                     .iter()
                     .filter(|broker| broker.id().is_some_and(|id| !replicas.contains(&id)))
                     .collect();
+                // The partitions take the free brokers in turn, and prefer the same rack.
                 let turn = number % free.len().max(1);
                 free.rotate_left(turn);
                 let heir = free.into_iter().min_by_key(|broker| broker.rack() != removed.rack());
                 let heir = heir.and_then(Broker::id);
-                let moved = |id: &i32| if Some(*id) == removed.id() { heir } else { Some(*id) };
-                replicas.iter().filter_map(moved).collect()
+                replicas
+                    .iter()
+                    .filter_map(|id| if Some(*id) == removed.id() { heir } else { Some(*id) })
+                    .collect()
             });
         stages.push(
             Stage::new("stop", &format!("Stop {name}"), build::stop(Selector::node(name)))
@@ -480,52 +514,41 @@ impl Runbook<'_> {
     /// The migration stages that are not yet complete according to the cluster's files.
     fn migration(&self) -> Vec<Stage> {
         let Cluster { brokers, controllers, new_nodes, .. } = self.cluster;
-        let roll_to = |id, title, nodes: &[Broker], mode: MetadataMode| {
-            let stage =
-                self.roll(id, title, nodes.iter().filter(|node| MetadataMode::of(node) < mode));
-            (!stage.rolled.is_empty())
-                .then(|| stage.with(|step| step.mode(mode)).does(StageAction::SwitchMode(mode)))
-        };
-        let start = build::start(Selector::Controllers);
-        let start = Stage::new(START_CONTROLLERS, "Start the controllers", start)
-            .does(StageAction::StartControllers);
-        let copy = Stage::new(COPY, "Metadata migration (automatic)", build::nothing())
-            .does(StageAction::AwaitCopy);
-        let stages = [
-            (!new_nodes.is_empty()).then(|| start.guarded_by(Safeguard::ControllerFlag)),
-            roll_to(
-                TO_MIGRATION,
-                "Restart the brokers in migration mode",
-                brokers,
-                MetadataMode::Migration,
-            ),
-            (FilesPhase::of(self.cluster) == Some(FilesPhase::BeforeCopy)).then_some(copy),
-            roll_to(TO_KRAFT, "Restart the brokers in KRaft mode", brokers, MetadataMode::KRaft)
-                .map(|stage| stage.guarded_by(Safeguard::Copied)),
-            Some(
-                Stage::new(DUAL_WRITE, "Wait in dual-write mode", build::nothing())
-                    .does(StageAction::AwaitDualWrite),
-            ),
-            roll_to(FINALIZE, "Finalize", controllers, MetadataMode::KRaft)
-                .map(|stage| stage.guarded_by(Safeguard::NoZkBrokers)),
-        ];
-        stages.into_iter().flatten().collect()
+        let mut stages = Vec::new();
+        if !new_nodes.is_empty() {
+            let start = build::start(Selector::Controllers);
+            let start = Stage::new(START_CONTROLLERS, "Start the controllers", start)
+                .does(StageAction::StartControllers);
+            stages.push(start.guarded_by(Safeguard::ControllerFlag));
+        }
+        let title = "Restart the brokers in migration mode";
+        if let Some(stage) = self.advance_to(TO_MIGRATION, title, brokers, MetadataMode::Migration)
+        {
+            stages.push(stage);
+        }
+        if FilesPhase::of(self.cluster) == Some(FilesPhase::BeforeCopy) {
+            let copy = Stage::new(COPY, "Metadata migration (automatic)", build::nothing())
+                .does(StageAction::AwaitCopy);
+            stages.push(copy);
+        }
+        let title = "Restart the brokers in KRaft mode";
+        if let Some(stage) = self.advance_to(TO_KRAFT, title, brokers, MetadataMode::KRaft) {
+            stages.push(stage.guarded_by(Safeguard::Copied));
+        }
+        let wait = Stage::new(DUAL_WRITE, "Wait in dual-write mode", build::nothing());
+        stages.push(wait.does(StageAction::AwaitDualWrite));
+        if let Some(stage) = self.advance_to(FINALIZE, "Finalize", controllers, MetadataMode::KRaft)
+        {
+            stages.push(stage.guarded_by(Safeguard::NoZkBrokers));
+        }
+        stages
     }
 
     fn rollback(&self, stage: &str, formatted_broker: Option<&str>) -> Vec<Stage> {
         let Cluster { brokers, controllers, .. } = self.cluster;
-        let roll_to = |id, title, nodes: &[Broker], mode: MetadataMode| {
-            self.roll(id, title, nodes)
-                .with(|step| step.mode(mode))
-                .does(StageAction::SwitchMode(mode))
-        };
-        let delete = |id, path| {
-            Stage::new(id, &format!("Delete {path}"), build::delete_znode(path))
-                .does(StageAction::DeleteZnode(path))
-        };
         let mut stages = Vec::new();
         if stage == FINALIZE {
-            stages.push(roll_to(
+            stages.push(self.roll_to(
                 "undo-finalize",
                 "Restart the controllers in migration mode",
                 controllers,
@@ -533,7 +556,7 @@ impl Runbook<'_> {
             ));
         }
         if matches!(stage, TO_KRAFT | DUAL_WRITE | FINALIZE) {
-            stages.push(roll_to(
+            stages.push(self.roll_to(
                 "undo-kraft",
                 "Return the KRaft brokers to migration mode",
                 brokers,
@@ -562,9 +585,11 @@ impl Runbook<'_> {
                 .does(StageAction::RaiseEpoch),
             );
         }
-        stages.push(delete("delete-controller", "/controller").guarded_by(Safeguard::RaisedEpoch));
+        stages.push(
+            znode_deletion("delete-controller", "/controller").guarded_by(Safeguard::RaisedEpoch),
+        );
         if self.has(Safeguard::ForgottenMigration) {
-            stages.push(delete("delete-migration", "/migration"));
+            stages.push(znode_deletion("delete-migration", "/migration"));
         }
         let formatted = brokers.iter().filter(|broker| {
             Some(&*broker.name) == formatted_broker && self.has(Safeguard::OldDiskFormat)
@@ -572,9 +597,11 @@ impl Runbook<'_> {
         let wipe = self
             .roll("empty-disk", "", formatted)
             .with(|step| step.wipe(true).mode(MetadataMode::ZooKeeper));
-        stages.extend((!wipe.rolled.is_empty()).then_some(wipe));
+        if !wipe.rolled.is_empty() {
+            stages.push(wipe);
+        }
         stages.push(
-            roll_to(
+            self.roll_to(
                 "undo-migration",
                 "Restart the brokers in ZooKeeper mode",
                 brokers,
@@ -593,6 +620,11 @@ impl Runbook<'_> {
         );
         stages
     }
+}
+
+fn znode_deletion(id: &str, path: &'static str) -> Stage {
+    Stage::new(id, &format!("Delete {path}"), build::delete_znode(path))
+        .does(StageAction::DeleteZnode(path))
 }
 
 /// Makes a step restore `keys` to their values in the configuration file of `node`.

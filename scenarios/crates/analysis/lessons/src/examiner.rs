@@ -9,7 +9,7 @@ use runner::interactive::InteractiveRun;
 use scenario::condition::Condition;
 use scenario::{ScenarioError, plan};
 
-use super::file::Fact;
+use super::file::RunStatement;
 use crate::playground::Playground;
 
 /// A client counts as working if its last completed operation is no older than this.
@@ -60,37 +60,45 @@ impl<'a> Examiner<'a> {
     ) -> Result<Option<Instant>, ScenarioError> {
         let condition = self.condition(words)?;
         let run = self.run_at(from);
-        Ok(run.run_until(until, &mut |view| condition.is_true(view)).then(|| run.now()))
+        let is_reached = run.run_until(until, &mut |view| condition.is_true(view));
+        Ok(if is_reached { Some(run.now()) } else { None })
+    }
+
+    fn error(&self, message: String) -> ScenarioError {
+        ScenarioError::new(&self.playground.scenario.source.file, message, "")
     }
 
     /// Whether `fact` holds at time `at`. `run` must be the completed run, with its recording.
-    pub fn holds(&mut self, fact: &Fact, at: Instant, run: &Run) -> Result<bool, ScenarioError> {
+    pub fn holds(
+        &mut self,
+        fact: &RunStatement,
+        at: Instant,
+        run: &Run,
+    ) -> Result<bool, ScenarioError> {
         let recording = run_data::recording(run).expect("the run was recorded");
-        let error = |message: String| {
-            ScenarioError::new(&self.playground.scenario.source.file, message, "")
-        };
         match fact {
-            Fact::Condition(words) => Ok(self.first_time(words, at, at)?.is_some()),
-            Fact::Ever(words) => Ok(self.first_time(words, STARTED, at)?.is_some()),
-            Fact::Works(operation) => {
+            RunStatement::Condition(words) => Ok(self.first_time(words, at, at)?.is_some()),
+            RunStatement::Ever(words) => Ok(self.first_time(words, STARTED, at)?.is_some()),
+            RunStatement::Works(operation) => {
                 let Some(client) =
                     recording.clients.iter().find(|client| client.operation == *operation)
                 else {
                     let all: Vec<_> =
                         recording.clients.iter().map(|client| &*client.operation).collect();
                     let all = all.join(", ");
-                    return Err(error(format!(
+                    return Err(self.error(format!(
                         "no client performs `{operation}`; expected one of: {all}"
                     )));
                 };
-                let done = |at| client.done.at(&recording.samples, at);
                 let at = at.as_micros();
-                Ok(done(at) > done(at.saturating_sub(WORKS_WITHIN.as_micros())))
+                let earlier = at.saturating_sub(WORKS_WITHIN.as_micros());
+                Ok(client.done.at(&recording.samples, at)
+                    > client.done.at(&recording.samples, earlier))
             }
-            Fact::Check(id) if runner::invariant_list::find(id).is_none() => {
-                Err(error(format!("unknown invariant `{id}`")))
+            RunStatement::Check(id) if runner::invariant_list::find(id).is_none() => {
+                Err(self.error(format!("unknown invariant `{id}`")))
             }
-            Fact::Check(id) => Ok(!run.violations.iter().any(|violation| {
+            RunStatement::Check(id) => Ok(!run.violations.iter().any(|violation| {
                 violation.invariant == *id && violation.at.micros() <= at.as_micros()
             })),
         }

@@ -72,7 +72,7 @@ pub(super) struct LessonStep {
 pub(super) struct Prediction {
     pub question: Text,
     #[serde(skip_serializing)]
-    pub observe: Fact,
+    pub observe: RunStatement,
     #[serde(skip_serializing)]
     pub expected: bool,
     pub reason: Text,
@@ -81,7 +81,7 @@ pub(super) struct Prediction {
 /// A statement that is evaluated against a run at a given time.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Fact {
+pub(super) enum RunStatement {
     /// This client operation, such as `produce(shop)`, is succeeding.
     Works(String),
     /// This condition, written in the scenario language, is true.
@@ -129,7 +129,7 @@ pub(super) struct ChoiceOption {
 pub(super) struct Goal {
     pub text: Text,
     #[serde(skip_serializing)]
-    pub observe: Fact,
+    pub observe: RunStatement,
     #[serde(skip_serializing)]
     pub expected: bool,
 }
@@ -151,11 +151,9 @@ impl LessonFile {
         texts.extend(&self.chapter);
         for step in &self.steps {
             texts.push(&step.text);
-            texts.extend(
-                step.prediction
-                    .iter()
-                    .flat_map(|prediction| [&prediction.question, &prediction.reason]),
-            );
+            if let Some(prediction) = &step.prediction {
+                texts.extend([&prediction.question, &prediction.reason]);
+            }
         }
         if let Some(Challenge { text, choices, goals, .. }) = &self.challenge {
             texts.push(text);

@@ -102,11 +102,11 @@ impl Lesson {
         let document =
             DeTable::parse(&self.source.lesson.text).expect("the lesson was already parsed");
         let variants = document.get_ref().get("variants").map(|table| table.get_ref());
-        let patch = |name: &String| {
+        let mut patches = Vec::new();
+        for name in names {
             let patch = variants.and_then(|all| all.get(name.as_str())?.get_ref().as_table());
-            patch.ok_or_else(|| self.error(format!("no [variants.{name}]")))
-        };
-        let patches = names.into_iter().map(patch).collect::<Result<Vec<_>, _>>()?;
+            patches.push(patch.ok_or_else(|| self.error(format!("no [variants.{name}]")))?);
+        }
         let Source { name, text } = &self.source.scenario;
         Playground::new(scenario::parse_with_patches(text, name, &patches)?)
     }
@@ -143,11 +143,10 @@ impl Lesson {
             }
             let (from, to) = self.times_of(step, previous_end, end, &mut examiner)?;
             previous_end = to;
-            let answer = step
-                .prediction
-                .as_ref()
-                .map(|prediction| examiner.holds(&prediction.observe, to, &run));
-            let answer = answer.transpose()?;
+            let answer = match &step.prediction {
+                Some(prediction) => Some(examiner.holds(&prediction.observe, to, &run)?),
+                None => None,
+            };
             scenes.push(Scene { step: index, from: from.as_micros(), to: to.as_micros(), answer });
         }
         Ok((run, scenes))
@@ -161,20 +160,24 @@ impl Lesson {
         examiner: &mut Examiner<'_>,
     ) -> Result<(Instant, Instant), ScenarioError> {
         let error = |message: String| self.error(format!("`{}`: {message}", quoted(&step.text)));
-        // A time such as `+2s` is relative to `base`.
-        let time = |text: &Option<String>, base: Instant| {
-            let Some(text) = text else { return Ok(base) };
-            let origin = if text.starts_with('+') { base } else { Instant::ZERO };
-            let span = what_if::parse_duration(text.trim_start_matches('+')).map_err(error)?;
-            Ok::<_, ScenarioError>(origin + span)
-        };
-        let mut wait = |words: &Option<String>, from: Instant| {
-            let Some(words) = words else { return Ok(from) };
+        let mut wait_for = |words: &str, from: Instant| {
             let found = examiner.first_time(words, from, end)?;
             found.ok_or_else(|| error(format!("`{words}` is never true after {from}")))
         };
-        let from = wait(&step.skip_until, time(&step.from, previous_end)?)?;
-        let to = time(&step.to, wait(&step.until, from)?)?;
+        let mut from = previous_end;
+        if let Some(time) = &step.from {
+            from = parse_time(time, from).map_err(error)?;
+        }
+        if let Some(condition) = &step.skip_until {
+            from = wait_for(condition, from)?;
+        }
+        let mut to = from;
+        if let Some(condition) = &step.until {
+            to = wait_for(condition, to)?;
+        }
+        if let Some(time) = &step.to {
+            to = parse_time(time, to).map_err(error)?;
+        }
         if to > end {
             Err(error(format!("{to} is after the end of the recorded traffic at {end}")))
         } else if to <= from {
@@ -197,9 +200,11 @@ impl Lesson {
         let challenge = self.challenge()?;
         let mut variants: Vec<_> = challenge.variant.iter().collect();
         for (index, choice) in challenge.choices.iter().enumerate() {
-            let option = choice.options.get(options.get(index).copied().unwrap_or(0));
-            let missing = || self.error(format!("`{}` has no such option", quoted(&choice.text)));
-            variants.extend(&option.ok_or_else(missing)?.variant);
+            let selected = options.get(index).copied().unwrap_or(0);
+            let Some(option) = choice.options.get(selected) else {
+                return Err(self.error(format!("`{}` has no such option", quoted(&choice.text))));
+            };
+            variants.extend(&option.variant);
         }
         self.variant(variants)
     }
@@ -223,11 +228,10 @@ impl Lesson {
         let end =
             Instant::from_micros(run_data::recording(&run).expect("the run was recorded").end);
         let mut examiner = Examiner::new(&attempt, seed);
-        let goals = challenge
-            .goals
-            .iter()
-            .map(|goal| Ok(examiner.holds(&goal.observe, end, &run)? == goal.expected));
-        let goals = goals.collect::<Result<Vec<_>, ScenarioError>>()?;
+        let mut goals = Vec::new();
+        for goal in &challenge.goals {
+            goals.push(examiner.holds(&goal.observe, end, &run)? == goal.expected);
+        }
         Ok(ChallengeResult {
             is_solved: !goals.contains(&false) && fork.moves() <= challenge.moves,
             goals,
@@ -242,11 +246,13 @@ impl Lesson {
     pub fn check(&self, seed: u64) -> Result<(Vec<Scene>, Vec<String>), ScenarioError> {
         let mut scenes: Vec<Scene> = Vec::new();
         for (index, step) in self.file.steps.iter().enumerate() {
+            // One run yields the scenes of all steps that share its variant.
             if scenes.iter().all(|scene| scene.step != index) {
                 scenes.extend(self.scenes(step.variant.as_ref(), seed)?.1);
             }
         }
         scenes.sort_by_key(|scene| scene.step);
+        assert_eq!(scenes.len(), self.file.steps.len(), "every step has one scene");
         let mut mismatches = Vec::new();
         for (step, scene) in self.file.steps.iter().zip(&scenes) {
             if let Some(prediction) = &step.prediction
@@ -287,4 +293,10 @@ impl Lesson {
             None
         })
     }
+}
+
+/// Parses a time since the start of the run, or one such as `+2s` that is relative to `base`.
+fn parse_time(text: &str, base: Instant) -> Result<Instant, String> {
+    let origin = if text.starts_with('+') { base } else { Instant::ZERO };
+    Ok(origin + what_if::parse_duration(text.trim_start_matches('+'))?)
 }

@@ -48,10 +48,11 @@ pub struct Fork {
 impl Fork {
     /// The number of actions applied to the cluster. Producing and consuming do not count.
     pub fn moves(&self) -> usize {
-        let is_client = |action: &ManualAction| {
-            matches!(action, ManualAction::Produce(..) | ManualAction::Consume(_))
-        };
-        self.actions.iter().filter(|(_, action)| !is_client(action)).count()
+        use ManualAction::{Consume, Produce};
+        self.actions
+            .iter()
+            .filter(|(_, action)| !matches!(action, Produce(..) | Consume(_)))
+            .count()
     }
 }
 
@@ -199,7 +200,7 @@ impl Playground {
         pin_steps(&mut base);
         let numbered = (1..).map(|number| format!("you-{number}"));
         let mut free_ids =
-            numbered.filter(|id| self.scenario.clients.iter().all(|own| *own.id != *id));
+            numbered.filter(|id| self.scenario.clients.iter().all(|client| *client.id != *id));
         let mut builder = Builder::from(base)
             .description(&format!(
                 "{} with actions added in the playground.",
@@ -208,36 +209,37 @@ impl Playground {
             .duration(duration);
         for (at, action) in &fork.actions {
             let at = Duration::from_micros(*at);
-            let mut you =
+            let mut next_client =
                 || client(&free_ids.next().expect("there are more numbers than clients")).start(at);
-            // The user can click in any cluster state, so the step may have no effect.
-            let by_hand = |step: Step| step.at(at).best_effort(true);
-            let invalid = |message: String| ScenarioError::new("", message, "");
-            let node = |name: &String| Selector::node(name);
             builder = match action {
                 ManualAction::Node(verb, name) => {
-                    let step = build::step(verb, node(name));
-                    let unknown = || invalid(format!("`{verb}` is not a node action"));
-                    builder.step(by_hand(step.ok_or_else(unknown)?))
+                    let Some(step) = build::step(verb, Selector::node(name)) else {
+                        let message = format!("`{verb}` is not a node action");
+                        return Err(ScenarioError::new("", message, ""));
+                    };
+                    builder.step(by_hand(step, at))
                 }
                 ManualAction::Partition(from, to) => {
-                    builder.step(by_hand(build::partition_one_way(node(from), node(to))))
+                    let step = build::partition_one_way(Selector::node(from), Selector::node(to));
+                    builder.step(by_hand(step, at))
                 }
                 ManualAction::Heal(from, to) => {
-                    builder.step(by_hand(build::heal(node(from), node(to))))
+                    builder.step(by_hand(build::heal(Selector::node(from), Selector::node(to)), at))
                 }
                 ManualAction::ExpireSession(name) => {
-                    let no_session =
-                        || invalid(format!("`{name}` is not a broker with a session to expire"));
-                    builder.step(by_hand(self.expire_session(name).ok_or_else(no_session)?))
+                    let Some(step) = self.expire_session(name) else {
+                        let message = format!("`{name}` is not a broker with a session to expire");
+                        return Err(ScenarioError::new("", message, ""));
+                    };
+                    builder.step(by_hand(step, at))
                 }
                 ManualAction::Produce(topic, acks) => {
                     let acks = what_if::parse_acks(acks).map_err(|help| {
                         ScenarioError::new("", format!("`acks` cannot be `{acks}`"), &help)
                     })?;
-                    builder.client(you().does(produce(topic).acks(acks).batches(1)))
+                    builder.client(next_client().does(produce(topic).acks(acks).batches(1)))
                 }
-                ManualAction::Consume(topic) => builder.client(you().does(consume(topic))),
+                ManualAction::Consume(topic) => builder.client(next_client().does(consume(topic))),
             };
         }
         let scenario = without_expectations(builder.try_into()?)?;
@@ -277,6 +279,11 @@ impl Playground {
         // per tick.
         Some(step.lasting(timeout.max(two_ticks) + two_ticks))
     }
+}
+
+/// The user can click in any cluster state, so the step may have no effect.
+fn by_hand(step: Step, at: Duration) -> Step {
+    step.at(at).best_effort(true)
 }
 
 /// Keeps steps such as `end - 5s` at their times when the run gets longer.
@@ -321,10 +328,16 @@ fn without_expectations(mut scenario: Scenario) -> Result<Scenario, ScenarioErro
     let mut works = SortedSet::new();
     for client in &scenario.clients {
         works.insert(client.work.keyword());
-        works.extend(client.work.topic().is_none().then_some("session"));
+        if client.work.topic().is_none() {
+            works.insert("session");
+        }
     }
-    let any_time = |work| build::outage(ClientOperation::new(work, "*")).may_begin(START..=END);
-    works.into_iter().map(any_time).fold(Builder::from(scenario), Builder::expect).try_into()
+    let mut builder = Builder::from(scenario);
+    for work in works {
+        builder =
+            builder.expect(build::outage(ClientOperation::new(work, "*")).may_begin(START..=END));
+    }
+    builder.try_into()
 }
 
 /// Rejects scenarios with an `[application]`, because shared links and lessons must not be able to

@@ -14,6 +14,9 @@ use crate::file_context::{FileContext, Located};
 use crate::table_reader::TableReader;
 use crate::{limits, topic};
 
+/// The default of `batch.size`.
+const DEFAULT_BATCH_BYTES: u32 = 16_384;
+
 /// Checks a client that was not read from a file.
 pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
     let is_kafka = client.work.topic().is_some();
@@ -30,9 +33,6 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
     for name in client.work.topic().into_iter().chain(client.work.written_topics()) {
         topic::check_name(&fields.locate("topic", name.to_owned()), fields.cx);
     }
-    let check_znode = |path: &String| {
-        check_path(&fields.locate("path", path.clone()), fields.cx);
-    };
     match &client.work {
         ClientWorkload::Produce(produce) => {
             check_load(produce, fields);
@@ -49,7 +49,9 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
         | ClientWorkload::Lock { path, .. }
         | ClientWorkload::Watch { path, .. }
         | ClientWorkload::Sequence { path, .. }
-        | ClientWorkload::Multi { path, .. } => check_znode(path),
+        | ClientWorkload::Multi { path, .. } => {
+            check_path(&fields.locate("path", path.clone()), fields.cx);
+        }
     }
 }
 
@@ -107,9 +109,8 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
         let report = cx.error("E0114", &fields.key_span(key), message);
         report.label("the producer would not start").help(help);
     }
-    let batch = u64::from(
-        produce.bytes.max(produce.properties.number(&client::BATCH_SIZE).unwrap_or(16_384)),
-    );
+    let batch_size = produce.properties.number(&client::BATCH_SIZE).unwrap_or(DEFAULT_BATCH_BYTES);
+    let batch = u64::from(produce.bytes.max(batch_size));
     if produce.properties.number(&client::BUFFER_MEMORY).is_some_and(|buffer: u64| buffer < batch) {
         let span = fields.value_span("buffer-memory");
         cx.error("E0114", &span, "`buffer-memory` is too small for one batch")
@@ -179,15 +180,13 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
     if consume.group.as_ref().is_some_and(|group| !(1..=255).contains(&group.len())) {
         cx.error("E0305", &fields.text_span("group-id"), "a group id must be 1 to 255 bytes long");
     }
-    let between =
+    let heartbeat =
         consume.properties.time(&client::HEARTBEAT_INTERVAL).unwrap_or(DEFAULT_HEARTBEAT_INTERVAL);
-    if consume
-        .properties
-        .time(&client::GROUP_SESSION_TIMEOUT)
-        .is_some_and(|timeout| timeout <= between)
+    if let Some(timeout) = consume.properties.time(&client::GROUP_SESSION_TIMEOUT)
+        && timeout <= heartbeat
     {
         let message =
-            format!("`session-timeout` must be greater than the heartbeat interval ({between})");
+            format!("`session-timeout` must be greater than the heartbeat interval ({heartbeat})");
         cx.error("E0105", &fields.text_span("session-timeout"), message);
     }
     if let Some(partitions) = &consume.partitions {
@@ -213,19 +212,12 @@ fn check_consumer_protocol(
     if let Some(foreign) = assignor.filter(|name| !["range", "uniform"].contains(name)) {
         report_assignor("consumer", foreign, fields);
     }
-    for (key, setting, value) in [
-        (
-            "session-timeout",
-            "session.timeout.ms",
-            consume.properties.time(&client::GROUP_SESSION_TIMEOUT),
-        ),
-        (
-            "heartbeat-interval",
-            "heartbeat.interval.ms",
-            consume.properties.time(&client::HEARTBEAT_INTERVAL),
-        ),
+    for (key, property) in [
+        ("session-timeout", &client::GROUP_SESSION_TIMEOUT),
+        ("heartbeat-interval", &client::HEARTBEAT_INTERVAL),
     ] {
-        if value.is_some() {
+        if consume.properties.time(property).is_some() {
+            let setting = property.name;
             let message =
                 format!("with the consumer protocol, {setting} is controlled by the brokers");
             fields
@@ -278,14 +270,15 @@ pub fn check_addresses(addresses: &[Located<String>], fields: &TableReader<'_>) 
         );
     }
     for address in addresses {
-        let parts = address.rsplit_once(':');
-        let is_good = |(host, port): (&str, &str)| {
-            !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port > 0)
-        };
-        if !parts.is_some_and(is_good) {
+        if !is_address(address) {
             let message = format!("`{}` is not an address", address.value);
             let report = fields.cx.error("E0112", &address.span, message);
             report.help("write `host:port`, as in `kafka-1:9092`");
         }
     }
+}
+
+fn is_address(text: &str) -> bool {
+    let Some((host, port)) = text.rsplit_once(':') else { return false };
+    !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port > 0)
 }

@@ -304,10 +304,10 @@ pub trait KafkaQuery {
 
     /// The number of partitions without a leader, or whose leader is not registered.
     fn recorded_offline_partition_count(&self) -> u64 {
-        let is_offline = |partition: &TopicPartition| {
+        let offline = self.partitions().into_iter().filter(|partition| {
             self.partition_leader(partition).is_none_or(|leader| !self.is_registered(&leader))
-        };
-        self.partitions().iter().filter(|partition| is_offline(partition)).count() as u64
+        });
+        offline.count() as u64
     }
 
     /// The number of partitions with fewer in-sync replicas than replicas. Replicas that a

@@ -21,7 +21,7 @@ use crate::keys::Keys;
 use crate::selector::matches_pattern;
 use crate::table_reader::{self, TableReader, keyword_of};
 use crate::table_writer::{Table, Value};
-use crate::time::{self, DurationRange};
+use crate::time::DurationRange;
 use crate::topic::{self, SettingsOf};
 use crate::{limits, quorum_changes, versions, zoo_cfg};
 

@@ -313,40 +313,40 @@ impl Condition {
                 let result = self.is_true(actual);
                 let mut values = Vec::new();
                 for part in parts.iter().filter(|part| part.is_true(actual) == result) {
-                    let own = part.deciding_values(cluster, actual);
-                    values.extend(own.is_empty().then(|| format!("`{part}` is {result}")));
-                    values.extend(own);
+                    let of_part = part.deciding_values(cluster, actual);
+                    if of_part.is_empty() {
+                        values.push(format!("`{part}` is {result}"));
+                    }
+                    values.extend(of_part);
                 }
                 values
             }
             Self::Compare { left, right, .. } => {
-                let describe = |number: &NumericExpr| match (number, number.value(cluster)) {
-                    (NumericExpr::Literal(_), _) => None,
-                    (NumericExpr::OfflinePartitions, _) => {
-                        Some(format!("{number} is {}", actual.offline_partition_count()))
-                    }
-                    (_, Some(value)) => Some(format!("{number} is {value}")),
-                    (_, None) => Some(format!("{number} has no value")),
-                };
-                [left, right].into_iter().filter_map(describe).collect()
+                let mut values = Vec::new();
+                for number in [left, right] {
+                    let value = match number {
+                        NumericExpr::Literal(_) => continue,
+                        NumericExpr::OfflinePartitions => Some(actual.offline_partition_count()),
+                        _ => number.value(cluster),
+                    };
+                    values.push(match value {
+                        Some(value) => format!("{number} is {value}"),
+                        None => format!("{number} has no value"),
+                    });
+                }
+                values
             }
             Self::Is { selector, predicate, .. } => {
-                let other =
-                    if let Predicate::OneOf(those) = predicate { Some(those) } else { None };
-                let describe = |selector: &Selector| {
-                    let nodes = selector.resolve(cluster);
-                    let nodes = if nodes.is_empty() { "nobody".into() } else { nodes.join(", ") };
-                    let text = selector.to_string();
-                    (text != nodes).then(|| format!("{text} is {nodes}"))
-                };
-                let mut values: Vec<_> =
-                    [selector].into_iter().chain(other).filter_map(describe).collect();
-                if let Predicate::Session(_) = predicate {
-                    let state = |client: &String| {
-                        let state = Predicate::Session(cluster.session_state(client));
-                        format!("session({client}) is {state}")
-                    };
-                    values.extend(selector.resolve(cluster).iter().map(state));
+                let mut values = Vec::from_iter(describe_selection(selector, cluster));
+                match predicate {
+                    Predicate::OneOf(those) => values.extend(describe_selection(those, cluster)),
+                    Predicate::Session(_) => {
+                        for client in selector.resolve(cluster) {
+                            let state = Predicate::Session(cluster.session_state(&client));
+                            values.push(format!("session({client}) is {state}"));
+                        }
+                    }
+                    Predicate::Role(_) | Predicate::HoldsLock => {}
                 }
                 values
             }
@@ -363,7 +363,9 @@ impl Condition {
             Self::Quorum(_) | Self::TopicExists(_) | Self::Done(_) | Self::Migration(_) => {}
             Self::Not(inner) | Self::Believed(inner) => inner.visit_selectors(visit),
             Self::All(parts) | Self::Any(parts) => {
-                parts.iter_mut().for_each(|part| part.visit_selectors(visit));
+                for part in parts {
+                    part.visit_selectors(visit);
+                }
             }
             Self::Is { selector, predicate, .. } => {
                 visit(selector);
@@ -375,6 +377,14 @@ impl Condition {
             }
         }
     }
+}
+
+/// Says which nodes a selector matches, unless the selector is just their names.
+fn describe_selection(selector: &Selector, cluster: &dyn ClusterQuery) -> Option<String> {
+    let nodes = selector.resolve(cluster);
+    let nodes = if nodes.is_empty() { "nobody".into() } else { nodes.join(", ") };
+    let text = selector.to_string();
+    if text == nodes { None } else { Some(format!("{text} is {nodes}")) }
 }
 
 impl Selector {
@@ -476,8 +486,10 @@ impl NumericExpr {
             }
             Self::PartitionMetric { metric, partition, seen_by: Some(observers) } => {
                 let observers = observers.resolve(cluster);
-                let seen = |node: &String| metric.value(partition, Some(node), cluster);
-                return observers.iter().filter_map(seen).max();
+                observers
+                    .iter()
+                    .filter_map(|node| metric.value(partition, Some(node), cluster))
+                    .max()?
             }
             Self::NodeMetric { aggregation, metric, seen_by } => {
                 let nodes = seen_by.as_ref().map(|nodes| nodes.resolve(cluster));
@@ -596,9 +608,13 @@ pub fn comparison_spans(stated: &StatedCondition, source: &str) -> Vec<Span> {
     if stated.text.span == NOWHERE {
         return Vec::new();
     }
+    // A condition does not keep these locations, so it is parsed again.
     let cx = FileContext::new("", source);
     let Ok(mut lexer) = Lexer::new(&stated.text, &cx) else { return Vec::new() };
-    parse_or(&mut lexer).map_or_else(|SyntaxError| Vec::new(), |_| lexer.comparisons)
+    match parse_or(&mut lexer) {
+        Ok(_) => lexer.comparisons,
+        Err(SyntaxError) => Vec::new(),
+    }
 }
 
 fn parse_or(lexer: &mut Lexer<'_>) -> Parse<Condition> {
@@ -728,7 +744,10 @@ fn take_quorum_word(
     if lexer.take_if(zk_word) {
         return Some(QuorumName::Zk);
     }
-    lexer.take_keyword(controller_word).then_some(QuorumName::Controller)
+    if lexer.take_keyword(controller_word) {
+        return Some(QuorumName::Controller);
+    }
+    None
 }
 
 /// Parses `is` or `is not`. Returns `true` for `is not`.
@@ -818,7 +837,8 @@ fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
         lexer.expect(".size", CODE)?;
         return Ok(Some(NumericExpr::Size(selector)));
     }
-    if let Some((word, number)) = CLUSTER_NUMBERS.into_iter().find(|(known, _)| *known == word) {
+    if let Some((word, number)) = CLUSTER_NUMBERS.into_iter().find(|(keyword, _)| *keyword == word)
+    {
         lexer.take_if(word);
         return Ok(Some(number));
     }

@@ -108,68 +108,68 @@ impl Line<'_> {
 
     /// Whether the line leaves a bracket open.
     fn is_open(&self) -> bool {
-        let signs = self.tokens.iter().map(|token| match token.kind {
-            TomlTokenKind::Open => 1,
-            TomlTokenKind::Close => -1,
-            _ => 0,
-        });
-        signs.sum::<i64>() > 0
+        let opened = self.tokens.iter().filter(|token| token.kind == TomlTokenKind::Open).count();
+        let closed = self.tokens.iter().filter(|token| token.kind == TomlTokenKind::Close).count();
+        opened > closed
     }
 }
 
 /// Adds line breaks after `[` and before `]` in multi-line arrays. Adds a comma after their last
 /// element, and removes trailing commas everywhere else.
 fn normalize_breaks(tokens: Vec<TomlToken<'_>>) -> Vec<TomlToken<'_>> {
-    let is_broken = multiline_arrays(&tokens);
-    let mut laid: Vec<TomlToken<'_>> = Vec::new();
+    let is_multiline = multiline_arrays(&tokens);
+    let mut output: Vec<TomlToken<'_>> = Vec::new();
+    // For each open bracket, whether it starts a multi-line array.
     let mut open: Vec<bool> = Vec::new();
     let mut after_open = false;
-    for (token, is_broken) in tokens.into_iter().zip(is_broken) {
+    for (token, is_multiline) in tokens.into_iter().zip(is_multiline) {
         if after_open && !matches!(token.kind, TomlTokenKind::Newline | TomlTokenKind::Comment) {
-            laid.push(NEWLINE);
+            output.push(NEWLINE);
         }
         after_open = false;
         match token.kind {
             TomlTokenKind::Open => {
-                open.push(is_broken);
-                after_open = is_broken;
+                open.push(is_multiline);
+                after_open = is_multiline;
             }
-            TomlTokenKind::Close if open.pop() == Some(true) => close_multiline_array(&mut laid),
-            TomlTokenKind::Close => drop(laid.pop_if(|last| last.kind == TomlTokenKind::Comma)),
+            TomlTokenKind::Close if open.pop() == Some(true) => close_multiline_array(&mut output),
+            TomlTokenKind::Close => drop(output.pop_if(|last| last.kind == TomlTokenKind::Comma)),
             TomlTokenKind::Comma => {
-                let last = last_element(&laid).map_or(laid.len(), |last| last + 1);
-                laid.insert(last, token);
+                // A comma directly follows its element, before any comment or line break.
+                let last = last_element(&output).map_or(output.len(), |last| last + 1);
+                output.insert(last, token);
                 continue;
             }
             _ => {}
         }
-        laid.push(token);
+        output.push(token);
     }
-    laid
+    output
 }
 
 /// The last token that is neither a line break nor a comment.
-fn last_element(laid: &[TomlToken<'_>]) -> Option<usize> {
-    laid.iter()
+fn last_element(output: &[TomlToken<'_>]) -> Option<usize> {
+    output
+        .iter()
         .rposition(|token| !matches!(token.kind, TomlTokenKind::Newline | TomlTokenKind::Comment))
 }
 
 /// Adds a comma and a line break before the `]` of a multi-line array, unless it is empty.
-fn close_multiline_array(laid: &mut Vec<TomlToken<'_>>) {
-    if let Some(last) = last_element(laid)
-        && !matches!(laid[last].kind, TomlTokenKind::Open | TomlTokenKind::Comma)
+fn close_multiline_array(output: &mut Vec<TomlToken<'_>>) {
+    if let Some(last) = last_element(output)
+        && !matches!(output[last].kind, TomlTokenKind::Open | TomlTokenKind::Comma)
     {
-        laid.insert(last + 1, COMMA);
+        output.insert(last + 1, COMMA);
     }
-    while laid.pop_if(|last| last.kind == TomlTokenKind::Newline).is_some() {}
-    if laid.last().is_some_and(|token| token.kind != TomlTokenKind::Open) {
-        laid.push(NEWLINE);
+    while output.pop_if(|last| last.kind == TomlTokenKind::Newline).is_some() {}
+    if output.last().is_some_and(|token| token.kind != TomlTokenKind::Open) {
+        output.push(NEWLINE);
     }
 }
 
 /// For every token, whether it opens an array with a line break between its elements.
 fn multiline_arrays(tokens: &[TomlToken<'_>]) -> Vec<bool> {
-    let mut is_broken = vec![false; tokens.len()];
+    let mut is_multiline = vec![false; tokens.len()];
     let mut open: Vec<usize> = Vec::new();
     for (index, token) in tokens.iter().enumerate() {
         match token.kind {
@@ -177,13 +177,13 @@ fn multiline_arrays(tokens: &[TomlToken<'_>]) -> Vec<bool> {
             TomlTokenKind::Close => drop(open.pop()),
             TomlTokenKind::Newline => {
                 if let Some(array) = open.last().filter(|at| tokens[**at].text == "[") {
-                    is_broken[*array] = true;
+                    is_multiline[*array] = true;
                 }
             }
             _ => {}
         }
     }
-    is_broken
+    is_multiline
 }
 
 /// Splits the tokens into lines with their indentation levels. A line increases the level by at
@@ -213,10 +213,10 @@ fn render_lines(lines: &[Line<'_>]) -> String {
     let widths = key_widths(lines);
     let mut text = String::new();
     let mut before: Option<&Line<'_>> = None;
-    let mut is_parted = false;
+    let mut had_empty_line = false;
     for (index, (line, width)) in lines.iter().zip(widths).enumerate() {
         if line.tokens.is_empty() {
-            is_parted = true;
+            had_empty_line = true;
             continue;
         }
         if let Some(before) = before {
@@ -224,8 +224,9 @@ fn render_lines(lines: &[Line<'_>]) -> String {
             let opens =
                 before.is_header() && !begins || before.is_open() && line.level > before.level;
             let closes = line.starts_with(TomlTokenKind::Close);
-            let parts = is_parted || begins && !before.is_comment();
-            if parts && !closes && !opens {
+            let wants_empty_line = had_empty_line || begins && !before.is_comment();
+            // Neither a table nor an array starts with an empty line, and no array ends with one.
+            if wants_empty_line && !closes && !opens {
                 text.push('\n');
             }
         }
@@ -233,7 +234,7 @@ fn render_lines(lines: &[Line<'_>]) -> String {
         write_line(line, width, &mut text);
         text.push('\n');
         before = Some(line);
-        is_parted = false;
+        had_empty_line = false;
     }
     text
 }
@@ -289,8 +290,7 @@ fn write_line(line: &Line<'_>, width: usize, text: &mut String) {
         text.push(' ');
     }
     for (index, token) in rest.iter().enumerate() {
-        let before = index.checked_sub(1).map(|before| &rest[before]);
-        if before.is_some_and(|before| needs_space(before, token, is_header)) {
+        if index > 0 && needs_space(&rest[index - 1], token, is_header) {
             text.push(' ');
         }
         text.push_str(token.text);

@@ -42,15 +42,25 @@ pub struct ControllerLayout {
     pub spares: u64,
 }
 
-/// A node name and its host name.
-type Placement = (String, String);
+/// The name of a node and of its host.
+struct NodePlacement {
+    name: String,
+    host: String,
+}
 
 const NETWORK: &str = "net";
+/// The origin of generated settings.
+const GENERATED: &str = "generated from the scenario";
+const FIRST_CONTROLLER_ID: i32 = 101;
 
 /// Sets a property, replacing all existing entries for its key.
 pub fn set_property(properties: &mut Vec<Property>, key: &str, value: &str, from: &str) {
     properties.retain(|property| property.key != key);
     properties.push(property(key, value, from));
+}
+
+fn set(node: &mut Broker, key: &str, value: &str) {
+    set_property(&mut node.properties, key, value, GENERATED);
 }
 
 fn property(key: &str, value: &str, from: &str) -> Property {
@@ -75,13 +85,14 @@ fn add_host(cluster: &mut Cluster, name: &str, machine: Option<String>) {
 }
 
 /// Adds a host for each of the nodes `kind-1` to `kind-N`.
-fn add_hosts(cluster: &mut Cluster, kind: &str, count: u64) -> Vec<Placement> {
-    let place = |number| {
+fn add_hosts(cluster: &mut Cluster, kind: &str, count: u64) -> Vec<NodePlacement> {
+    let mut places = Vec::new();
+    for number in 1..=count {
         let name = format!("{kind}-{number}");
         add_host(cluster, &name, None);
-        (name.clone(), name)
-    };
-    (1..=count).map(place).collect()
+        places.push(NodePlacement { host: name.clone(), name });
+    }
+    places
 }
 
 pub fn zookeeper_ensemble(
@@ -96,42 +107,48 @@ pub fn zookeeper_ensemble(
 }
 
 fn zookeepers(
-    places: &[Placement],
+    places: &[NodePlacement],
     lists: ServerLists,
     release: &'static ZooKeeperRelease,
 ) -> Vec<ZooKeeper> {
-    let from = "generated from the scenario";
-    let server = |(number, (name, host)): (usize, &Placement)| {
-        let mut settings: Vec<_> =
-            [("tickTime", "2000"), ("initLimit", "10"), ("syncLimit", "5"), ("dataDir", "/data")]
-                .map(|(key, value)| property(key, value, from))
-                .into();
-        settings.push(property("clientPort", "2181", from));
-        for (index, (_, other)) in places.iter().enumerate() {
+    let mut servers = Vec::new();
+    for (number, NodePlacement { name, host }) in (1..).zip(places) {
+        let mut settings = vec![
+            property("tickTime", "2000", GENERATED),
+            property("initLimit", "10", GENERATED),
+            property("syncLimit", "5", GENERATED),
+            property("dataDir", "/data", GENERATED),
+            property("clientPort", "2181", GENERATED),
+        ];
+        for (index, other) in places.iter().enumerate() {
             let address = match lists {
-                ServerLists::Correct => format!("{other}:2888:3888"),
+                ServerLists::Correct => format!("{}:2888:3888", other.host),
                 ServerLists::Localhost => format!("localhost:{}:{}", 2888 + index, 3888 + index),
                 ServerLists::None => continue,
             };
-            settings.push(property(&format!("server.{}", index + 1), &address, from));
+            settings.push(property(&format!("server.{}", index + 1), &address, GENERATED));
         }
-        ZooKeeper {
+        let myid = match lists {
+            ServerLists::None => None,
+            _ => Some(property(MYID, &number.to_string(), GENERATED)),
+        };
+        servers.push(ZooKeeper {
             name: name.clone(),
             host: host.clone(),
-            myid: (lists != ServerLists::None).then(|| property(MYID, &number.to_string(), from)),
+            myid,
             properties: settings,
             release,
             syntax: release.syntax,
             startup_failure: None,
             container: None,
-        }
-    };
-    (1..).zip(places).map(server).collect()
+        });
+    }
+    servers
 }
 
 /// Adds the brokers `kafka-1` to `kafka-N`, which connect to the cluster's ZooKeeper servers.
 pub fn add_brokers(cluster: &mut Cluster, count: u64) {
-    for (number, (name, _)) in (1..).zip(add_hosts(cluster, "kafka", count)) {
+    for (number, NodePlacement { name, .. }) in (1..).zip(add_hosts(cluster, "kafka", count)) {
         let settings = [
             ("broker.id", format!("{number}")),
             ("listeners", "PLAINTEXT://:9092".to_string()),
@@ -139,8 +156,8 @@ pub fn add_brokers(cluster: &mut Cluster, count: u64) {
             ("log.dirs", "/kafka".to_string()),
             ("zookeeper.connect", cluster.connect_string.clone()),
         ];
-        let from = "generated from the scenario";
-        let properties = settings.iter().map(|(key, value)| property(key, value, from)).collect();
+        let properties =
+            settings.iter().map(|(key, value)| property(key, value, GENERATED)).collect();
         cluster
             .brokers
             .push(Broker { properties, ..Broker::new(&name, KafkaRelease::LAST_WITH_ZOOKEEPER) });
@@ -160,13 +177,10 @@ pub fn kraft_cluster(voters: u64, brokers: u64, layout: ControllerLayout) -> Clu
 /// Adds dedicated controllers at `places`, and switches the brokers to KRaft mode.
 fn add_controllers(
     cluster: &mut Cluster,
-    places: &[Placement],
+    places: &[NodePlacement],
     voters: usize,
     layout: ControllerLayout,
 ) {
-    let set = |node: &mut Broker, key: &str, value: &str| {
-        set_property(&mut node.properties, key, value, "generated from the scenario");
-    };
     let combined = if layout.is_combined { voters + layout.spares as usize } else { 0 };
     for (index, broker) in cluster.brokers.iter_mut().enumerate() {
         let id = broker.id().unwrap_or(-1).to_string();
@@ -184,8 +198,9 @@ fn add_controllers(
             set(broker, &map.key, &format!("{},CONTROLLER:PLAINTEXT", map.value));
         }
     }
-    let ids = (101..).filter(|id| cluster.brokers.iter().all(|broker| broker.id() != Some(*id)));
-    for (id, (name, host)) in ids.zip(places) {
+    let ids = (FIRST_CONTROLLER_ID..)
+        .filter(|id| cluster.brokers.iter().all(|broker| broker.id() != Some(*id)));
+    for (id, NodePlacement { name, host }) in ids.zip(places) {
         let mut node =
             Broker { host: host.clone(), ..Broker::new(name, KafkaVariant::KRAFT.version) };
         // Controllers use their own defaults for topics and elections, so copy the brokers'
@@ -201,12 +216,12 @@ fn add_controllers(
         set(&mut node, "log.dirs", "/kafka");
         cluster.controllers.push(node);
     }
-    // Any distinct directory ids work, except for the first 100, which Kafka reserves.
-    let voter = |(number, node): (u128, &Broker)| {
+    let mut all = Vec::new();
+    for (number, node) in (1_u128..).zip(cluster.all_controllers()) {
+        // Any distinct directory ids work, except for the first 100, which Kafka reserves.
         let directory_id = Uuid(number.wrapping_mul(0x1e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
-        (BrokerId(node.id().unwrap_or(-1)), format!("{}:9093", node.host), directory_id)
-    };
-    let all: Vec<_> = (1..).zip(cluster.all_controllers()).map(voter).collect();
+        all.push((BrokerId(node.id().unwrap_or(-1)), format!("{}:9093", node.host), directory_id));
+    }
     let addresses: Vec<_> = all.iter().map(|(_, address, _)| address.as_str()).collect();
     let entries: Vec<_> = all.iter().map(|(id, address, _)| format!("{id}@{address}")).collect();
     for (index, node) in cluster.controllers.iter_mut().chain(&mut cluster.brokers).enumerate() {
@@ -227,12 +242,13 @@ pub fn add_voters(cluster: &mut Cluster, count: u64) {
     let Some(version) = cluster.brokers.first().map(|broker| broker.release) else { return };
     let is_kraft = cluster.is_kraft();
     let hosts = cluster.hosts.len();
+    // The voters are replaced in ZooKeeper mode, and a KRaft cluster is then converted back.
     move_to(cluster, KafkaVariant { version, is_kraft: false });
     // Remove the hosts that `move_to` added for the old voters.
     cluster.hosts.truncate(hosts);
     for host in &mut cluster.hosts {
         host.networks.push(Network { name: NETWORK.to_owned(), aliases: Vec::new() });
-        host.networks.dedup_by(|added, own| added.name == own.name);
+        host.networks.dedup_by(|added, existing| added.name == existing.name);
     }
     let places = add_hosts(cluster, "new-voter", count);
     let release =
@@ -248,7 +264,9 @@ pub fn add_voters(cluster: &mut Cluster, count: u64) {
         );
     }
     move_to(cluster, KafkaVariant { version, is_kraft });
-    cluster.kafka_nodes_mut().for_each(|node| node.release = version);
+    for node in cluster.kafka_nodes_mut() {
+        node.release = version;
+    }
 }
 
 /// Adds the KRaft controllers to which a ZooKeeper-mode cluster can migrate. They stay down until a
@@ -282,6 +300,7 @@ pub fn add_migration_controllers(cluster: &mut Cluster, count: u64, layout: Cont
         cluster::migration::adapt_authorizer(node);
         cluster.new_nodes.insert(node.name.clone());
     }
+    // `add_controllers` switched the brokers to KRaft mode, but they start in ZooKeeper mode.
     cluster.brokers = brokers;
 }
 
@@ -313,13 +332,15 @@ pub fn move_to(cluster: &mut Cluster, kafka_variant: KafkaVariant) {
     }
     let servers = cluster.zookeepers.iter().map(|node| (node.name.clone(), node.host.clone()));
     let others = cluster.all_controllers().map(|node| (node.name.clone(), node.host.clone()));
-    let mut places: Vec<Placement> = servers.chain(others).collect();
-    for host in
-        cluster.hosts.iter_mut().filter(|host| host.networks.iter().all(|on| on.name != NETWORK))
-    {
-        host.networks.push(Network { name: NETWORK.to_owned(), aliases: Vec::new() });
+    let mut places: Vec<_> =
+        servers.chain(others).map(|(name, host)| NodePlacement { name, host }).collect();
+    for host in &mut cluster.hosts {
+        if host.networks.iter().all(|network| network.name != NETWORK) {
+            host.networks.push(Network { name: NETWORK.to_owned(), aliases: Vec::new() });
+        }
     }
-    for (number, (name, host)) in (1..).zip(&mut places) {
+    for (number, NodePlacement { name, host }) in (1..).zip(&mut places) {
+        // A combined node keeps its name as a broker.
         if cluster.brokers.iter().any(|broker| broker.name == *name) {
             *name = format!("zk-{number}");
         }
@@ -327,7 +348,9 @@ pub fn move_to(cluster: &mut Cluster, kafka_variant: KafkaVariant) {
         *host = format!("quorum-{number}");
         add_host(cluster, host, Some(machine));
     }
-    (cluster.zookeepers, cluster.controllers, cluster.connect_string) = Default::default();
+    cluster.zookeepers.clear();
+    cluster.controllers.clear();
+    cluster.connect_string.clear();
     if kafka_variant.is_kraft {
         return add_controllers(cluster, &places, places.len(), ControllerLayout::default());
     }
@@ -337,14 +360,11 @@ pub fn move_to(cluster: &mut Cluster, kafka_variant: KafkaVariant) {
         let id = broker.id().unwrap_or(-1).to_string();
         let names = broker.property("controller.listener.names");
         let names = names.map(|line| line.value.to_uppercase()).unwrap_or_default();
-        let is_for_clients = |listener: &&str| {
-            let listener = listener.trim().to_uppercase();
-            names.split(',').all(|name| !listener.starts_with(&format!("{}:", name.trim())))
-        };
         let lines = &mut broker.properties;
         lines.retain(|line| !is_only_for_kraft(&line.key));
         for line in lines.iter_mut().filter(|line| line.key.ends_with("listeners")) {
-            let listeners: Vec<_> = line.value.split(',').filter(is_for_clients).collect();
+            let listeners: Vec<_> =
+                line.value.split(',').filter(|listener| !is_named(listener, &names)).collect();
             line.value = PropertyValue::new(&listeners.join(","));
         }
         let from = "run-on in the scenario";
@@ -352,4 +372,10 @@ pub fn move_to(cluster: &mut Cluster, kafka_variant: KafkaVariant) {
         set_property(lines, "broker.id.generation.enable", "false", from);
         set_property(lines, "zookeeper.connect", &cluster.connect_string, from);
     }
+}
+
+/// Whether a listener has one of `names`, a comma-separated list in upper case.
+fn is_named(listener: &str, names: &str) -> bool {
+    let listener = listener.trim().to_uppercase();
+    names.split(',').any(|name| listener.starts_with(&format!("{}:", name.trim())))
 }

@@ -35,13 +35,19 @@ impl Scenario {
             let ActionKind::AddMembers { group, count } = &step.action.kind else { continue };
             // An unknown group is reported later, when all names are checked.
             let Some(first) = self.first_member_of(group) else { continue };
-            let is_like_first = |client: &&ClientEntry| {
-                *client.member_of.as_ref().unwrap_or(&client.id) == *first.id
-            };
-            let known = expanded.clients.iter().filter(is_like_first).count();
-            let added = (known + 1..=known + count).map(|number| member(first, number));
-            step.action.targets = Selector::Nodes(added.clone().map(|new| new.id.value).collect());
-            expanded.clients.extend(added.map(|new| ClientEntry { start: None, ..new }));
+            let existing = expanded
+                .clients
+                .iter()
+                .filter(|client| *client.member_of.as_ref().unwrap_or(&client.id) == *first.id)
+                .count();
+            let mut added = Vec::new();
+            for number in existing + 1..=existing + count {
+                // The step starts the new member.
+                let new = ClientEntry { start: None, ..member(first, number) };
+                added.push(new.id.value.clone());
+                expanded.clients.push(new);
+            }
+            step.action.targets = Selector::Nodes(added);
         }
         Cow::Owned(expanded)
     }

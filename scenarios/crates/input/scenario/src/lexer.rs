@@ -48,38 +48,36 @@ pub fn parse_text<T>(
 impl<'t> Lexer<'t> {
     /// Splits the text into tokens. Reports invalid characters.
     pub fn new(text: &'t Located<String>, cx: &'t FileContext) -> Parse<Self> {
-        let mut tokens = Vec::new();
-        let mut at = 0;
         let is_verbatim = cx.source().get(text.span.clone()) == Some(&text.value);
-        let lexer = |tokens| Self {
+        let mut lexer = Self {
             cx,
             text,
-            tokens,
+            tokens: Vec::new(),
             next: 0,
             depth: 0,
             is_verbatim,
             comparisons: Vec::new(),
         };
+        let mut at = 0;
         while let Some(letter) = text.value[at..].chars().next() {
-            let rest = &text.value[at..];
-            let length =
-                if letter.is_whitespace() { letter.len_utf8() } else { token_length(rest) };
-            let range = at..at + length.max(letter.len_utf8());
-            at = range.end;
-            if !letter.is_whitespace() {
-                tokens.push(Token { text: &text.value[range.clone()], range });
+            if letter.is_whitespace() {
+                at += letter.len_utf8();
+                continue;
             }
+            let length = token_length(&text.value[at..]);
             if length == 0 {
-                let lexer = lexer(tokens);
-                let span = lexer.span_since(lexer.tokens.len() - 1);
+                let span = lexer.span_of(at..at + letter.len_utf8());
                 cx.error("E0208", &span, format!("unexpected character `{letter}`")).help(
                     "an expression can only contain names, numbers, keywords such as `and`, `or` \
                      and `not`, and `( ) , - + .. < <= = != >= >`",
                 );
                 return Err(SyntaxError);
             }
+            let range = at..at + length;
+            lexer.tokens.push(Token { text: &text.value[range.clone()], range });
+            at += length;
         }
-        Ok(lexer(tokens))
+        Ok(lexer)
     }
 
     /// The next token; empty at the end.
@@ -111,14 +109,18 @@ impl<'t> Lexer<'t> {
     /// Consumes the next token if it is `text`.
     pub fn take_if(&mut self, text: &str) -> bool {
         let is_match = self.peek() == text;
-        self.next += usize::from(is_match);
+        if is_match {
+            self.next += 1;
+        }
         is_match
     }
 
     /// Consumes `name` and an opening parenthesis, if both are next.
     pub fn take_call(&mut self, name: &str) -> bool {
         let is_match = self.peek() == name && self.peek_second() == "(";
-        self.next += if is_match { 2 } else { 0 };
+        if is_match {
+            self.next += 2;
+        }
         is_match
     }
 
@@ -256,16 +258,18 @@ fn is_word_letter(letter: char) -> bool {
 
 /// The length of the first token in `rest`; 0 if it does not start with a valid one.
 fn token_length(rest: &str) -> usize {
+    // Longer signs come first, so that `<=` is not read as `<`.
     let signs = ["..", "<=", ">=", "==", "!=", "<", ">", "=", "(", ")", ",", "+"];
     if let Some(sign) = signs.into_iter().find(|sign| rest.starts_with(sign)) {
         return sign.len();
     }
-    let ends =
-        |(at, letter): &(usize, char)| !is_word_letter(*letter) || rest[*at..].starts_with("..");
-    let length = rest.char_indices().find(ends).map_or(rest.len(), |(at, _)| at);
+    let end = rest
+        .char_indices()
+        .find(|&(at, letter)| !is_word_letter(letter) || rest[at..].starts_with(".."));
+    let length = end.map_or(rest.len(), |(at, _)| at);
     // In `zk.followers.size`, `.size` is a separate token.
-    rest[..length].strip_suffix(".size").map_or(length, |before| match before.len() {
-        0 => length,
-        before => before,
-    })
+    match rest[..length].strip_suffix(".size") {
+        Some(before) if !before.is_empty() => before.len(),
+        _ => length,
+    }
 }

@@ -21,8 +21,14 @@ fn scenario_word(name: &str) -> String {
     name.to_lowercase().replace('_', "-")
 }
 
-/// The serde name of a mechanism, its default, and the serde names of its values.
-type Mechanism = (String, Json, &'static [&'static str]);
+/// A field of a `Mechanisms` struct.
+struct MechanismField {
+    /// The serde name of the field.
+    name: String,
+    is_list: bool,
+    /// The serde names of its values.
+    words: &'static [&'static str],
+}
 
 /// A deserialization error that captures the variant names of the enum that rejected a value.
 #[derive(Debug)]
@@ -97,39 +103,37 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
         let mut all = serde_json::to_value(base).expect("mechanisms serialise to strings");
         for (key, value) in &self.values {
             match (&mut all[key], value) {
-                (Json::Array(there), Json::Array(more)) => there.extend(more.iter().cloned()),
-                (there, value) => *there = value.clone(),
+                (Json::Array(current), Json::Array(more)) => current.extend(more.iter().cloned()),
+                (current, value) => *current = value.clone(),
             }
         }
         serde_json::from_value(all).expect("every override was validated when it was read")
     }
 
-    /// All keys, each with its default and its possible values.
-    fn known() -> Vec<Mechanism> {
+    /// All keys, each with its possible values.
+    fn known() -> Vec<MechanismField> {
         let defaults = serde_json::to_value(M::default()).expect("mechanisms serialise to strings");
         let Json::Object(defaults) = defaults else {
             unreachable!("mechanisms serialise to an object")
         };
-        let with_words = |(key, default): (String, Json)| {
-            let words = if default.is_array() {
-                variants::<M>(&key, vec![""])
-            } else {
-                variants::<M>(&key, "")
-            };
-            (key, default, words)
-        };
-        defaults.into_iter().map(with_words).collect()
+        let mut fields = Vec::new();
+        for (name, default) in defaults {
+            let is_list = default.is_array();
+            let words =
+                if is_list { variants::<M>(&name, vec![""]) } else { variants::<M>(&name, "") };
+            fields.push(MechanismField { name, is_list, words });
+        }
+        fields
     }
 
     fn schema() -> Json {
-        let property = |(key, default, words): Mechanism| {
+        let mut properties = serde_json::Map::new();
+        for MechanismField { name, is_list, words } in Self::known() {
             let all = words.iter().map(|word| scenario_word(word)).collect::<Vec<_>>();
             let word = json!({ "enum": all });
-            let schema =
-                if default.is_array() { json!({ "type": "array", "items": word }) } else { word };
-            (scenario_word(&key), schema)
-        };
-        let properties: serde_json::Map<_, _> = Self::known().into_iter().map(property).collect();
+            let schema = if is_list { json!({ "type": "array", "items": word }) } else { word };
+            properties.insert(scenario_word(&name), schema);
+        }
         json!({ "type": "object", "additionalProperties": false, "properties": properties })
     }
 
@@ -140,14 +144,19 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
         let cx = fields.cx;
         let known = Self::known();
         for (key, value) in entries(value, &format!("`{key}`"), cx) {
-            let Some((name, default, words)) = find_mechanism(&key, &known, cx) else { continue };
-            let chosen = if default.is_array() {
+            let Some(MechanismField { name, is_list, words }) = find_mechanism(&key, &known, cx)
+            else {
+                continue;
+            };
+            let chosen = if *is_list {
                 let values = list(value, &format!("`{}`", key.value), cx).into_iter();
                 Some(values.filter_map(|value| read_word(value, &key, words, cx)).collect())
             } else {
                 read_word(value, &key, words, cx)
             };
-            overrides.values.extend(chosen.map(|chosen| (name.clone(), chosen)));
+            if let Some(chosen) = chosen {
+                overrides.values.insert(name.clone(), chosen);
+            }
         }
         overrides
     }
@@ -163,9 +172,9 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
 
     fn try_set(&mut self, key: &str, word: &str, cx: &FileContext) -> Option<()> {
         let known = Self::known();
-        let (name, default, words) = find_mechanism(&key.into(), &known, cx)?;
+        let MechanismField { name, is_list, words } = find_mechanism(&key.into(), &known, cx)?;
         let word = find_word(&word.to_owned().into(), key, words, cx)?;
-        if default.is_array() {
+        if *is_list {
             let list = self.values.entry(name.clone()).or_insert_with(|| json!([]));
             list.as_array_mut().expect("the mechanism is a list").push(word);
         } else {
@@ -190,14 +199,14 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
 
 fn find_mechanism<'k>(
     key: &Located<&str>,
-    known: &'k [Mechanism],
+    known: &'k [MechanismField],
     cx: &FileContext,
-) -> Option<&'k Mechanism> {
-    let found = known.iter().find(|(name, ..)| scenario_word(name) == key.value);
+) -> Option<&'k MechanismField> {
+    let found = known.iter().find(|field| scenario_word(&field.name) == key.value);
     if found.is_none() {
         let message = format!("unknown mechanism `{}`", key.value);
         let report = cx.error("E0101", &key.span, message).label("unknown key");
-        let names: Vec<_> = known.iter().map(|(name, ..)| scenario_word(name)).collect();
+        let names: Vec<_> = known.iter().map(|field| scenario_word(&field.name)).collect();
         report.suggest(key, names.iter().map(String::as_str));
     }
     found
@@ -209,10 +218,10 @@ pub fn deviations<M: Serialize + DeserializeOwned + Default>(
 ) -> Vec<(String, Vec<String>)> {
     let baseline = serde_json::to_value(baseline).expect("mechanisms serialise to strings");
     let known = MechanismOverrides::<M>::known().into_iter();
-    let deviations = known.map(|(key, _, words)| {
+    let deviations = known.map(|MechanismField { name, words, .. }| {
         let words =
-            words.iter().filter(|word| baseline[&key] != **word).map(|word| scenario_word(word));
-        (scenario_word(&key), words.collect())
+            words.iter().filter(|word| baseline[&name] != **word).map(|word| scenario_word(word));
+        (scenario_word(&name), words.collect())
     });
     deviations.collect()
 }

@@ -13,7 +13,7 @@ use machine::{SortedMap, SortedSet};
 
 use crate::Scenario;
 use crate::admin::AdminToolCommand;
-use crate::client::{ClientEntry, ClientWorkload};
+use crate::client::ClientWorkload;
 use crate::cluster_section::{ServerSource, nodes_matching};
 use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::ServerLists;
@@ -78,18 +78,17 @@ impl ScenarioNames {
 
     pub fn new(scenario: &Scenario, cluster: &Cluster) -> Self {
         let scenario = &*scenario.with_members();
-        let topic_of = |client: &ClientEntry| {
-            Some((client.id.value.clone(), client.work.topic()?.to_string()))
-        };
         let mut names = Self {
             clients: scenario.clients.iter().map(|client| client.id.value.clone()).collect(),
             guests: scenario.guests.iter().map(|guest| guest.value.clone()).collect(),
             topics: topics(scenario, cluster),
-            client_topics: scenario.clients.iter().filter_map(topic_of).collect(),
             declared_hosts: scenario.hosts.keys().cloned().collect(),
             ..Self::of_cluster(cluster)
         };
         for client in &scenario.clients {
+            if let Some(topic) = client.work.topic() {
+                names.client_topics.push((client.id.value.clone(), topic.to_owned()));
+            }
             for name in client.member_of.as_deref().into_iter().chain(client.work.group()) {
                 names.members.entry(name.to_owned()).or_insert_with(|| {
                     let members = scenario.clients.iter().filter(|member| member.belongs_to(name));
@@ -145,22 +144,26 @@ impl ScenarioNames {
     /// server, `kafka-n` for the nth broker, and a group name for the group's members. Aliases are
     /// only used if no node matches by its own name.
     pub fn nodes(&self, pattern: &str) -> Vec<String> {
-        let own: Vec<_> =
+        let by_name: Vec<_> =
             self.all().into_iter().filter(|name| matches_pattern(pattern, name)).collect();
-        if !own.is_empty() {
-            return own;
+        if !by_name.is_empty() {
+            return by_name;
         }
         if let Some(members) = self.members.get(pattern) {
             return members.clone();
         }
         let numbered =
             [("zk", &self.servers), ("controller", self.controllers()), ("kafka", &self.brokers)];
-        let numbered = numbered.into_iter().flat_map(|(kind, nodes)| {
-            (1..).zip(nodes).map(move |(number, node)| (format!("{kind}-{number}"), node))
-        });
-        let fit = numbered.filter(|(alias, _)| matches_pattern(pattern, alias));
-        let mut seen = SortedSet::new();
-        fit.filter(|(_, node)| seen.insert(*node)).map(|(_, node)| node.clone()).collect()
+        let mut by_alias = Vec::new();
+        for (kind, nodes) in numbered {
+            for (number, node) in (1..).zip(nodes) {
+                if matches_pattern(pattern, &format!("{kind}-{number}")) && !by_alias.contains(node)
+                {
+                    by_alias.push(node.clone());
+                }
+            }
+        }
+        by_alias
     }
 
     /// The Kafka clients and application instances among [`Self::nodes`].
@@ -225,10 +228,9 @@ impl ScenarioNames {
     /// The clients that match a name or pattern. If there are none, the clients that use the topic
     /// with this name, or else the members of this group.
     pub fn clients(&self, pattern: &str) -> Vec<String> {
-        let fit = self.clients.iter().filter(|client| matches_pattern(pattern, client));
-        let own: Vec<_> = fit.cloned().collect();
-        if !own.is_empty() {
-            return own;
+        let by_name = matching(pattern, self.clients.iter());
+        if !by_name.is_empty() {
+            return by_name;
         }
         let on_topic = self.client_topics.iter().filter(|(_, topic)| topic == pattern);
         let on_topic: Vec<_> = on_topic.map(|(client, _)| client.clone()).collect();
@@ -241,27 +243,32 @@ impl ScenarioNames {
     /// The hosts that match a name or pattern: those in `[hosts]`, or else those of the cluster.
     /// `zone(*)` matches the zones. No pattern matches the hosts of clients.
     pub fn hosts(&self, pattern: &str) -> Vec<String> {
-        let fit = |host: &&String| matches_pattern(pattern, host);
         if is_zone(pattern) {
-            return self.zones.keys().filter(fit).cloned().collect();
+            return matching(pattern, self.zones.keys());
         }
-        let declared: Vec<_> = self.declared_hosts.iter().filter(fit).cloned().collect();
+        let declared = matching(pattern, self.declared_hosts.iter());
         if !declared.is_empty() {
             return declared;
         }
-        let is_of_client = |host: &String| {
-            self.clients.contains(host)
-                || self.guests.contains(host)
-                || self.instances.contains(host)
-        };
-        let others = self.hosts.keys().filter(fit);
-        others.filter(|host| !is_pattern(pattern) || !is_of_client(host)).cloned().collect()
+        let mut hosts = matching(pattern, self.hosts.keys());
+        if is_pattern(pattern) {
+            hosts.retain(|host| {
+                !self.clients.contains(host)
+                    && !self.guests.contains(host)
+                    && !self.instances.contains(host)
+            });
+        }
+        hosts
     }
 
     /// The nodes on these hosts.
     pub fn on_hosts(&self, hosts: &[String]) -> Vec<String> {
-        let nodes_on = |host| self.hosts.get(host).or_else(|| self.zones.get(host));
-        hosts.iter().filter_map(nodes_on).flatten().cloned().collect()
+        hosts
+            .iter()
+            .filter_map(|host| self.hosts.get(host).or_else(|| self.zones.get(host)))
+            .flatten()
+            .cloned()
+            .collect()
     }
 
     fn is_broker(&self, node: &String) -> bool {
@@ -269,12 +276,16 @@ impl ScenarioNames {
     }
 }
 
+fn matching<'n>(pattern: &str, names: impl Iterator<Item = &'n String>) -> Vec<String> {
+    names.filter(|name| matches_pattern(pattern, name)).cloned().collect()
+}
+
 /// The topics of a scenario on this cluster, each with the maximum number of partitions.
 fn topics(scenario: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i32>> {
     let mut topics: SortedMap<String, Option<i32>> = SortedMap::new();
     let mut grow = |topic: &str, partitions: i32| {
-        let known = topics.entry(topic.to_string()).or_default();
-        *known = Some(known.unwrap_or(0).max(partitions));
+        let most = topics.entry(topic.to_string()).or_default();
+        *most = Some(most.unwrap_or(0).max(partitions));
     };
     for topic in &cluster.topics {
         grow(&topic.name, topic.partitions);
@@ -325,15 +336,15 @@ pub(crate) const RESERVED: [&str; 11] = [
 /// start with a letter, because `10s` would be parsed as a time.
 pub fn check_id(what: &str, id: &str, span: &Span, cx: &FileContext) {
     let is_step = what == "step";
-    let is_first = |letter: char| {
-        if is_step { letter.is_ascii_alphabetic() } else { letter.is_ascii_alphanumeric() }
-    };
-    let good = id.starts_with(is_first)
+    let has_valid_start = id.starts_with(|first: char| {
+        first.is_ascii_alphabetic() || !is_step && first.is_ascii_digit()
+    });
+    let is_well_formed = has_valid_start
         && id.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_'));
-    if !good || RESERVED.contains(&id) {
+    if !is_well_formed || RESERVED.contains(&id) {
         let report = cx.error("E0305", span, format!("invalid {what} name `{id}`"));
         let first = if is_step { "a letter" } else { "a letter or a digit" };
-        report.help(if good {
+        report.help(if is_well_formed {
             format!("`{id}` is a reserved word; choose another name")
         } else {
             format!("a name must start with {first} and contain only letters, digits, `-` and `_`")
@@ -356,7 +367,7 @@ pub fn check(
             if let Some(topic) = client
                 .work
                 .written_topics()
-                .find(|written| application.topics().any(|own| own == *written))
+                .find(|written| application.topics().any(|topic| topic == *written))
             {
                 let message = format!(
                     "a client cannot write to `{topic}`, which is one of the application's topics"
@@ -425,7 +436,9 @@ pub fn check_references(
 ) {
     let scenario = &*scenario.with_members();
     let checker = NameChecker { scenario, names: &ScenarioNames::new(scenario, cluster), cx };
-    references.iter().for_each(|reference| checker.check(reference, cluster));
+    for reference in references {
+        checker.check(reference, cluster);
+    }
 }
 
 /// Reports clients that need a protocol that the cluster's Kafka version lacks. A real client would
@@ -700,15 +713,15 @@ impl NameChecker<'_> {
         let name = reference.name.as_str();
         let span = &reference.span;
         let clients = &self.scenario.clients;
-        let mut fit: Vec<_> =
+        let mut selected: Vec<_> =
             clients.iter().filter(|client| matches_pattern(name, &client.id)).collect();
-        if fit.is_empty() {
-            fit = clients.iter().filter(|client| client.work.topic() == Some(name)).collect();
+        if selected.is_empty() {
+            selected = clients.iter().filter(|client| client.work.topic() == Some(name)).collect();
         }
-        if fit.is_empty() {
-            fit = clients.iter().filter(|client| client.belongs_to(name)).collect();
+        if selected.is_empty() {
+            selected = clients.iter().filter(|client| client.belongs_to(name)).collect();
         }
-        let Some(first) = fit.first() else {
+        let Some(first) = selected.first() else {
             let report =
                 self.cx.error("E0303", span, format!("no client `{name}` in this scenario"));
             let ids = clients.iter().map(|client| client.id.as_str());
@@ -717,22 +730,23 @@ impl NameChecker<'_> {
             report.label("unknown client").suggest(name, ids.chain(topics));
             return;
         };
-        let any =
-            |does: &dyn Fn(&ClientWorkload) -> bool| fit.iter().any(|client| does(&client.work));
+        let mut workloads = selected.iter().map(|client| &client.work);
         let id = &first.id;
         let does = first.work.keyword();
         let (code, message) = match reference.kind {
             ReferenceKind::ClientWithWorkload(work)
-                if !any(&|workload| workload.keyword() == work) =>
+                if !workloads.any(|workload| workload.keyword() == work) =>
             {
                 ("E0314", format!("client `{}` does not have a `{work}` workload", id.value))
             }
             ReferenceKind::ClientWithSetting(key)
-                if !any(&|workload| workload.has_setting(key)) =>
+                if !workloads.any(|workload| workload.has_setting(key)) =>
             {
                 ("E0314", format!("client `{}` does not set `{key}`", id.value))
             }
-            ReferenceKind::ClientWithSession if !any(&|workload| workload.topic().is_none()) => {
+            ReferenceKind::ClientWithSession
+                if !workloads.any(|workload| workload.topic().is_none()) =>
+            {
                 ("E0315", format!("client `{}` has no ZooKeeper session", id.value))
             }
             _ => return,
@@ -865,14 +879,13 @@ impl NameChecker<'_> {
             }
         }
         for step in self.scenario.steps.iter().filter(|step| step.action.kind.changes_voters()) {
-            let is_wrong =
-                match (&step.action.targets, self.names.static_nodes(&step.action.targets)) {
-                    (_, Some(nodes)) => {
-                        nodes.len() > 1
-                            || nodes.iter().any(|node| !self.names.servers.contains(node))
-                    }
-                    (targets, None) => matches!(targets, Selector::Any { count: 2.., .. }),
-                };
+            let targets = &step.action.targets;
+            let is_wrong = match self.names.static_nodes(targets) {
+                Some(nodes) => {
+                    nodes.len() > 1 || nodes.iter().any(|node| !self.names.servers.contains(node))
+                }
+                None => matches!(targets, Selector::Any { count: 2.., .. }),
+            };
             if is_wrong {
                 let report = self.cx.error(
                     "E0319",
@@ -927,21 +940,21 @@ impl NameChecker<'_> {
                     .error("E0319", &step.span, "`mode` is only valid in a migration")
                     .help(MIGRATE_TO);
             }
-            let is_kafka = |name: &String| {
-                cluster.brokers.iter().chain(&cluster.controllers).any(|node| node.name == *name)
-            };
             let targets = self.names.static_nodes(&step.action.targets).unwrap_or_default();
             if change.needs_kafka()
-                && let Some(other) = targets.iter().find(|node| !is_kafka(node))
+                && let Some(other) = targets
+                    .iter()
+                    .find(|name| cluster.kafka_nodes().all(|node| node.name != **name))
             {
                 let message = format!("`{other}` is neither a broker nor a controller");
                 self.cx
                     .error("E0319", &step.span, message)
                     .help("start it in a separate step, without a Kafka version, mode or config");
             }
-            let is_server = |name: &&String| cluster.zookeepers.iter().any(|zk| zk.name == **name);
             if change.needs_zookeeper()
-                && let Some(other) = targets.iter().find(|node| !is_server(node))
+                && let Some(other) = targets
+                    .iter()
+                    .find(|name| cluster.zookeepers.iter().all(|zk| zk.name != **name))
             {
                 let message = format!("`{other}` is not a ZooKeeper server");
                 self.cx
@@ -975,12 +988,12 @@ impl NameChecker<'_> {
 
     /// Checks that every node in `[hosts]` exists and is on a single host.
     fn check_hosts(&self) {
-        let mut on: SortedMap<String, (&str, &Span)> = SortedMap::new();
+        let mut host_of: SortedMap<String, (&str, &Span)> = SortedMap::new();
         for (host, patterns) in &self.scenario.hosts {
             for Located { value: pattern, span } in patterns {
                 self.check_node(pattern, span);
                 for node in self.names.nodes(pattern) {
-                    if let Some((before, first)) = on.insert(node.clone(), (host, span)) {
+                    if let Some((before, first)) = host_of.insert(node.clone(), (host, span)) {
                         let message = format!("`{node}` is already on host `{before}`");
                         let report = self.cx.error("E0316", span, message);
                         report
@@ -1099,8 +1112,7 @@ impl NameChecker<'_> {
         let Some(settings) = settings else { return };
         for topic in &section.topics {
             // Unknown configs were already reported when the topic was read.
-            let is_known = |key: &String| config::topic_keys().any(|known| known == key);
-            if topic.config.keys().all(is_known)
+            if topic.config.keys().all(|key| config::topic_keys().any(|valid| valid == key))
                 && let Err(why) = settings.topic_defaults.with_overrides(&topic.config)
             {
                 let report = self.cx.error("E0109", &topic.span, why);

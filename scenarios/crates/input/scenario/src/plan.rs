@@ -170,8 +170,12 @@ impl Plan {
 
     /// All nodes on the hosts of these nodes, ordered by host. They lose power together.
     pub fn nodes_on_same_hosts(&self, nodes: &[String]) -> Vec<String> {
-        let hit = |on: &&Vec<String>| on.iter().any(|node| nodes.contains(node));
-        self.hosts.values().filter(hit).flatten().cloned().collect()
+        self.hosts
+            .values()
+            .filter(|residents| residents.iter().any(|node| nodes.contains(node)))
+            .flatten()
+            .cloned()
+            .collect()
     }
 
     /// Whether all nodes behave as their versions do, without mechanism overrides or injected bugs.
@@ -221,6 +225,8 @@ impl Plan {
 
 /// The maximum number of repetitions of a step in a plan.
 const REPETITIONS_MAX: u64 = 10_000;
+/// The default number of keys that a producer writes to a compacted topic.
+const COMPACTED_TOPIC_KEYS: u32 = 100;
 
 /// Makes the plan of a scenario on a cluster. The scenario must have passed
 /// [`Scenario::check`]. The result is deterministic.
@@ -241,7 +247,6 @@ pub fn make_plan(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
         step_times: SortedMap::new(),
     };
     planner.find_step_times();
-    let client = |client: &ClientEntry| planner.client(client, cluster);
     Plan {
         scenario: scenario.name.value.clone(),
         description: scenario.description.clone(),
@@ -257,7 +262,7 @@ pub fn make_plan(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
         mechanisms: scenario.cluster_section.zookeeper_mechanisms.clone(),
         kafka_mechanisms: scenario.cluster_section.kafka_mechanisms.clone(),
         kraft_mechanisms: scenario.cluster_section.kraft_mechanisms.clone(),
-        clients: scenario.clients.iter().map(client).collect(),
+        clients: scenario.clients.iter().map(|client| planner.client(client, cluster)).collect(),
         guests: names.guests.clone(),
         application: scenario.application.as_deref().cloned(),
         steps: scenario.steps.iter().flat_map(|step| planner.step(step)).collect(),
@@ -320,9 +325,9 @@ impl<'n> Planner<'n> {
             KnownServers::ConnectString(written) => connect.clone_from(written),
             KnownServers::Selected(servers) => {
                 let chosen = self.resolve_names(servers, &client.id).resolve_names();
-                let known =
+                let servers =
                     cluster.zookeepers.iter().filter(|server| chosen.contains(&server.name));
-                connect = known.map(client_address).collect::<Vec<_>>().join(",");
+                connect = servers.map(client_address).collect::<Vec<_>>().join(",");
             }
         }
         let mut work = client.work.clone();
@@ -335,7 +340,7 @@ impl<'n> Planner<'n> {
             && cluster.is_compacted(&produce.topic)
         {
             // Brokers reject records without keys on a compacted topic.
-            produce.keys.get_or_insert(100);
+            produce.keys.get_or_insert(COMPACTED_TOPIC_KEYS);
         }
         Client {
             id: client.id.value.clone(),
@@ -391,41 +396,42 @@ impl<'n> Planner<'n> {
     /// The planned repetitions of a step.
     fn step(&self, step: &StepEntry) -> Vec<PlannedStep> {
         let id = &step.id.value;
-        let planned = |repetition: u64, trigger: Trigger| {
-            let action = self.action(&step.action, &format!("{id}#{repetition}"));
-            let undo = step.undo_after.and_then(|after| Some((after, action.undo(id)?)));
-            let is_best_effort = step.is_best_effort;
-            PlannedStep { id: id.clone(), repetition, trigger, undo, action, is_best_effort }
-        };
-        match &step.when {
-            StepTime::At(window) => {
-                vec![planned(1, self.trigger(id, &window.from, &window.to, 0))]
-            }
+        let trigger = match &step.when {
+            StepTime::At(window) => self.trigger(id, &window.from, &window.to, 0),
             StepTime::Every { period, first, times } => {
-                let plan_repetition = |repetition: u64| {
+                let mut planned = Vec::new();
+                for repetition in 1..=self.repetitions(first, period.value, *times) {
                     let later = period.saturating_mul(repetition - 1).as_micros();
-                    planned(repetition, self.trigger(id, first, first, later))
-                };
-                (1..=self.repetitions(first, period.value, *times)).map(plan_repetition).collect()
+                    let trigger = self.trigger(id, first, first, later);
+                    planned.push(self.repetition(step, repetition, trigger));
+                }
+                return planned;
             }
             StepTime::CoveragePoint { name, window, after } => {
                 let name = name.value.clone();
-                vec![planned(
-                    1,
-                    Trigger::OnPoint { name, from: window.start, to: window.end, after: *after },
-                )]
+                Trigger::OnPoint { name, from: window.start, to: window.end, after: *after }
             }
             StepTime::Request { request, after } => {
                 let from = request.from.as_deref().unwrap_or("*");
                 let clients = self.names.senders_of(from, SERVER_APIS.contains(&request.api));
                 let pattern = request.pattern.clone();
-                vec![planned(1, Trigger::OnRequest { pattern, clients, after: *after })]
+                Trigger::OnRequest { pattern, clients, after: *after }
             }
             StepTime::Condition { condition, after, times } => {
                 let condition = Box::new(self.condition(condition, id));
-                vec![planned(1, Trigger::When { condition, after: *after, times: *times })]
+                Trigger::When { condition, after: *after, times: *times }
             }
-        }
+        };
+        vec![self.repetition(step, 1, trigger)]
+    }
+
+    fn repetition(&self, step: &StepEntry, repetition: u64, trigger: Trigger) -> PlannedStep {
+        let id = &step.id.value;
+        // Each repetition has its own random stream, so that it can choose other nodes.
+        let action = self.action(&step.action, &format!("{id}#{repetition}"));
+        let undo = step.undo_after.and_then(|after| Some((after, action.undo(id)?)));
+        let is_best_effort = step.is_best_effort;
+        PlannedStep { id: id.clone(), repetition, trigger, undo, action, is_best_effort }
     }
 
     /// The number of repetitions of a step before the end of the run.
@@ -476,18 +482,23 @@ impl<'n> Planner<'n> {
                 &self.broker_addresses
             });
         }
-        let numbers = |topic: &str| 0..self.names.topics.get(topic).copied().flatten().unwrap_or(1);
         if let AdminToolCommand::ReassignPartitions { topic, replicas, .. } = &mut admin.command
             && replicas.is_empty()
         {
-            replicas.extend(numbers(topic).map(|number| (number, None)));
+            replicas.extend(self.partition_numbers(topic).map(|number| (number, None)));
         }
         if let AdminToolCommand::ElectLeaders { topic, partitions, .. } = &mut admin.command
             && let Some(topic) = topic.take()
         {
-            let all = numbers(&topic).map(|number| TopicPartition::new(topic.as_str(), number));
+            let all = self
+                .partition_numbers(&topic)
+                .map(|number| TopicPartition::new(topic.as_str(), number));
             *partitions = Some(all.collect());
         }
+    }
+
+    fn partition_numbers(&self, topic: &str) -> std::ops::Range<i32> {
+        0..self.names.topics.get(topic).copied().flatten().unwrap_or(1)
     }
 
     /// Replaces the patterns in a selector with names, and its random choices with node rankings.
@@ -495,33 +506,35 @@ impl<'n> Planner<'n> {
         self.resolve_names_in(selector, owner, &mut 0)
     }
 
+    fn starts_late(&self, node: &str) -> bool {
+        let clients = &self.scenario.clients;
+        clients.iter().any(|client| *client.id == node && client.start != Some(Duration::ZERO))
+    }
+
+    /// Shuffles `names` for the next random choice of `owner`, which has made `choices` so far.
+    fn shuffled(&self, names: Vec<String>, owner: &str, choices: &mut u32) -> Vec<String> {
+        *choices += 1;
+        let mut rng = self.rng(&format!("{owner}/{choices}"), "which");
+        // Adding a client that starts later must not change the random order of the other nodes.
+        let (late, mut ranking): (Vec<_>, Vec<_>) =
+            names.into_iter().partition(|name| self.starts_late(name));
+        rng.shuffle(&mut ranking);
+        for client in late {
+            ranking.insert(rng.between(0, ranking.len() as u64) as usize, client);
+        }
+        ranking
+    }
+
     fn resolve_names_in(&self, selector: &Selector, owner: &str, choices: &mut u32) -> Selector {
-        let starts_late = |name: &String| {
-            self.scenario
-                .clients
-                .iter()
-                .any(|client| *client.id == *name && client.start != Some(Duration::ZERO))
-        };
-        let shuffled = |all: Vec<String>, choices: &mut u32| {
-            *choices += 1;
-            let mut rng = self.rng(&format!("{owner}/{choices}"), "which");
-            // Adding a client that starts later must not change the random order of the other
-            // nodes.
-            let (late, mut these): (Vec<_>, Vec<_>) = all.into_iter().partition(starts_late);
-            rng.shuffle(&mut these);
-            for client in late {
-                these.insert(rng.between(0, these.len() as u64) as usize, client);
-            }
-            these
-        };
         selector.map(&mut |part| match part {
             Selector::AnyHosts { count, pattern } => {
-                let mut hosts = shuffled(self.names.hosts(pattern), choices);
+                let mut hosts = self.shuffled(self.names.hosts(pattern), owner, choices);
                 hosts.truncate(usize::try_from(*count).unwrap_or(usize::MAX));
                 Some(Selector::Nodes(self.names.on_hosts(&hosts)))
             }
             Selector::Any { count, selector, .. } => {
-                let ranking = shuffled(self.names.all(), choices);
+                // The selector may depend on the run, so all nodes are ranked.
+                let ranking = self.shuffled(self.names.all(), owner, choices);
                 let selector = Box::new(self.resolve_names_in(selector, owner, choices));
                 Some(Selector::Any { count: *count, selector, ranking })
             }
@@ -554,21 +567,24 @@ impl<'n> Planner<'n> {
     /// The clients that an expected outage names and that run its workload. For `session`, all
     /// clients with a session.
     fn clients_with_workload(&self, outage: &ExpectedOutage) -> Vec<String> {
-        let does = |client: &ClientEntry| match outage.work.as_str() {
-            "session" => client.work.topic().is_none(),
-            "commit" => client.work.group().is_some(),
-            work => client.work.keyword() == work,
-        };
-        let does_it = |id: &String| {
-            self.scenario.clients.iter().any(|client| client.id.value == *id && does(client))
-        };
-        let all = outage.clients.iter().flat_map(|pattern| self.names.clients(pattern));
         let mut chosen: Vec<String> = Vec::new();
-        for client in all.filter(does_it) {
-            if !chosen.contains(&client) {
-                chosen.push(client);
+        for id in outage.clients.iter().flat_map(|pattern| self.names.clients(pattern)) {
+            let mut clients = self.scenario.clients.iter();
+            if clients.any(|client| *client.id == id && performs(client, &outage.work))
+                && !chosen.contains(&id)
+            {
+                chosen.push(id);
             }
         }
         chosen
+    }
+}
+
+/// Whether a client performs the operation that an expected outage names.
+fn performs(client: &ClientEntry, operation: &str) -> bool {
+    match operation {
+        "session" => client.work.topic().is_none(),
+        "commit" => client.work.group().is_some(),
+        work => client.work.keyword() == work,
     }
 }

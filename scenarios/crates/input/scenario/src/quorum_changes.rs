@@ -34,8 +34,8 @@ pub fn with_servers(connect: &str, servers: &[String]) -> String {
 /// Whether the host part of `address` is a name of `host`.
 fn is_address_of(address: &str, host: &str, cluster: &Cluster) -> bool {
     let name = address.split(':').next().unwrap_or_default().trim();
-    let own = cluster.hosts.iter().filter(|other| other.name == host);
-    let mut aliases = own.flat_map(|host| &host.networks).flat_map(|network| &network.aliases);
+    let hosts = cluster.hosts.iter().filter(|other| other.name == host);
+    let mut aliases = hosts.flat_map(|host| &host.networks).flat_map(|network| &network.aliases);
     name == host || aliases.any(|alias| alias == name)
 }
 
@@ -44,7 +44,9 @@ pub fn names_all_servers(connect: &str, cluster: &Cluster) -> bool {
     let listed = connect.split('/').next().unwrap_or_default().split(',');
     let mut servers = cluster.zookeepers.iter();
     listed.clone().count() >= servers.len()
-        && servers.all(|server| listed.clone().any(|one| is_address_of(one, &server.host, cluster)))
+        && servers.all(|server| {
+            listed.clone().any(|address| is_address_of(address, &server.host, cluster))
+        })
 }
 
 /// Adds servers to the `zookeeper.connect` of every Kafka node that has one.
@@ -72,15 +74,18 @@ fn has_only_plain_voters(cluster: &Cluster) -> bool {
 /// Whether some `zoo.cfg` does not list exactly the existing servers by their host names. Such a
 /// list may still work.
 pub fn has_unusual_server_list(cluster: &Cluster) -> bool {
+    if !has_only_plain_voters(cluster) {
+        return false;
+    }
     let hosts: SortedSet<&str> = cluster.zookeepers.iter().map(|server| &*server.host).collect();
-    let is_usual = |server: &ZooKeeper| {
+    cluster.zookeepers.iter().any(|server| {
         let listed: Vec<_> =
             server_lines(server).filter_map(|line| line.split(':').next()).collect();
         let is_standalone = listed.is_empty() && cluster.zookeepers.len() == 1;
-        is_standalone
-            || listed.len() == cluster.zookeepers.len() && SortedSet::from_iter(listed) == hosts
-    };
-    has_only_plain_voters(cluster) && !cluster.zookeepers.iter().all(is_usual)
+        let lists_all =
+            listed.len() == cluster.zookeepers.len() && SortedSet::from_iter(listed) == hosts;
+        !is_standalone && !lists_all
+    })
 }
 
 /// Numbers the ZooKeeper servers from 1, and lists them all in every `zoo.cfg`.
@@ -103,17 +108,16 @@ pub fn list_all_servers(cluster: &mut Cluster) {
                 set_property(properties, key, value, ORIGIN);
             }
         }
-        let mut myid = Vec::new();
-        set_property(&mut myid, MYID, &id.to_string(), ORIGIN);
-        server.myid = myid.pop();
+        server.myid =
+            Some(Property::new(MYID, &id.to_string(), Origin::Derived(ORIGIN.to_owned())));
     }
 }
 
 /// The `N` of the only `server.N` line that has the server's own host.
 fn listed_id(server: &ZooKeeper) -> Option<&str> {
     let lines = server.properties.iter();
-    let own = lines.filter(|line| line.value.split(':').next() == Some(&server.host));
-    match Vec::from_iter(own.filter_map(|line| line.key.strip_prefix("server.")))[..] {
+    let with_host = lines.filter(|line| line.value.split(':').next() == Some(&server.host));
+    match Vec::from_iter(with_host.filter_map(|line| line.key.strip_prefix("server.")))[..] {
         [id] => Some(id),
         _ => None,
     }
@@ -139,16 +143,21 @@ pub fn correct_server_ids(cluster: &mut Cluster) {
 /// Whether some `controller.quorum.voters` does not list exactly the existing controllers by their
 /// ids and host names. Such a list may still work.
 pub fn has_unusual_voter_list(cluster: &Cluster) -> bool {
-    cluster.kafka_nodes().filter(|node| node.property(VOTERS).is_some()).any(|node| {
-        let listed = Vec::from_iter(node.list(VOTERS).filter_map(|entry| entry.split_once('@')));
-        listed.len() != cluster.all_controllers().count()
-            || cluster.all_controllers().any(|controller| {
-                let entry = listed.iter().find(|(id, _)| id.parse().ok() == controller.id());
-                entry.is_none_or(|(_, address)| {
-                    !is_address_of(address, &controller.host, cluster)
-                        || address.rsplit(':').next() != controller_port(controller).as_deref()
-                })
-            })
+    cluster
+        .kafka_nodes()
+        .any(|node| node.property(VOTERS).is_some() && !lists_all_controllers(node, cluster))
+}
+
+fn lists_all_controllers(node: &Broker, cluster: &Cluster) -> bool {
+    let listed = Vec::from_iter(node.list(VOTERS).filter_map(|entry| entry.split_once('@')));
+    if listed.len() != cluster.all_controllers().count() {
+        return false;
+    }
+    cluster.all_controllers().all(|controller| {
+        let entry = listed.iter().find(|(id, _)| id.parse().ok() == controller.id());
+        let Some((_, address)) = entry else { return false };
+        is_address_of(address, &controller.host, cluster)
+            && address.rsplit(':').next() == controller_port(controller).as_deref()
     })
 }
 
@@ -202,19 +211,21 @@ pub(crate) fn add_unlisted_voters(cluster: &mut Cluster, count: u64) {
     }
     let before = cluster.clone();
     let prefix = if cluster.is_kraft() { "controller" } else { "zk" };
-    let is_free = |name: &String| {
-        before.nodes().all(|(node, _)| node != name)
-            && before.hosts.iter().all(|host| host.name != *name)
-    };
     let names = (before.voters().len() + 1..).map(|number| format!("{prefix}-{number}"));
-    for name in names.filter(is_free).take(count as usize) {
+    for name in names.filter(|name| is_free_name(name, &before)).take(count as usize) {
         add_voter(cluster, &name);
         cluster.new_nodes.extend([name]);
     }
+    // `add_voter` also updated the existing nodes, which must keep their old lists.
     cluster.connect_string = before.connect_string;
     cluster.brokers = before.brokers;
     cluster.controllers[..before.controllers.len()].clone_from_slice(&before.controllers);
     cluster.zookeepers[..before.zookeepers.len()].clone_from_slice(&before.zookeepers);
+}
+
+fn is_free_name(name: &str, cluster: &Cluster) -> bool {
+    cluster.nodes().all(|(node, _)| node != name)
+        && cluster.hosts.iter().all(|host| host.name != name)
 }
 
 fn add_voter(cluster: &mut Cluster, name: &str) {
@@ -229,12 +240,15 @@ fn add_voter(cluster: &mut Cluster, name: &str) {
 fn add_host_on_all_networks(cluster: &mut Cluster, name: &str) {
     let networks = cluster.hosts.iter().flat_map(|host| &host.networks);
     let networks: SortedSet<String> = networks.map(|network| network.name.clone()).collect();
-    let join = |network: &String| Network { name: network.clone(), aliases: vec![name.to_owned()] };
-    let networks = networks.iter().map(join).collect();
+    let networks = networks
+        .into_iter()
+        .map(|network| Network { name: network, aliases: vec![name.to_owned()] })
+        .collect();
     cluster.hosts.push(Host { name: name.to_owned(), networks, machine: None });
 }
 
 fn add_zookeeper_server(cluster: &mut Cluster, name: &str) {
+    // A standalone server has no list to add the new server to.
     if server_lines(&cluster.zookeepers[0]).next().is_none() {
         list_all_servers(cluster);
     }

@@ -117,7 +117,9 @@ pub fn of_scenario(scenario: &Scenario) -> Vec<NameReference> {
     }
     if let Some(application) = &scenario.application {
         collector.enter_anywhere(Owner::Other, &application.span);
-        application.topics().for_each(|topic| collector.add(ReferenceKind::Topic, topic));
+        for topic in application.topics() {
+            collector.add(ReferenceKind::Topic, topic);
+        }
     }
     for (index, step) in scenario.steps.iter().enumerate() {
         collector.step(index, step);
@@ -194,8 +196,12 @@ impl<'s> Collector<'s> {
 
     fn locate(&mut self, name: &str) -> Option<&'s Span> {
         let (name, spans) = self.source.mentions.get_key_value(name)?;
-        let mut candidates = spans.iter().enumerate().filter(|(_, span)| span.start >= self.start);
-        candidates.find(|(index, _)| self.used.insert((name, *index))).map(|(_, span)| span)
+        for (index, span) in spans.iter().enumerate() {
+            if span.start >= self.start && self.used.insert((name, index)) {
+                return Some(span);
+            }
+        }
+        None
     }
 
     fn client(&mut self, client: &ClientEntry) {
@@ -279,13 +285,18 @@ impl<'s> Collector<'s> {
         match command {
             AdminToolCommand::DeleteGroup { group } => self.add(ReferenceKind::Group, group),
             AdminToolCommand::ReassignPartitions { topic, replicas, .. } => {
+                // If the highest partition exists, so do the others.
                 if let Some(last) = replicas.keys().next_back() {
                     self.partition_number(topic, *last);
                 }
             }
             AdminToolCommand::ElectLeaders { topic, partitions, .. } => {
-                topic.iter().for_each(|topic| self.add(ReferenceKind::Topic, topic));
-                partitions.iter().flatten().for_each(|partition| self.partition(partition));
+                if let Some(topic) = topic {
+                    self.add(ReferenceKind::Topic, topic);
+                }
+                for partition in partitions.iter().flatten() {
+                    self.partition(partition);
+                }
             }
             _ => {}
         }
@@ -297,32 +308,38 @@ impl<'s> Collector<'s> {
             let work = if outage.work == "commit" { "consume" } else { &outage.work };
             let kind = workload_named(work)
                 .map_or(ReferenceKind::ClientWithSession, ReferenceKind::ClientWithWorkload);
-            outage.clients.iter().for_each(|client| self.add(kind.clone(), client));
+            for client in &outage.clients {
+                self.add(kind.clone(), client);
+            }
             self.located_window(&outage.opens);
             if let OutageEnd::Within(window) = &outage.closes {
                 self.located_window(window);
             }
         }
-        let expected = expect.eventually.iter().chain(&expect.always).enumerate();
-        let expected = expected.map(|(index, entry)| (Owner::Expected(index), entry));
-        for (owner, (stated, window)) in
-            expected.chain(expect.never.iter().map(|entry| (Owner::Other, entry)))
+        for (index, (stated, window)) in expect.eventually.iter().chain(&expect.always).enumerate()
         {
-            self.stated_condition(owner, stated);
+            self.stated_condition(Owner::Expected(index), stated);
             self.located_window(window);
         }
-        expect.finally.iter().for_each(|stated| self.stated_condition(Owner::Other, stated));
+        for (stated, window) in &expect.never {
+            self.stated_condition(Owner::Other, stated);
+            self.located_window(window);
+        }
+        for stated in &expect.finally {
+            self.stated_condition(Owner::Other, stated);
+        }
         for recovery in expect.recovery_goals() {
             self.located_window(&recovery.within);
         }
         // The remaining expectations have no source location of their own.
         self.enter(Owner::Other, &NOWHERE);
         self.start = 0;
-        expect
-            .sometimes
-            .iter()
-            .for_each(|coverage_point| self.add(ReferenceKind::CoveragePoint, coverage_point));
-        expect.allowed_losses.iter().for_each(|loss| self.add(ReferenceKind::Topic, &loss.topic));
+        for coverage_point in &expect.sometimes {
+            self.add(ReferenceKind::CoveragePoint, coverage_point);
+        }
+        for loss in &expect.allowed_losses {
+            self.add(ReferenceKind::Topic, &loss.topic);
+        }
         for recovery in expect.recovery_goals() {
             self.selector(&recovery.nodes);
         }
@@ -361,7 +378,9 @@ impl<'s> Collector<'s> {
             }
             Condition::Not(inner) | Condition::Believed(inner) => self.condition(inner),
             Condition::All(parts) | Condition::Any(parts) => {
-                parts.iter().for_each(|part| self.condition(part));
+                for part in parts {
+                    self.condition(part);
+                }
             }
             Condition::Is { selector, predicate, .. } => {
                 self.selector(selector);
@@ -410,7 +429,9 @@ impl<'s> Collector<'s> {
             }
             NumericExpr::ClientTotal(metric, clients) => {
                 let kind = counted_clients(*metric);
-                clients.client_names().for_each(|client| self.add(kind.clone(), client));
+                for client in clients.client_names() {
+                    self.add(kind.clone(), client);
+                }
             }
             NumericExpr::Lost(topic) => self.add(ReferenceKind::Topic, topic),
             NumericExpr::GroupMetric(_, group) => self.add(ReferenceKind::Group, group),
@@ -430,7 +451,9 @@ impl<'s> Collector<'s> {
     }
 
     fn seen_by(&mut self, kind: ReferenceKind, observer: Option<&Selector>) {
-        observer.into_iter().for_each(|observer| self.selector_as(kind.clone(), observer));
+        if let Some(observer) = observer {
+            self.selector_as(kind, observer);
+        }
     }
 
     /// Collects the references in `selector`. If the whole selector is one name, its reference has

@@ -259,7 +259,7 @@ impl Selector {
     pub(crate) fn as_followers(&self) -> Option<&TopicPartition> {
         let Self::Difference(replicas, _) = self else { return None };
         let Self::Replicas { partition } = &**replicas else { return None };
-        (*self == Self::followers(partition.clone())).then_some(partition)
+        if *self == Self::followers(partition.clone()) { Some(partition) } else { None }
     }
 
     /// The nodes that currently match, without duplicates.
@@ -353,10 +353,11 @@ pub fn matches_pattern(pattern: &str, name: &str) -> bool {
     if !is_pattern(pattern) {
         return pattern == name;
     }
-    let (pattern, name): (Vec<char>, Vec<char>) =
-        (pattern.chars().collect(), name.chars().collect());
+    let pattern: Vec<char> = pattern.chars().collect();
+    let name: Vec<char> = name.chars().collect();
     let mut p = 0;
     let mut n = 0;
+    // The position of the last `*`, and the position in `name` up to which it matches.
     let mut star = None;
     while n < name.len() {
         if p < pattern.len() && pattern[p] == '*' {
@@ -366,6 +367,7 @@ pub fn matches_pattern(pattern: &str, name: &str) -> bool {
             p += 1;
             n += 1;
         } else if let Some((at, taken)) = star {
+            // After a mismatch, that `*` takes one more character.
             star = Some((at, taken + 1));
             p = at + 1;
             n = taken + 1;
@@ -431,6 +433,7 @@ fn parse_choice(lexer: &mut Lexer<'_>) -> Parse<Selector> {
             }
             None => parse_difference(lexer)?,
         };
+        // The pattern is mentioned a second time, because the count is a reference of its own.
         if let Selector::Named(_, pattern) = &selector {
             lexer.cx.mention(pattern, &lexer.span_since(first));
         }
@@ -494,7 +497,8 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Selector> {
     if lexer.take_if("(") {
         return parse_call(&name, lexer);
     }
-    if CONTROLLER_SELECTORS[1..].contains(&name.value) {
+    // These are rejected in a migration, so a later check needs their locations.
+    if CONTROLLER_SELECTORS.contains(&name.value) && name.value != "controller.leader" {
         lexer.cx.mention(&name, &name.span);
     }
     Ok(match name.value {
@@ -520,10 +524,10 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Selector> {
                 .iter()
                 .any(|prefix| other.starts_with(prefix)) =>
         {
-            let known: &[&str] =
+            let valid: &[&str] =
                 if other.starts_with("zk.") { &ZOOKEEPER_SELECTORS } else { &CONTROLLER_SELECTORS };
             let message = format!("unknown selector `{other}`");
-            lexer.cx.error("E0205", &name.span, message).suggest(other, known.iter().copied());
+            lexer.cx.error("E0205", &name.span, message).suggest(other, valid.iter().copied());
             return Err(SyntaxError);
         }
         pattern => {
@@ -541,21 +545,22 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
             Selector::node(&node)
         }
         "server-of" => {
-            let clients = parse_clients(lexer)?;
-            let named = |name| Selector::Named(NameKind::ClientWithSession, name);
-            Selector::ServerOf(Box::new(Selector::Union(clients.into_iter().map(named).collect())))
+            let names = parse_clients(lexer)?.into_iter();
+            let clients = names.map(|name| Selector::Named(NameKind::ClientWithSession, name));
+            Selector::ServerOf(Box::new(Selector::Union(clients.collect())))
         }
         "host" | "zone" => {
-            let of = lexer.take_word("a name", CODE)?;
+            let argument = lexer.take_word("a name", CODE)?;
             let is_zone = name.value == "zone";
-            let host = if is_zone { format!("zone({})", of.value) } else { of.to_string() };
-            lexer.cx.mention(&host, &of.span);
+            let host =
+                if is_zone { format!("zone({})", argument.value) } else { argument.to_string() };
+            lexer.cx.mention(&host, &argument.span);
             Selector::Named(NameKind::Host, host)
         }
         "victims" | "peers" | "trigger-node" => {
-            let of = lexer.take_word("a name", CODE)?;
-            lexer.cx.mention(&of, &of.span);
-            let step = of.to_string();
+            let argument = lexer.take_word("a name", CODE)?;
+            lexer.cx.mention(&argument, &argument.span);
+            let step = argument.to_string();
             match name.value {
                 "victims" => Selector::Victims { step },
                 "trigger-node" => Selector::TriggerNode { step },

@@ -5,13 +5,20 @@ use crate::step::StepEntry;
 use crate::time::{Anchor, TimePoint};
 use machine::SortedMap;
 
+/// The bounds of a time that can differ between runs, in µs.
+#[derive(Clone, Copy)]
+pub struct TimeBounds {
+    pub earliest: u64,
+    pub latest: u64,
+}
+
 /// The earliest and latest time of every step, in µs. Steps that depend on a condition are omitted,
 /// as are steps whose times are relative to them.
 pub struct StepTimes<'s> {
     /// The end of the run, in µs.
     pub end: u64,
     scenario: &'s Scenario,
-    steps: SortedMap<&'s str, (u64, u64)>,
+    steps: SortedMap<&'s str, TimeBounds>,
 }
 
 impl<'s> StepTimes<'s> {
@@ -24,7 +31,8 @@ impl<'s> StepTimes<'s> {
             for step in &scenario.steps {
                 let Some((from, to)) = step.when.first_window() else { continue };
                 if let (Some(from), Some(to)) = (times.range(from), times.range(to)) {
-                    times.steps.entry(&step.id).or_insert((from.0, to.1));
+                    let bounds = TimeBounds { earliest: from.earliest, latest: to.latest };
+                    times.steps.entry(&step.id).or_insert(bounds);
                 }
             }
             if times.steps.len() == before {
@@ -35,18 +43,18 @@ impl<'s> StepTimes<'s> {
 
     /// The earliest and latest time of a step's first firing in µs; `None` if it depends on a
     /// condition.
-    pub fn first_firing(&self, step: &str) -> Option<(u64, u64)> {
+    pub fn first_firing(&self, step: &str) -> Option<TimeBounds> {
         self.steps.get(step).copied()
     }
 
     /// The earliest and latest time of this point in µs; `None` if it depends on a condition.
-    pub fn range(&self, moment: &TimePoint) -> Option<(u64, u64)> {
-        let (from, to) = match &moment.anchor {
-            Anchor::Start => (0, 0),
-            Anchor::End => (self.end, self.end),
+    pub fn range(&self, moment: &TimePoint) -> Option<TimeBounds> {
+        let anchor = match &moment.anchor {
+            Anchor::Start => TimeBounds { earliest: 0, latest: 0 },
+            Anchor::End => TimeBounds { earliest: self.end, latest: self.end },
             Anchor::Step(step) => *self.steps.get(step.as_str())?,
         };
-        Some((moment.at(from), moment.at(to)))
+        Some(TimeBounds { earliest: moment.at(anchor.earliest), latest: moment.at(anchor.latest) })
     }
 
     /// Whether `a` is before `b` in every run.
@@ -55,7 +63,7 @@ impl<'s> StepTimes<'s> {
             return a.offset < b.offset;
         }
         match (self.range(a), self.range(b)) {
-            (Some(a), Some(b)) => a.1 < b.0,
+            (Some(a), Some(b)) => a.latest < b.earliest,
             _ => false,
         }
     }
@@ -63,13 +71,16 @@ impl<'s> StepTimes<'s> {
     /// Whether `step` always fires after the first firing of `other`, because its time is later or
     /// is relative to `other`.
     pub fn is_later(&self, step: &StepEntry, other: &StepEntry) -> bool {
-        let times = self.first_firing(&step.id).zip(self.first_firing(&other.id));
-        times.is_some_and(|(own, earlier)| earlier.1 < own.0) || self.depends_on(step, other)
+        match (self.first_firing(&step.id), self.first_firing(&other.id)) {
+            (Some(time), Some(other_time)) if other_time.latest < time.earliest => true,
+            _ => self.depends_on(step, other),
+        }
     }
 
     /// Whether the time of `step` is relative to `other`, directly or through other steps.
     fn depends_on(&self, step: &StepEntry, other: &StepEntry) -> bool {
         let mut at = step;
+        // The number of steps bounds the search, in case their times form a cycle.
         for _ in 0..self.scenario.steps.len() {
             let Some((from, _)) = at.when.first_window() else { return false };
             let Anchor::Step(name) = &from.anchor else { return false };

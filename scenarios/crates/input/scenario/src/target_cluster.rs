@@ -126,7 +126,11 @@ pub fn move_to_variant(
     cluster: &Cluster,
     kafka_variant: KafkaVariant,
 ) -> Result<Scenario, ScenarioError> {
-    if KafkaVariant::of(cluster).map_or(!kafka_variant.is_kraft, |own| own == kafka_variant) {
+    let is_unchanged = match KafkaVariant::of(cluster) {
+        Some(current) => current == kafka_variant,
+        None => !kafka_variant.is_kraft,
+    };
+    if is_unchanged {
         return Ok(scenario.clone());
     }
     let mut moved = Scenario { fingerprint: None, ..scenario.clone() };
@@ -152,11 +156,10 @@ pub fn import_options(scenario: &Scenario, given: &ImportOptions) -> ImportOptio
         }
         _ => None,
     };
-    let of_section = || section.only.as_ref().map(|node| node.value.clone());
     let variables = section.variables.iter().map(|(name, text)| (name.clone(), text.value.clone()));
     ImportOptions {
         variables: variables.chain(given.variables.clone()).collect(),
-        only: given.only.clone().or_else(of_section),
+        only: given.only.as_ref().or(section.only.as_deref()).cloned(),
         brokers: given.brokers.or(section.assumed_brokers),
         readable: given.readable.clone(),
         listed_in,

@@ -195,11 +195,11 @@ pub fn parse_signed_duration(text: &Located<String>, cx: &FileContext) -> Option
         Some(rest) => (true, rest),
         None => (false, value.strip_prefix('+').unwrap_or(value)),
     };
-    let span = parse_duration(rest.trim());
-    if span.is_none() {
+    let Some(span) = parse_duration(rest.trim()) else {
         report_bad_duration(value, &text.span, cx);
-    }
-    span.map(|span| if is_negative { -micros(span) } else { micros(span) })
+        return None;
+    };
+    Some(if is_negative { -micros(span) } else { micros(span) })
 }
 
 /// Parses `A..B`, or a single point.
@@ -306,6 +306,7 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
         return None;
     }
     let units: u64 = units.parse().ok()?;
+    // Padding to six digits gives the fraction in millionths of the unit.
     let fraction: u64 = format!("{decimals:0<6}").parse().ok()?;
     let fraction = u128::from(fraction) * u128::from(unit) / 1_000_000;
     let micros = u128::from(units) * u128::from(unit) + fraction;
@@ -316,6 +317,8 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
 /// Formats an interval as a rate such as `200/s`, unless no whole rate has that interval.
 pub(crate) fn format_rate(interval: Duration) -> Option<String> {
     let per_second = 1_000_000_u64.checked_div(interval.as_micros())?;
-    (1_000_000_u64.checked_div(per_second)? == interval.as_micros())
-        .then(|| format!("{per_second}/s"))
+    if 1_000_000_u64.checked_div(per_second)? != interval.as_micros() {
+        return None;
+    }
+    Some(format!("{per_second}/s"))
 }

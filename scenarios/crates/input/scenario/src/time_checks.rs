@@ -19,7 +19,9 @@ use machine::SortedSet;
 /// Checks the times of all steps and expectations.
 pub fn check(scenario: &Scenario, cx: &FileContext) {
     let checker = TimeChecker { scenario, times: &StepTimes::new(scenario), cx };
-    scenario.steps.iter().for_each(|step| checker.check_step(step));
+    for step in &scenario.steps {
+        checker.check_step(step);
+    }
     checker.check_expectations();
     checker.check_lost_quorum();
 }
@@ -34,8 +36,10 @@ impl<'s> TimeChecker<'s> {
     fn check_step(&self, step: &'s StepEntry) {
         // If the time of a step is unknown, it depends on a condition or on itself.
         let cycle = self.times.dependency_cycle(step);
-        let is_in_cycle = |other: &&StepEntry| cycle.iter().any(|member| member.id == other.id);
-        if self.scenario.steps.iter().find(is_in_cycle).is_some_and(|first| first.id == step.id) {
+        // A cycle is reported once, at its first step.
+        let mut steps = self.scenario.steps.iter();
+        let first = steps.find(|other| cycle.iter().any(|member| member.id == other.id));
+        if first.is_some_and(|first| first.id == step.id) {
             let message = format!("the time of step `{}` depends on itself", step.id.value);
             let mut report = self
                 .cx
@@ -51,7 +55,7 @@ impl<'s> TimeChecker<'s> {
             self.check_order(window);
             span = self.end_of(&span);
         }
-        if self.times.first_firing(&step.id).is_some_and(|(_, latest)| latest >= self.times.end) {
+        if self.times.first_firing(&step.id).is_some_and(|time| time.latest >= self.times.end) {
             let message = format!("step `{}` may be due after the end of the run", step.id.value);
             let report = self.cx.error("E0501", &span, message).label("too late");
             self.label_end_of_run(report).help("increase `duration`, or schedule the step earlier");
@@ -84,7 +88,7 @@ impl<'s> TimeChecker<'s> {
 
     fn check_window(&self, window: &Located<Window>) {
         self.check_order(window);
-        if self.times.range(&window.to).is_some_and(|(_, latest)| latest > self.times.end) {
+        if self.times.range(&window.to).is_some_and(|time| time.latest > self.times.end) {
             let message = "this expectation cannot be evaluated, because its window extends past \
                  the end of the run";
             let report = self.cx.error("E0505", &self.end_of(&window.span), message);
@@ -95,8 +99,9 @@ impl<'s> TimeChecker<'s> {
 
     fn check_expectations(&self) {
         let expect = &self.scenario.expect;
-        let conditions = expect.eventually.iter().chain(&expect.never).chain(&expect.always);
-        conditions.for_each(|(_, window)| self.check_window(window));
+        for (_, window) in expect.eventually.iter().chain(&expect.never).chain(&expect.always) {
+            self.check_window(window);
+        }
         for recovery in expect.recovery_goals().filter(|recovery| !recovery.follows_last_step) {
             self.check_window(&recovery.within);
         }
@@ -127,25 +132,16 @@ impl<'s> TimeChecker<'s> {
             return;
         }
 
-        let returns = |step: &StepEntry| {
-            let kind = &step.action.kind;
-            step.undo_after.is_some()
-                || kind.starts_processes()
-                || matches!(kind, ActionKind::Resume | ActionKind::Reconnect)
-                || matches!(kind, ActionKind::Heal | ActionKind::HealAll)
-                || *kind == ActionKind::ForceStandalone
-        };
-        if self.scenario.steps.iter().any(returns) {
+        if self.scenario.steps.iter().any(may_restore_quorum) {
             return;
         }
         let Some(cluster) = self.scenario.build_cluster(None) else { return };
         let names = ScenarioNames::new(self.scenario, &cluster);
         let Some((lost_at, by)) = self.loss_of_quorum(&names) else { return };
         let expect = &self.scenario.expect;
-        let is_late = |window: &Window| {
-            self.times.range(&window.from).is_some_and(|(earliest, _)| earliest >= lost_at)
-        };
-        let late = expect.eventually.iter().filter(|(_, window)| is_late(window));
+        let late = expect.eventually.iter().filter(|(_, window)| {
+            self.times.range(&window.from).is_some_and(|time| time.earliest >= lost_at)
+        });
         for stated in late.map(|(stated, _)| stated).chain(&expect.finally) {
             if needs_quorum(&stated.condition) {
                 let message = "this condition needs a quorum, but a majority of the voters is \
@@ -161,28 +157,43 @@ impl<'s> TimeChecker<'s> {
     /// The time by which the ensemble is certain to have lost its quorum, and the step that causes
     /// the loss.
     fn loss_of_quorum(&self, names: &ScenarioNames) -> Option<(u64, &'s StepEntry)> {
-        let steps = self.scenario.steps.iter();
-        let taking = steps.filter(|step| step.action.kind.makes_nodes_unavailable());
-        let timed = |step: &'s StepEntry| Some((self.times.first_firing(&step.id)?.1, step));
-        let mut taking: Vec<_> = taking.filter_map(timed).collect();
-        taking.sort_by_key(|(at, _)| *at);
+        let mut faults = Vec::new();
+        for step in &self.scenario.steps {
+            if step.action.kind.makes_nodes_unavailable()
+                && let Some(time) = self.times.first_firing(&step.id)
+            {
+                faults.push((time.latest, step));
+            }
+        }
+        faults.sort_by_key(|(at, _)| *at);
         let mut gone: SortedSet<String> = SortedSet::new();
-        taking.into_iter().find(|(_, step)| {
-            let mut most = 0;
+        for (at, step) in faults {
+            let mut chosen = 0;
             match &step.action.targets {
                 Selector::Any { count, selector, .. } => {
                     let from = names.static_nodes(selector).unwrap_or_default();
                     if from.iter().all(|node| names.servers.contains(node)) {
-                        most = usize::try_from(*count).unwrap_or(usize::MAX).min(from.len());
+                        chosen = usize::try_from(*count).unwrap_or(usize::MAX).min(from.len());
                     }
                 }
                 targets => gone.extend(names.static_nodes(targets).unwrap_or_default()),
             }
             let lost = names.servers.iter().filter(|server| gone.contains(*server)).count();
-            let left = names.servers.len().saturating_sub(lost.max(most));
-            left < zookeeper::quorum::majority_of(names.servers.len())
-        })
+            // A random choice may pick the servers that are gone already.
+            let left = names.servers.len().saturating_sub(lost.max(chosen));
+            if left < zookeeper::quorum::majority_of(names.servers.len()) {
+                return Some((at, step));
+            }
+        }
+        None
     }
+}
+
+fn may_restore_quorum(step: &StepEntry) -> bool {
+    use ActionKind::{ForceStandalone, Heal, HealAll, Reconnect, Resume};
+    step.undo_after.is_some()
+        || step.action.kind.starts_processes()
+        || matches!(step.action.kind, Resume | Reconnect | Heal | HealAll | ForceStandalone)
 }
 
 fn needs_quorum(condition: &Condition) -> bool {

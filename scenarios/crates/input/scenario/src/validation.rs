@@ -37,8 +37,8 @@ impl Scenario {
         // Counts, such as the number of brokers, must be in range before a cluster is built from
         // them.
         if !cx.has_errors() {
-            let own = if cluster.is_none() { self.build_cluster(None) } else { None };
-            check_relations(self, cluster.or(own.as_ref()), &cx);
+            let inline = if cluster.is_none() { self.build_cluster(None) } else { None };
+            check_relations(self, cluster.or(inline.as_ref()), &cx);
         }
         cx.take_sorted()
     }
@@ -63,7 +63,9 @@ impl Scenario {
 fn check_tables(scenario: &Scenario, cx: &FileContext) {
     names::check_id("scenario", &scenario.name, &scenario.name.span, cx);
     check_duration(&scenario.duration, cx);
-    scenario.hosts.keys().for_each(|host| names::check_id("host", host, &NOWHERE, cx));
+    for host in scenario.hosts.keys() {
+        names::check_id("host", host, &NOWHERE, cx);
+    }
     let section = &scenario.cluster_section;
     TableReader::check_value(cx, &NOWHERE, None, |fields| cluster_section::check(section, fields));
     for topic in &section.topics {
@@ -72,13 +74,15 @@ fn check_tables(scenario: &Scenario, cx: &FileContext) {
     }
     for client in &scenario.clients {
         let subject = Some(("client", client.id.as_str()));
-        let check = |fields: &TableReader<'_>| client_reader::check(client, fields);
-        TableReader::check_value(cx, &client.id.span, subject, check);
+        TableReader::check_value(cx, &client.id.span, subject, |fields| {
+            client_reader::check(client, fields)
+        });
     }
     if let Some(application) = &scenario.application {
         let subject = Some(("application", application.name.as_str()));
-        let check = |fields: &TableReader<'_>| application::check(application, fields);
-        TableReader::check_value(cx, &application.span, subject, check);
+        TableReader::check_value(cx, &application.span, subject, |fields| {
+            application::check(application, fields)
+        });
     }
     for step in &scenario.steps {
         let subject = Some(("step", step.id.as_str()));
@@ -87,7 +91,9 @@ fn check_tables(scenario: &Scenario, cx: &FileContext) {
     if let Some(limit) = scenario.expect.outage_max {
         crate::expect::check_outage_limit(&limit.into(), cx);
     }
-    scenario.expect.outages.iter().for_each(|outage| outage.lasts.check(&outage.opens.span, cx));
+    for outage in &scenario.expect.outages {
+        outage.lasts.check(&outage.opens.span, cx);
+    }
 }
 
 pub(crate) fn check_duration(duration: &Located<Duration>, cx: &FileContext) {
@@ -141,6 +147,7 @@ impl ParsedSelector {
 pub(crate) fn parse_condition(text: &str) -> Result<(StatedCondition, Source), Vec<Diagnostic>> {
     let cx = FileContext::new("condition", text);
     let mut stated = cx.finish(condition::parse(whole(text), &cx))?;
+    // The condition becomes part of a scenario, whose file does not contain this text.
     stated.text.span = NOWHERE;
     Ok((stated, cx.to_source()))
 }

@@ -62,18 +62,19 @@ pub(crate) fn check_changeable(key: &Located<String>, cx: &FileContext) {
     }
 }
 
+fn schema() -> serde_json::Value {
+    let mut schema = topic::settings_schema(KEYS.into_iter());
+    let numbered = "^(server|group|weight)\\.[0-9]+$";
+    schema["patternProperties"] = json!({ numbered: { "$ref": "#/$defs/setting" } });
+    schema
+}
+
 /// Reads the table's `zookeeper-config` key.
 pub(crate) fn read(
     fields: &mut TableReader<'_>,
     description: &str,
 ) -> SortedMap<String, Located<String>> {
     let cx = fields.cx;
-    let schema = || {
-        let mut schema = topic::settings_schema(KEYS.into_iter());
-        let numbered = "^(server|group|weight)\\.[0-9]+$";
-        schema["patternProperties"] = json!({ numbered: { "$ref": "#/$defs/setting" } });
-        schema
-    };
     let Some(table) = fields.value("zookeeper-config", description, schema) else {
         return SortedMap::new();
     };

@@ -54,6 +54,14 @@ const FAULTS: [(ChaosFault, MakeStep); 6] = [
     (ChaosFault::StallDisk, stall_disk),
 ];
 
+/// A step that waits for a coverage point.
+pub struct AimedFault {
+    /// When the step starts waiting.
+    pub starting: Duration,
+    pub kind: ChaosFault,
+    pub step: Step,
+}
+
 /// The coverage points that faults can target in this cluster, grouped by subsystem.
 pub fn coverage_points(
     swarm: &Swarm,
@@ -61,6 +69,7 @@ pub fn coverage_points(
     is_kraft: bool,
 ) -> Vec<&'static [&'static str]> {
     let mut coverage_points: Vec<&[&str]> = vec![if is_kraft { &KRAFT } else { &ZOOKEEPER }];
+    // A subsystem that is listed twice is chosen twice as often.
     if !names.brokers.is_empty() {
         coverage_points.extend([&REPLICATION[..]; 2]);
     }
@@ -75,7 +84,7 @@ pub fn coverage_points(
 
 /// Generates one fault at one of `coverage_points`. It targets the node that reaches the coverage
 /// point, another node, or a coordinator's clients, but never a `lost` node, and it ends before
-/// `healed_at`. The returned time is when the step starts waiting for the coverage point.
+/// `healed_at`.
 pub fn generate(
     id: &str,
     coverage_points: &[&str],
@@ -83,7 +92,7 @@ pub fn generate(
     lost: &[String],
     healed_at: Duration,
     rng: &mut Rng,
-) -> Option<(Duration, ChaosFault, Step)> {
+) -> Option<AimedFault> {
     let usable: Vec<_> = FAULTS.iter().filter(|(kind, _)| swarm.faults.contains(kind)).collect();
     let (kind, make_step) = rng.choose(&usable)?;
     let room = healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
@@ -110,7 +119,10 @@ pub fn generate(
     };
     let step =
         step.id(id).on(rng.choose(coverage_points)?).starting(starting).within(within).after(after);
-    (within > Duration::ZERO).then(|| (starting, kind, step.lasting(lasts)))
+    if within == Duration::ZERO {
+        return None;
+    }
+    Some(AimedFault { starting, kind, step: step.lasting(lasts) })
 }
 
 /// A client fails before it receives its coordinator's response, or the response is blocked.

@@ -29,6 +29,8 @@ const BEYOND_LIMIT: Duration = Duration::from_secs(15);
 /// A tour applies one kind of fault to the failure domains in turn. A round has one tour per kind.
 const TOUR_ROUNDS: u64 = 3;
 const TOUR_LENGTH_MAX: u64 = 6;
+/// The tours start again after this many seeds.
+const TOUR_PERIOD: u64 = 100;
 /// The least time from the end of one fault to the next.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
 
@@ -131,7 +133,7 @@ impl FaultBudget {
     pub fn episodes(&self, seed: u64) -> Vec<Episode> {
         let rng = &mut stream(seed, "episodes");
         let (kinds, domains) = (self.faults.len() as u64, self.domains.len() as u64);
-        let round = seed.wrapping_sub(1) % 100 / kinds;
+        let round = seed.wrapping_sub(1) % TOUR_PERIOD / kinds;
         let mut chosen = Vec::new();
         if round < TOUR_ROUNDS {
             // Another round continues with the next domains, or takes them in another order.
@@ -139,9 +141,10 @@ impl FaultBudget {
             let mut tour =
                 Vec::from_iter((0..length).map(|step| (round * length + step) % domains));
             rng.shuffle(&mut tour);
-            chosen.extend(
-                tour.into_iter().map(|domain| (seed.wrapping_sub(1) % kinds, domain, self.longest)),
-            );
+            let kind = seed.wrapping_sub(1) % kinds;
+            for domain in tour {
+                chosen.push((kind, domain, self.longest));
+            }
         } else {
             for _ in 0..rng.between(1, 3) {
                 chosen.push((rng.below(kinds), rng.below(domains), self.length(rng)));

@@ -19,12 +19,10 @@ use super::workload::SEGMENT_BYTES_MIN;
 pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_generated: bool, seed: u64) {
     let rng = &mut stream(seed, "client-options");
     let has_options = rng.random_ratio(1, 2);
-    let selects_replicas =
-        |broker: &&cluster::Broker| broker.property("replica.selector.class").is_some();
     let racks: Vec<_> = cluster
         .brokers
         .iter()
-        .filter(selects_replicas)
+        .filter(|broker| broker.property("replica.selector.class").is_some())
         .filter_map(|broker| broker.rack())
         .collect();
     for client in clients {
@@ -68,7 +66,7 @@ pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_generated:
 
 /// Returns `Some` with a probability of 1/6, and `None` otherwise.
 fn sometimes<T>(rng: &mut Rng, value: impl FnOnce(&mut Rng) -> T) -> Option<T> {
-    rng.random_ratio(1, 6).then(|| value(rng))
+    if rng.random_ratio(1, 6) { Some(value(rng)) } else { None }
 }
 
 /// Picks three servers for a client to connect to. At most two nodes are lost permanently, so at
@@ -81,15 +79,17 @@ fn three_servers(is_kafka: bool, cluster: &Cluster, rng: &mut Rng) -> KnownServe
     };
     rng.shuffle(&mut names);
     names.truncate(3);
-    let addresses =
-        |port: u16| names.iter().map(|name| format!("{name}:{port}")).collect::<Vec<_>>();
     if is_kafka {
-        KnownServers::BootstrapServers(addresses(9092))
+        KnownServers::BootstrapServers(addresses(&names, 9092))
     } else if rng.random_ratio(1, 2) {
-        KnownServers::ConnectString(addresses(2181).join(","))
+        KnownServers::ConnectString(addresses(&names, 2181).join(","))
     } else {
         KnownServers::Selected(Selector::nodes(names))
     }
+}
+
+fn addresses(hosts: &[impl std::fmt::Display], port: u16) -> Vec<String> {
+    hosts.iter().map(|host| format!("{host}:{port}")).collect()
 }
 
 fn vary_producer(producer: &mut ProducerWorkload, rng: &mut Rng) {

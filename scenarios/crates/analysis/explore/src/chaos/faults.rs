@@ -4,7 +4,6 @@
 use cluster::Cluster;
 use machine::{Duration, Rng, RngKey, SortedSet};
 use scenario::ScenarioNames;
-use scenario::build::kind::Admin;
 use scenario::build::{
     self, DiskOperations, Election, Step, add_members, add_partitions, add_voter, alter_config,
     bit_rot, cancel_reassignment, clock_drift, clock_jump, clock_jump_back, corrupt_packet,
@@ -19,7 +18,7 @@ use scenario::chaos::ChaosFault;
 use scenario::client::{ClientEntry, ClientWorkload, KnownServers};
 use scenario::selector::{NodeState, QuorumName, Role, Selector};
 
-use super::aimed::{self, MakeStep};
+use super::aimed::{self, AimedFault, MakeStep};
 use super::{FIRST_FAULT_AT, LOST, Swarm, requests};
 
 /// The fault types used by [`FaultGenerator::maintenance_steps`].
@@ -100,57 +99,62 @@ impl<'a> FaultGenerator<'a> {
         for (number, at) in times.into_iter().enumerate() {
             let kind = *self.rng(number, "kind").choose(&self.swarm.faults).expect("not empty");
             let lasts = self.generate_duration(number, at);
-            let busy = |period: &BrokenNode| period.from < at + lasts && at < period.to;
             let busy: SortedSet<_> = broken
                 .iter()
-                .filter(|period| busy(period))
+                .filter(|period| period.from < at + lasts && at < period.to)
                 .map(|period| period.node.clone())
                 .collect();
             let mut nodes = self.swarm.nodes.clone();
             if busy.len() as u64 >= self.swarm.at_once {
+                // No further node may fail, so the fault hits one that is already faulty.
                 nodes.retain(|node| busy.contains(node) && !lost.contains(node));
             } else {
                 nodes.retain(|node| !lost.contains(node));
             }
             let Some(node) = self.rng(number, "node").choose(&nodes).cloned() else { continue };
-            if kind == ChaosFault::ReplaceDisk && std::mem::replace(&mut has_replaced_disk, true) {
-                continue;
+            if kind == ChaosFault::ReplaceDisk {
+                if has_replaced_disk {
+                    continue;
+                }
+                has_replaced_disk = true;
             }
             let mut steps = self.steps(number, kind, &node, lost, at, lasts);
             if kind == ChaosFault::ReplaceDisk && !steps.is_empty() {
                 replaced_disk = Some(node.clone());
             }
-            steps.splice(..0, self.uncommitted_operation(number, kind, lost, at));
+            if let Some(step) = self.uncommitted_operation(number, kind, lost, at) {
+                steps.insert(0, step);
+            }
             for peer in self.choose_peers(number, kind, &node, lost) {
                 steps.extend(self.steps(number, kind, peer, lost, at, lasts));
             }
             broken.push(BrokenNode { node, from: at, to: at + lasts });
-            let keyword = kind.keyword();
-            generated
-                .extend(steps.into_iter().map(|step| (at, GeneratedFault { kind: keyword, step })));
-        }
-        if self.swarm.splits_successors && lost.is_empty() {
-            generated
-                .extend(self.successor_faults().into_iter().map(|fault| (FIRST_FAULT_AT, fault)));
-        }
-        if self.swarm.hits_controller && lost.is_empty() {
-            let steps = self.controller_steps().into_iter();
-            generated.extend(
-                steps.map(|step| (FIRST_FAULT_AT, GeneratedFault { kind: "partition", step })),
-            );
-        }
-        if self.swarm.has_maintenance {
-            for (at, kind, step) in self.maintenance_steps(lost) {
-                generated.push((at, GeneratedFault { kind, step: step.at(at) }));
+            for step in steps {
+                generated.push((at, GeneratedFault { kind: kind.keyword(), step }));
             }
         }
-        if let (Some((client, coordinator)), []) = (&self.swarm.client_and_coordinator, lost) {
+        if self.swarm.splits_successors && lost.is_empty() {
+            generated.extend(self.successor_faults());
+        }
+        if self.swarm.hits_controller && lost.is_empty() {
+            for step in self.controller_steps() {
+                generated.push((FIRST_FAULT_AT, GeneratedFault { kind: "partition", step }));
+            }
+        }
+        if self.swarm.has_maintenance {
+            generated.extend(self.maintenance_steps(lost));
+        }
+        if let Some((client, coordinator)) = &self.swarm.client_and_coordinator
+            && lost.is_empty()
+        {
             generated.extend(self.coordinator_faults(client, coordinator));
         }
         if self.swarm.is_aimed {
             generated.extend(self.aimed_faults(lost));
         }
-        if let (Some((topic, clients)), []) = (&self.swarm.deleted_topic, lost) {
+        if let Some((topic, clients)) = &self.swarm.deleted_topic
+            && lost.is_empty()
+        {
             generated.extend(self.topic_deletion(topic, clients));
         }
         generated.extend(self.retirement());
@@ -163,6 +167,18 @@ impl<'a> FaultGenerator<'a> {
         Timeline { faults: faults.collect(), replaced_disk }
     }
 
+    /// A percentage of the period in which faults occur.
+    fn share(&self, percent: u64) -> Duration {
+        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+        Duration::from_millis((room * percent / 100).max(1))
+    }
+
+    /// Between `min` and `max` percent of the period in which faults occur.
+    fn random_share(&self, min: u64, max: u64, rng: &mut Rng) -> Duration {
+        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+        Duration::from_millis(rng.between(room * min / 100, room * max / 100).max(1))
+    }
+
     fn aimed_faults(&self, lost: &[String]) -> Vec<(Duration, GeneratedFault)> {
         let coverage_points =
             aimed::coverage_points(self.swarm, self.names, self.cluster.is_kraft());
@@ -171,9 +187,9 @@ impl<'a> FaultGenerator<'a> {
             let rng = &mut self.rng(number, "aimed");
             let coverage_points = rng.choose(&coverage_points)?;
             let id = format!("aimed-{number}");
-            let (at, kind, step) =
+            let AimedFault { starting, kind, step } =
                 aimed::generate(&id, coverage_points, self.swarm, lost, self.healed_at, rng)?;
-            Some((at, GeneratedFault { kind: kind.keyword(), step }))
+            Some((starting, GeneratedFault { kind: kind.keyword(), step }))
         });
         faults.collect()
     }
@@ -183,24 +199,23 @@ impl<'a> FaultGenerator<'a> {
     fn retirement(&self) -> Option<(Duration, GeneratedFault)> {
         let mut rng = self.rng(0, "retirement");
         let groups: Vec<_> = self.swarm.groups.values().collect();
-        let step = stop(Selector::nodes(*rng.choose(&groups)?)).at(self.healed_at);
-        let is_generated =
-            self.swarm.is_long_run && self.swarm.may_fail_clients && rng.random_ratio(1, 2);
-        is_generated.then_some((self.healed_at, GeneratedFault { kind: "client-failure", step }))
+        let members = Selector::nodes(*rng.choose(&groups)?);
+        if !self.swarm.is_long_run || !self.swarm.may_fail_clients || !rng.random_ratio(1, 2) {
+            return None;
+        }
+        Some(fault_at(self.healed_at, "client-failure", stop(members)))
     }
 
     /// Reads back all data at the end of the longest fault-free interval, if there is one.
     fn quiet_read_back(&self, broken: &[BrokenNode]) -> Option<(Duration, GeneratedFault)> {
-        let quiet_time = |at: Duration| {
-            let earlier =
-                broken.iter().filter(|period| period.from < at).map(|period| period.to).max()?;
-            (earlier < at).then(|| at.saturating_sub(earlier))
-        };
+        if self.names.brokers.is_empty() {
+            return None;
+        }
         let starts = broken.iter().map(|period| period.from).chain([self.healed_at]);
-        let (_, end) = starts.filter_map(|at| Some((quiet_time(at)?, at))).max()?;
+        let (_, end) = starts.filter_map(|at| Some((quiet_time_before(at, broken)?, at))).max()?;
         let at = end.saturating_sub(Duration::from_millis(50));
         let fault = GeneratedFault { kind: "read-back", step: read_back().at(at).general() };
-        (!self.names.brokers.is_empty()).then_some((at, fault))
+        Some((at, fault))
     }
 
     /// Deletes and recreates a topic. In half of the seeds, this happens while a broker is down.
@@ -212,37 +227,30 @@ impl<'a> FaultGenerator<'a> {
         topic: &cluster::Topic,
         clients: &[String],
     ) -> Vec<(Duration, GeneratedFault)> {
-        let mut rng = self.rng(0, "topic-deletion");
-        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+        let rng = &mut self.rng(0, "topic-deletion");
         let is_missed = rng.random_ratio(1, 2);
         let are_clients_stopped = rng.random_ratio(1, 3);
-        let mut percent = |min: u64, max: u64| {
-            Duration::from_millis(rng.between(room * min / 100, room * max / 100).max(1))
-        };
-        let deleted_at = FIRST_FAULT_AT + percent(10, 40);
+        let deleted_at = FIRST_FAULT_AT + self.random_share(10, 40, rng);
         let again = build::topic(&topic.name)
             .partitions(topic.partitions)
             .replication_factor(topic.replication_factor);
         let mut steps = vec![
             (deleted_at, delete_topic(&topic.name).general()),
-            (deleted_at + percent(0, 40), create_topic(again).general()),
+            (deleted_at + self.random_share(0, 40, rng), create_topic(again).general()),
         ];
         if is_missed && self.names.brokers.len() > 1 {
-            let away = kill(Selector::Brokers.any(1)).lasting(percent(40, 90));
+            let away = kill(Selector::Brokers.any(1)).lasting(self.random_share(40, 90, rng));
             steps.push((FIRST_FAULT_AT, away));
         }
         if !clients.is_empty() && are_clients_stopped {
-            let stopped_at = deleted_at.saturating_sub(percent(2, 8));
+            let stopped_at = deleted_at.saturating_sub(self.random_share(2, 8, rng));
             let lasts = self.healed_at.saturating_sub(stopped_at);
             steps.push((stopped_at, stop(Selector::nodes(clients)).lasting(lasts)));
         } else if !clients.is_empty() {
             let restarted = kill(Selector::nodes(clients)).lasting(Duration::from_millis(10));
             steps.push((self.healed_at.saturating_sub(Duration::from_millis(20)), restarted));
         }
-        let fault = |(at, step): (Duration, Step)| {
-            (at, GeneratedFault { kind: "delete-topic", step: step.at(at) })
-        };
-        steps.into_iter().map(fault).collect()
+        steps.into_iter().map(|(at, step)| fault_at(at, "delete-topic", step)).collect()
     }
 
     /// A member leaves its group and rejoins, a new member joins, or the group is deleted.
@@ -255,7 +263,6 @@ impl<'a> FaultGenerator<'a> {
     ) -> Vec<Step> {
         let groups: Vec<_> = self.swarm.groups.iter().collect();
         let Some((group, members)) = rng.choose(&groups) else { return Vec::new() };
-        let away = |members: Selector| stop(members).at(at).lasting(lasts);
         if kind == ChaosFault::DeleteGroup {
             let deleted_at = at + Duration::from_millis(rng.between(0, lasts.as_millis() / 2));
             let delete = delete_group(group).at(deleted_at).general();
@@ -263,13 +270,14 @@ impl<'a> FaultGenerator<'a> {
             return if rng.random_ratio(1, 4) {
                 vec![delete]
             } else {
-                vec![away(Selector::nodes(*members)), delete]
+                vec![stop(Selector::nodes(*members)).at(at).lasting(lasts), delete]
             };
         }
         if rng.random_ratio(1, 3) {
             return vec![add_members(group, rng.between(1, 2) as usize).at(at)];
         }
-        Vec::from_iter(rng.choose(members).map(|member| away(Selector::node(member))))
+        let Some(member) = rng.choose(members) else { return Vec::new() };
+        vec![stop(Selector::node(member)).at(at).lasting(lasts)]
     }
 
     /// Delays requests with a one-way partition. TCP retransmits after 6.2, 12.6, 25.4 and 51 s, so
@@ -277,7 +285,7 @@ impl<'a> FaultGenerator<'a> {
     /// connection and exited.
     fn delay_steps(&self, rng: &mut Rng, node: &str, other: &str, at: Duration) -> Vec<Step> {
         let room = self.healed_at.saturating_sub(at);
-        let lasts = [7, 13, 26].map(Duration::from_secs)[rng.below(3) as usize].min(room);
+        let lasts = Duration::from_secs([7, 13, 26][rng.below(3) as usize]).min(room);
         let (sender, receiver) = match rng.choose(&self.swarm.coordinated_clients) {
             Some(client) if rng.random_ratio(1, 2) => (client.as_str(), node),
             _ => (node, other),
@@ -294,17 +302,16 @@ impl<'a> FaultGenerator<'a> {
 
     /// Moves leadership to a broker that one of its followers cannot fetch from, although that
     /// follower is registered.
-    fn successor_faults(&self) -> Vec<GeneratedFault> {
+    fn successor_faults(&self) -> Vec<(Duration, GeneratedFault)> {
         let mut brokers = self.names.brokers.clone();
         self.rng(0, "successors").shuffle(&mut brokers);
         let [stopped, first, second, ..] = &brokers[..] else { return Vec::new() };
         let lasts = self.healed_at.saturating_sub(FIRST_FAULT_AT);
-        let fault = |kind, step: Step| GeneratedFault {
-            kind,
-            step: step.at(FIRST_FAULT_AT).lasting(lasts),
-        };
-        let [stopped, first, second] = [stopped, first, second].map(|name| Selector::node(name));
-        vec![fault("partition", partition(first, second)), fault("stop", stop(stopped))]
+        let split = partition(Selector::node(first), Selector::node(second));
+        vec![
+            fault_at(FIRST_FAULT_AT, "partition", split.lasting(lasts)),
+            fault_at(FIRST_FAULT_AT, "stop", stop(Selector::node(stopped)).lasting(lasts)),
+        ]
     }
 
     /// Delays a controller request to one broker, and may let another controller take over before
@@ -334,7 +341,7 @@ impl<'a> FaultGenerator<'a> {
 
     /// Deletes a topic, or reassigns and reconfigures it, while one of its brokers is down.
     /// Otherwise such operations finish before a cancellation or failover can interrupt them.
-    fn maintenance_steps(&self, lost: &[String]) -> Vec<(Duration, &'static str, Step)> {
+    fn maintenance_steps(&self, lost: &[String]) -> Vec<(Duration, GeneratedFault)> {
         const TOPIC: &str = "maintained";
         let mut rng = self.rng(0, "maintenance");
         let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
@@ -343,9 +350,7 @@ impl<'a> FaultGenerator<'a> {
             brokers.filter_map(|broker| Some((broker.name.as_str(), broker.id()?))).collect();
         rng.shuffle(&mut brokers);
         let [(victim, away), (_, other), ..] = brokers[..] else { return Vec::new() };
-        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
-        let part = |percent: u64| Duration::from_millis((room * percent / 100).max(1));
-        let at = |percent| FIRST_FAULT_AT + part(percent);
+        let at = |percent| FIRST_FAULT_AT + self.share(percent);
         let topic = build::topic(TOPIC).replicas([[other], [away]]).config("retention.ms", 600_000);
         let victim = Selector::node(victim);
         let (kind, outage) = if rng.random_ratio(1, 2) {
@@ -354,30 +359,30 @@ impl<'a> FaultGenerator<'a> {
             ("isolate", isolate(victim))
         };
         let mut steps = vec![
-            (at(0), "create-topic", create_topic(topic).general()),
-            (at(5), kind, outage.lasting(part(rng.between(20, 80)))),
+            fault_at(at(0), "create-topic", create_topic(topic).general()),
+            fault_at(at(5), kind, outage.lasting(self.share(rng.between(20, 80)))),
         ];
         let during_outage = at(rng.between(10, 50));
         if rng.random_ratio(1, 3) {
-            steps.push((during_outage, "create-topic", delete_topic(TOPIC).general()));
+            steps.push(fault_at(during_outage, "create-topic", delete_topic(TOPIC).general()));
             return steps;
         }
         let reassign = reassign_partitions(TOPIC, [[away]]).admin_client(true);
-        steps.push((at(6), "reassign-partitions", reassign.general()));
+        steps.push(fault_at(at(6), "reassign-partitions", reassign.general()));
         match rng.below(3) {
             0 => {
                 let cancel = cancel_reassignment(TOPIC).admin_client(true);
-                steps.push((during_outage, "reassign-partitions", cancel.general()));
+                steps.push(fault_at(during_outage, "reassign-partitions", cancel.general()));
             }
             // The restart must not bring back a permanently lost node.
             1 if lost.is_empty() => {
-                let failover = stop(Selector::role(Role::Controller)).lasting(part(10));
-                steps.push((during_outage, "stop", failover));
+                let failover = stop(Selector::role(Role::Controller)).lasting(self.share(10));
+                steps.push(fault_at(during_outage, "stop", failover));
             }
             _ => {}
         }
         let alter = alter_config(TOPIC, [("retention.ms", 900_000)]).general();
-        steps.push((at(rng.between(60, 99)), "alter-config", alter));
+        steps.push(fault_at(at(rng.between(60, 99)), "alter-config", alter));
         steps
     }
 
@@ -389,38 +394,43 @@ impl<'a> FaultGenerator<'a> {
         client: &str,
         coordinator: &Selector,
     ) -> Vec<(Duration, GeneratedFault)> {
-        let mut rng = self.rng(0, "coordinator");
-        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
-        let [is_partitioned, is_stopped, is_killed] =
-            [4, 6, 5].map(|eighths| rng.random_ratio(eighths, 8));
+        let rng = &mut self.rng(0, "coordinator");
+        let is_partitioned = rng.random_ratio(4, 8);
+        let is_stopped = rng.random_ratio(6, 8);
+        let is_killed = rng.random_ratio(5, 8);
         let others = Selector::Brokers.without(coordinator.clone());
         let peers = if rng.random_ratio(1, 2) { others.clone().any(1) } else { others.clone() };
         // Either the sessions of all group members expire, or a batch arrives after its transaction
         // has timed out.
         let unreachable = if rng.random_ratio(1, 2) { Selector::Brokers } else { others };
         let clients = Selector::nodes(&self.swarm.coordinated_clients);
-        let mut percent = |min: u64, max: u64| {
-            Duration::from_millis(rng.between(room * min / 100, room * max / 100).max(1))
-        };
         let mut faults = Vec::new();
-        let mut add = |kind, step: Step, after: Duration| {
-            let at = FIRST_FAULT_AT + after;
-            faults.push((at, GeneratedFault { kind, step: step.at(at) }));
-        };
         if is_partitioned {
-            let step = partition(coordinator.clone(), peers);
-            add("partition", step.lasting(percent(30, 80)), percent(0, 15));
+            let step =
+                partition(coordinator.clone(), peers).lasting(self.random_share(30, 80, rng));
+            let at = FIRST_FAULT_AT + self.random_share(0, 15, rng);
+            faults.push(fault_at(at, "partition", step));
         }
         if is_stopped {
-            add("stop", stop(coordinator.clone()).lasting(percent(3, 15)), percent(15, 40));
-            add("elect-leaders", elect_leaders(Election::Preferred).general(), percent(50, 70));
+            let step = stop(coordinator.clone()).lasting(self.random_share(3, 15, rng));
+            let at = FIRST_FAULT_AT + self.random_share(15, 40, rng);
+            faults.push(fault_at(at, "stop", step));
+            let at = FIRST_FAULT_AT + self.random_share(50, 70, rng);
+            faults.push(fault_at(
+                at,
+                "elect-leaders",
+                elect_leaders(Election::Preferred).general(),
+            ));
         }
-        let (step, after, lasts) = if is_killed {
-            (kill(Selector::node(client)), percent(30, 55), percent(1, 20))
+        if is_killed {
+            let at = FIRST_FAULT_AT + self.random_share(30, 55, rng);
+            let step = kill(Selector::node(client)).lasting(self.random_share(1, 20, rng));
+            faults.push(fault_at(at, "client-failure", step));
         } else {
-            (partition(clients, unreachable), percent(0, 20), percent(30, 80))
-        };
-        add("client-failure", step.lasting(lasts), after);
+            let at = FIRST_FAULT_AT + self.random_share(0, 20, rng);
+            let step = partition(clients, unreachable).lasting(self.random_share(30, 80, rng));
+            faults.push(fault_at(at, "client-failure", step));
+        }
         faults
     }
 
@@ -445,9 +455,12 @@ impl<'a> FaultGenerator<'a> {
             && rng.random_ratio(1, 2);
         let lasts =
             Duration::from_millis(rng.between(3_000, 8_000)).min(self.healed_at.saturating_sub(at));
+        if !is_generated {
+            return None;
+        }
         let followers = Selector::InState(NodeState::Following, QuorumName::Controller);
         let step = partition(Selector::role(Role::KRaftLeader), followers);
-        is_generated.then(|| step.at(at).lasting(lasts))
+        Some(step.at(at).lasting(lasts))
     }
 
     /// The other nodes of the same type that a correlated fault affects.
@@ -464,13 +477,16 @@ impl<'a> FaultGenerator<'a> {
         {
             return Vec::new();
         }
-        let is_broker = |name| self.names.brokers.contains(name);
+        let brokers = &self.names.brokers;
         let mut rng = self.rng(number, "peers");
-        let others =
-            self.swarm.nodes.iter().filter(|other| *other != node && !lost.contains(other));
-        others
-            .filter(|other| is_broker(*other) == is_broker(node) && rng.random_ratio(1, 2))
-            .collect()
+        let mut peers = Vec::new();
+        for other in remaining(&self.swarm.nodes, lost) {
+            let has_same_type = brokers.contains(other) == brokers.contains(node);
+            if other != node && has_same_type && rng.random_ratio(1, 2) {
+                peers.push(other);
+            }
+        }
+        peers
     }
 
     fn rng(&self, number: usize, purpose: &'static str) -> Rng {
@@ -512,6 +528,7 @@ impl<'a> FaultGenerator<'a> {
         Duration::from_millis(rng.between(min, max))
     }
 
+    /// The steps of one fault on `node`. There are none if `kind` does not apply to it.
     pub fn steps(
         &self,
         number: usize,
@@ -523,16 +540,15 @@ impl<'a> FaultGenerator<'a> {
     ) -> Vec<Step> {
         let mut rng = self.rng(number, "how");
         let millis = Duration::from_millis;
-        let timed = |step: Step| step.at(at);
-        let tool = |step: Step<Admin>| step.at(at).general();
         let lasting = |step: Step| step.at(at).lasting(lasts);
-        // Healing a link fault restores the link. For a link to a lost node, that would bring the
-        // node back.
-        let remaining = |nodes: &'a [String]| nodes.iter().filter(|name| !lost.contains(name));
         let servers = &self.names.servers;
         let brokers = &self.names.brokers;
-        let others: Vec<&String> =
-            remaining(servers).chain(remaining(brokers)).filter(|name| *name != node).collect();
+        // Healing a link fault restores the link. For a link to a lost node, that would bring the
+        // node back.
+        let others: Vec<&String> = remaining(servers, lost)
+            .chain(remaining(brokers, lost))
+            .filter(|name| *name != node)
+            .collect();
         let other = rng.choose(&others).map_or(node, |other| other.as_str());
         // Adding partitions to an internal topic would break its mapping of keys to partitions.
         let topics =
@@ -541,92 +557,91 @@ impl<'a> FaultGenerator<'a> {
         let topics: Vec<&String> = topics.filter(|topic| Some(topic.as_str()) != deleted).collect();
         let topic = rng.choose(&topics).map(|topic| topic.as_str());
         let is_broker = self.names.brokers.iter().any(|broker| broker == node);
-        let target = || Selector::node(node);
+        let target = Selector::node(node);
         let peer = Selector::node(other);
-        vec![match kind {
-            ChaosFault::Kill => lasting(kill(target())),
-            ChaosFault::Stop => lasting(stop(target())),
+        let step = match kind {
+            ChaosFault::Kill => lasting(kill(target)),
+            ChaosFault::Stop => lasting(stop(target)),
             // ZooKeeper may not start after a torn write, which could leave no majority.
             ChaosFault::PowerLoss
                 if rng.random_ratio(1, 2)
                     && (is_broker
                         || self.cluster.is_kraft()
-                        || remaining(servers).count() == servers.len()) =>
+                        || remaining(servers, lost).count() == servers.len()) =>
             {
-                return vec![timed(torn_tail(target())), lasting(power_loss(target()))];
+                return vec![torn_tail(target.clone()).at(at), lasting(power_loss(target))];
             }
-            ChaosFault::PowerLoss => lasting(power_loss(target())),
-            ChaosFault::Pause => lasting(pause(target())),
-            ChaosFault::Isolate => lasting(isolate(target())),
-            ChaosFault::Partition => lasting(partition(target(), peer)),
-            ChaosFault::OneWayPartition => lasting(partition_one_way(target(), peer)),
+            ChaosFault::PowerLoss => lasting(power_loss(target)),
+            ChaosFault::Pause => lasting(pause(target)),
+            ChaosFault::Isolate => lasting(isolate(target)),
+            ChaosFault::Partition => lasting(partition(target, peer)),
+            ChaosFault::OneWayPartition => lasting(partition_one_way(target, peer)),
             ChaosFault::PacketLoss => {
-                lasting(packet_loss(target(), peer, rng.between(1, 40) as u32 * 10_000))
+                const PPM_PER_PERCENT: u32 = 10_000;
+                lasting(packet_loss(target, peer, rng.between(1, 40) as u32 * PPM_PER_PERCENT))
             }
             ChaosFault::Latency => {
                 let max = rng.between(5, 3_000);
-                lasting(latency(target(), peer, millis(max / 4)..=millis(max)))
+                lasting(latency(target, peer, millis(max / 4)..=millis(max)))
             }
             ChaosFault::SlowFsync => {
                 let max = rng.between(20, 5_000);
-                lasting(slow_fsync(target(), millis(max / 4)..=millis(max)))
+                lasting(slow_fsync(target, millis(max / 4)..=millis(max)))
             }
-            ChaosFault::StallDisk => lasting(stall_disk(target())),
-            ChaosFault::FullDisk => lasting(full_disk(target(), rng.below(20_000))),
-            ChaosFault::FailDisk if rng.random_ratio(1, 2) => lasting(fail_writes(target())),
-            ChaosFault::FailDisk => lasting(fail_syncs(target())),
+            ChaosFault::StallDisk => lasting(stall_disk(target)),
+            ChaosFault::FullDisk => lasting(full_disk(target, rng.below(20_000))),
+            ChaosFault::FailDisk if rng.random_ratio(1, 2) => lasting(fail_writes(target)),
+            ChaosFault::FailDisk => lasting(fail_syncs(target)),
             ChaosFault::ClockJump => {
                 let jump = if rng.random_ratio(1, 2) { clock_jump } else { clock_jump_back };
                 let by = rng.between(1, 100) * [100, 1_000, 60_000][rng.below(3) as usize];
-                lasting(jump(target(), millis(by)))
+                lasting(jump(target, millis(by)))
             }
             ChaosFault::ClockDrift => {
                 let ppm = rng.between(100, 200_000) as i64;
-                lasting(clock_drift(target(), if rng.random_ratio(1, 2) { ppm } else { -ppm }))
+                lasting(clock_drift(target, if rng.random_ratio(1, 2) { ppm } else { -ppm }))
             }
             ChaosFault::ChangeVoters => {
-                let controllers = remaining(servers).map(String::as_str).collect::<Vec<_>>();
+                let controllers = remaining(servers, lost).map(String::as_str).collect::<Vec<_>>();
                 let voter = Selector::node(rng.choose(&controllers).copied().unwrap_or(node));
-                let add = || add_voter(Selector::observers(QuorumName::Controller).any(1));
+                let add = add_voter(Selector::observers(QuorumName::Controller).any(1));
                 // If a voter were removed, the permanently lost voters could make up half of the
                 // quorum.
                 let may_remove = controllers.len() == servers.len();
                 let (first, second) = match rng.below(if may_remove { 4 } else { 1 }) {
-                    0 => (add(), add()),
-                    1 => (add(), remove_voter(voter)),
-                    2 => (remove_voter(Selector::role(Role::KRaftLeader)), add()),
+                    0 => (add.clone(), add),
+                    1 => (add, remove_voter(voter)),
+                    2 => (remove_voter(Selector::role(Role::KRaftLeader)), add),
                     _ => (remove_voter(voter.clone()), add_voter(voter)),
                 };
-                return vec![tool(first), second.at(at + lasts).general()];
+                return vec![first.at(at).general(), second.at(at + lasts).general()];
             }
             ChaosFault::ExpireSession | ChaosFault::ElectLeaders if brokers.is_empty() => {
                 return Vec::new();
             }
             ChaosFault::ExpireSession => {
-                let others = remaining(if is_broker { servers } else { brokers });
-                lasting(partition(target(), Selector::nodes(others)))
+                let others = remaining(if is_broker { servers } else { brokers }, lost);
+                lasting(partition(target, Selector::nodes(others)))
             }
-            ChaosFault::ElectLeaders => tool(match (topic, rng.below(4)) {
-                (Some(topic), 0) => elect_topic_leaders(Election::Preferred, topic),
-                (Some(topic), 1) => elect_partition_leader(Election::Preferred, topic, 0),
-                _ => elect_leaders(Election::Preferred),
-            }),
-            ChaosFault::AlterConfig => match topic {
-                Some(topic) => {
-                    let replicas = self.replication_factor(topic);
-                    let setting = match rng.below(6) {
-                        0 => ("retention.bytes", rng.between(100_000, 1_000_000)),
-                        1 => ("retention.ms", rng.between(5_000, 60_000)),
-                        2 => ("flush.messages", rng.between(1, 100)),
-                        _ => (
-                            "min.insync.replicas",
-                            rng.between(1, replicas + 1).min(replicas.max(1)),
-                        ),
-                    };
-                    tool(alter_config(topic, [setting]))
-                }
-                None => return Vec::new(),
-            },
+            ChaosFault::ElectLeaders => {
+                let election = match (topic, rng.below(4)) {
+                    (Some(topic), 0) => elect_topic_leaders(Election::Preferred, topic),
+                    (Some(topic), 1) => elect_partition_leader(Election::Preferred, topic, 0),
+                    _ => elect_leaders(Election::Preferred),
+                };
+                election.at(at).general()
+            }
+            ChaosFault::AlterConfig => {
+                let Some(topic) = topic else { return Vec::new() };
+                let replicas = self.replication_factor(topic);
+                let setting = match rng.below(6) {
+                    0 => ("retention.bytes", rng.between(100_000, 1_000_000)),
+                    1 => ("retention.ms", rng.between(5_000, 60_000)),
+                    2 => ("flush.messages", rng.between(1, 100)),
+                    _ => ("min.insync.replicas", rng.between(1, replicas + 1).min(replicas.max(1))),
+                };
+                alter_config(topic, [setting]).at(at).general()
+            }
             ChaosFault::CreateTopic if !self.names.brokers.is_empty() => {
                 let name = format!("extra-{}", number + 1);
                 let replicas = rng.between(1, self.names.brokers.len().min(3) as u64);
@@ -634,41 +649,40 @@ impl<'a> FaultGenerator<'a> {
                     .partitions(rng.between(1, 4) as i32)
                     .replication_factor(replicas as i16)
                     .min_insync_replicas(rng.between(1, replicas) as u32);
-                let create = tool(create_topic(extra).id(&format!("create-{}", number + 1)));
+                let create =
+                    create_topic(extra).id(&format!("create-{}", number + 1)).at(at).general();
                 let delete = delete_topic(&name).at(at + lasts).general();
                 return if rng.random_ratio(1, 2) { vec![create, delete] } else { vec![create] };
             }
-            ChaosFault::AddPartitions => match topic {
-                Some(topic) => {
-                    let known = self.names.topics.get(topic).copied().flatten().unwrap_or(1);
-                    let more = rng.between(1, 3) as i32;
-                    tool(add_partitions(topic, known + more))
-                }
-                None => return Vec::new(),
-            },
+            ChaosFault::AddPartitions => {
+                let Some(topic) = topic else { return Vec::new() };
+                let declared = self.names.topics.get(topic).copied().flatten().unwrap_or(1);
+                let more = rng.between(1, 3) as i32;
+                add_partitions(topic, declared + more).at(at).general()
+            }
             ChaosFault::ReassignPartitions => {
                 return self.reassignment_steps(&mut rng, lost, at, lasts);
             }
             ChaosFault::ClientFailure => match rng.choose(&self.swarm.coordinated_clients) {
                 Some(client) if rng.random_ratio(1, 3) => lasting(pause(Selector::node(client))),
                 Some(client) if rng.random_ratio(1, 2) => lasting(kill(Selector::node(client))),
-                Some(client) => timed(kill(Selector::node(client))),
+                Some(client) => kill(Selector::node(client)).at(at),
                 None => return Vec::new(),
             },
             ChaosFault::CreateTopic => return Vec::new(),
-            ChaosFault::Wipe => timed(wipe(target())),
-            ChaosFault::LyingFsync => lasting(lying_fsync(target())),
+            ChaosFault::Wipe => wipe(target).at(at),
+            ChaosFault::LyingFsync => lasting(lying_fsync(target)),
             ChaosFault::BitRot => {
                 let path = if is_broker || self.cluster.is_kraft() { ".log" } else { "log." };
-                timed(bit_rot(target(), path))
+                bit_rot(target, path).at(at)
             }
-            ChaosFault::CorruptPacket => timed(corrupt_packet(target(), peer)),
+            ChaosFault::CorruptPacket => corrupt_packet(target, peer).at(at),
             ChaosFault::LoseRenames => {
-                return vec![timed(lose_renames(target())), lasting(power_loss(target()))];
+                return vec![lose_renames(target.clone()).at(at), lasting(power_loss(target))];
             }
             ChaosFault::ServiceTime => {
-                let (nodes, per_input) = (target(), millis(rng.between(1, 30)));
-                lasting(service_time(nodes, per_input, rng.between(0, 1_000)))
+                let per_input = millis(rng.between(1, 30));
+                lasting(service_time(target, per_input, rng.between(0, 1_000)))
             }
             ChaosFault::ChangeMembers | ChaosFault::DeleteGroup => {
                 return self.group_steps(kind, &mut rng, at, lasts);
@@ -677,34 +691,37 @@ impl<'a> FaultGenerator<'a> {
             ChaosFault::Describe | ChaosFault::UncleanElection if brokers.is_empty() => {
                 return Vec::new();
             }
-            ChaosFault::Describe => tool(match (topic, rng.below(4)) {
-                (_, 0) => list_topics(),
-                (_, 1) if self.cluster.is_kraft() => describe_quorum(),
-                (Some(topic), 2) => match self.clients.iter().find_map(bootstrap_servers) {
-                    Some(addresses) => describe_topic(topic).bootstrap(addresses),
-                    None => describe_topic(topic),
-                },
-                _ => describe_topics(),
-            }),
+            ChaosFault::Describe => {
+                let command = match (topic, rng.below(4)) {
+                    (_, 0) => list_topics(),
+                    (_, 1) if self.cluster.is_kraft() => describe_quorum(),
+                    (Some(topic), 2) => match self.clients.iter().find_map(bootstrap_servers) {
+                        Some(addresses) => describe_topic(topic).bootstrap(addresses),
+                        None => describe_topic(topic),
+                    },
+                    _ => describe_topics(),
+                };
+                command.at(at).general()
+            }
             ChaosFault::UncleanElection => match topic {
                 Some(topic) if rng.random_ratio(1, 2) => {
-                    tool(alter_config(topic, [("unclean.leader.election.enable", true)]))
+                    alter_config(topic, [("unclean.leader.election.enable", true)]).at(at).general()
                 }
-                _ => tool(elect_leaders(Election::Unclean)),
+                _ => elect_leaders(Election::Unclean).at(at).general(),
             },
             ChaosFault::ReplaceDisk
                 if is_broker && !servers.iter().any(|server| server == node) =>
             {
-                return vec![timed(wipe(target())), start(target()).at(at + lasts).general()];
+                return vec![wipe(target.clone()).at(at), start(target).at(at + lasts).general()];
             }
             ChaosFault::ForceStandalone if self.cluster.is_kraft() && !is_broker => {
-                timed(force_standalone(target()))
+                force_standalone(target).at(at)
             }
             ChaosFault::ReplaceDisk | ChaosFault::ForceStandalone => return Vec::new(),
             ChaosFault::SlowDisk => {
                 let all = [DiskOperations::Reads, DiskOperations::Writes, DiskOperations::All];
                 let latency = millis(rng.between(10, 3_000));
-                lasting(slow_disk(target(), all[rng.below(3) as usize], latency))
+                lasting(slow_disk(target, all[rng.below(3) as usize], latency))
             }
             ChaosFault::FailRequests
                 if self.swarm.fails_server_requests && is_broker && rng.random_ratio(1, 2) =>
@@ -713,23 +730,26 @@ impl<'a> FaultGenerator<'a> {
                     .starting(at)
             }
             ChaosFault::FailRequests => {
-                let client = rng.choose(self.clients).filter(|_| self.swarm.may_hit_clients);
-                return Vec::from_iter(
-                    client.and_then(|client| requests::step(client, at, lasts, &mut rng)),
-                );
+                let Some(client) = rng.choose(self.clients) else { return Vec::new() };
+                if !self.swarm.may_hit_clients {
+                    return Vec::new();
+                }
+                return Vec::from_iter(requests::step(client, at, lasts, &mut rng));
             }
+            ChaosFault::UnregisterBroker if !self.cluster.is_kraft() => return Vec::new(),
             ChaosFault::UnregisterBroker => {
-                let broker = lost.iter().find(|node| brokers.contains(node));
-                let broker = broker.filter(|_| self.cluster.is_kraft());
-                let step = broker.map(|broker| unregister_broker(Selector::node(broker)));
                 // Unregister only a permanently lost broker, because a running one would not
                 // register again.
-                return Vec::from_iter(step.map(|step| step.at(self.healed_at).general()));
+                let Some(broker) = lost.iter().find(|node| brokers.contains(node)) else {
+                    return Vec::new();
+                };
+                unregister_broker(Selector::node(broker)).at(self.healed_at).general()
             }
             ChaosFault::DeleteTopic | ChaosFault::Roll => {
                 unreachable!("these faults are generated once per run")
             }
-        }]
+        };
+        vec![step]
     }
 
     /// Reassigns a partition to random replicas, without reducing the replication factor.
@@ -757,7 +777,7 @@ impl<'a> FaultGenerator<'a> {
             return Vec::new();
         }
         rng.shuffle(&mut ids);
-        ids.truncate(fewest + usize::from(rng.random_ratio(1, 4)));
+        ids.truncate(if rng.random_ratio(1, 4) { fewest + 1 } else { fewest });
         let partition = rng.below(topic.partitions.unsigned_abs().into()) as i32;
         let followers = (fewest + ids.len() - 1) as u64;
         let start = reassign_partitions(&topic.name, [ids]).partition(partition);
@@ -773,12 +793,12 @@ impl<'a> FaultGenerator<'a> {
             // A throttle that keeps replicas from catching up is raised in the recovery phase. Try
             // several times, because the tool may fail while a broker is still starting.
             let low = (self.bytes_per_second() / rng.between(1, 8)).max(1);
-            let raises = [5, 15, 25].map(|seconds| {
+            let mut steps = vec![start.clone().throttle(low).at(at).general(), verify];
+            for seconds in [5, 15, 25] {
                 let at = self.healed_at + Duration::from_secs(seconds);
-                start.clone().throttle(throttle * 100).at(at).general()
-            });
-            let first = [start.throttle(low).at(at).general(), verify];
-            return first.into_iter().chain(raises).collect();
+                steps.push(start.clone().throttle(throttle * 100).at(at).general());
+            }
+            return steps;
         }
         // Use the admin client, because the command-line tool would reject a broker that is down.
         let start = start.admin_client(true).at(at).general();
@@ -788,25 +808,46 @@ impl<'a> FaultGenerator<'a> {
 
     /// An upper bound on the write throughput of all clients, including batch headers.
     fn bytes_per_second(&self) -> u64 {
-        const OVERHEAD: u64 = 100;
-        let rate = |client: &ClientEntry| match &client.work {
-            ClientWorkload::Produce(work) => {
-                let batch = u64::from(work.records) * (u64::from(work.bytes) + OVERHEAD);
-                batch * 1_000_000 / work.every.as_micros().max(1)
+        const RECORD_OVERHEAD_BYTES: u64 = 100;
+        const BYTES_PER_SECOND_MIN: u64 = 500;
+        let mut rate = 0;
+        for client in self.clients {
+            if let ClientWorkload::Produce(work) = &client.work {
+                let batch =
+                    u64::from(work.records) * (u64::from(work.bytes) + RECORD_OVERHEAD_BYTES);
+                rate += batch * 1_000_000 / work.every.as_micros().max(1);
             }
-            _ => 0,
-        };
-        let pipelines = self
+        }
+        let has_pipeline = self
             .clients
             .iter()
-            .any(|client| client.work.group().and(client.work.producer()).is_some());
-        (self.clients.iter().map(rate).sum::<u64>() * (1 + u64::from(pipelines))).max(500)
+            .any(|client| client.work.group().is_some() && client.work.producer().is_some());
+        if has_pipeline {
+            // A pipeline writes the records that it reads a second time.
+            rate *= 2;
+        }
+        rate.max(BYTES_PER_SECOND_MIN)
     }
 
     fn replication_factor(&self, topic: &str) -> u64 {
         let topic = self.cluster.topics.iter().find(|declared| declared.name == topic);
         topic.map_or(1, |topic| u64::try_from(topic.replication_factor).unwrap_or(1))
     }
+}
+
+/// Schedules a step, and pairs it with the time by which the timeline is sorted.
+fn fault_at(at: Duration, kind: &'static str, step: Step) -> (Duration, GeneratedFault) {
+    (at, GeneratedFault { kind, step: step.at(at) })
+}
+
+fn remaining<'a>(nodes: &'a [String], lost: &[String]) -> impl Iterator<Item = &'a String> {
+    nodes.iter().filter(|node| !lost.contains(node))
+}
+
+/// The time since the last fault ended. Returns `None` before the first fault and during a fault.
+fn quiet_time_before(at: Duration, broken: &[BrokenNode]) -> Option<Duration> {
+    let last_end = broken.iter().filter(|period| period.from < at).map(|period| period.to).max()?;
+    if last_end < at { Some(at.saturating_sub(last_end)) } else { None }
 }
 
 fn bootstrap_servers(client: &ClientEntry) -> Option<&Vec<String>> {

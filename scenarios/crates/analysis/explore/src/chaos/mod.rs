@@ -163,7 +163,10 @@ impl ChaosSource {
         if operation == Some(Operation::Migrate) {
             section.lasts = Some(Duration::from_secs(60));
         }
-        let operation = operation.or(cluster.is_migrating().then_some(Operation::Migrate));
+        let operation = match operation {
+            None if cluster.is_migrating() => Some(Operation::Migrate),
+            chosen => chosen,
+        };
         let is_focused = matches!(self, Self::Portfolio(_));
         let scenario =
             Scenario::try_from(generate(&base, section, &cluster, operation, is_focused, seed)?)?;
@@ -217,7 +220,10 @@ fn generate(
         ServerSource::Controllers { voters, .. } => names.servers.len().min(voters as usize),
         _ => names.servers.len(),
     };
-    let operation = operation.or(swarm.has_roll.then_some(Operation::Restart));
+    let operation = match operation {
+        None if swarm.has_roll => Some(Operation::Restart),
+        chosen => chosen,
+    };
     // Applications under test and maintenance operations need every node to come back.
     let lost = if base.application.is_some() || operation.is_some() || budget.is_some() {
         Vec::new()
@@ -234,14 +240,10 @@ fn generate(
     let nodes = Selector::nodes(names.cluster_nodes().filter(|node| !lost.contains(node)));
     let restart_dead = start(nodes.clone()).best_effort(true);
     let recovery_time = quiet_phase::recovery_time(&base.clients, cluster);
-    let restarts_in = |time: Duration| time.as_millis() / RESTART_INTERVAL.as_millis();
     let restarts = if cluster.is_migrating() {
         RESTARTS_BEFORE_ROLLBACK
     } else {
         restarts_in(recovery_time.saturating_sub(UNSUPERVISED_TIME))
-    };
-    let repeated = |step: build::Step<_>, times| {
-        step.every(RESTART_INTERVAL).times(times).starting(time_of(HEALED) + RESTART_INTERVAL)
     };
     let mut quiet_time = recovery_time + RESTART_INTERVAL;
     if operation.is_some() {
@@ -252,7 +254,7 @@ fn generate(
         .duration(healed_at + quiet_time)
         .steps(faults.into_iter().map(|fault| fault.step))
         .step(restart_dead.clone().id(HEALED).at(healed_at))
-        .step(repeated(restart_dead.clone().id(RESTARTED[0]), restarts));
+        .step(repeat_after(HEALED, restart_dead.clone().id(RESTARTED[0]), restarts));
 
     let deleted_topic = swarm.deleted_topic.as_ref().map(|(topic, _)| topic.name.as_str());
     let mut new_clients = Vec::new();
@@ -272,7 +274,8 @@ fn generate(
         quiet_phase::supervised_clients(&so_far, cluster, healed_at + RESTART_INTERVAL);
     if !supervised.is_empty() {
         let restart = start(Selector::nodes(&supervised)).best_effort(true);
-        scenario = scenario.step(repeated(restart.id(RESTARTED[1]), restarts_in(quiet_time)));
+        scenario =
+            scenario.step(repeat_after(HEALED, restart.id(RESTARTED[1]), restarts_in(quiet_time)));
     }
 
     let (last_step, nodes) = match &operation {
@@ -286,8 +289,8 @@ fn generate(
                 rng,
             ));
             if !cluster.is_migrating() {
-                let again = restart_dead.id(RESTARTED[2]).every(RESTART_INTERVAL).times(restarts);
-                scenario = scenario.step(again.starting(time_of(FINISHED) + RESTART_INTERVAL));
+                scenario =
+                    scenario.step(repeat_after(FINISHED, restart_dead.id(RESTARTED[2]), restarts));
             }
             if !new_clients.is_empty() {
                 let renewed =
@@ -304,6 +307,15 @@ fn generate(
     Ok(relax_invariants(scenario.expect(recovery.into_phase(new_clients)), base, &swarm))
 }
 
+fn restarts_in(time: Duration) -> u64 {
+    time.as_millis() / RESTART_INTERVAL.as_millis()
+}
+
+/// Repeats `restart` at every [`RESTART_INTERVAL`] after the step `step_id`.
+fn repeat_after<K>(step_id: &str, restart: build::Step<K>, times: u64) -> build::Step<K> {
+    restart.every(RESTART_INTERVAL).times(times).starting(time_of(step_id) + RESTART_INTERVAL)
+}
+
 /// Fills in the default kinds of faults, and removes those that do not suit the scenario.
 fn choose_fault_kinds(
     section: &mut ChaosSection,
@@ -318,14 +330,13 @@ fn choose_fault_kinds(
     {
         section.faults.retain(|fault| *fault != ChaosFault::ChangeVoters);
     }
-    let missing = section.faults.iter().map(|fault| {
-        Some(format!(
-            "`{}` needs {}",
-            fault.keyword(),
-            missing_precondition(*fault, base, cluster)?
-        ))
-    });
-    if let Some(missing) = missing.collect::<Option<Vec<_>>>() {
+    let mut missing = Vec::new();
+    for fault in &section.faults {
+        if let Some(precondition) = missing_precondition(*fault, base, cluster) {
+            missing.push(format!("`{}` needs {precondition}", fault.keyword()));
+        }
+    }
+    if missing.len() == section.faults.len() {
         let message = format!("none of the faults applies to this cluster: {}", missing.join("; "));
         return Err(ScenarioError::new("[chaos]", message, "add other fault types to `faults`"));
     }
@@ -346,12 +357,14 @@ fn missing_precondition(
     cluster: &Cluster,
 ) -> Option<&'static str> {
     use ChaosFault::*;
-    let is_dynamic =
-        |node: &cluster::Broker| node.list("controller.quorum.voters").next().is_none();
-    let works = || base.clients.iter().map(|client| &client.work);
-    let has_group = works().any(|work| work.group().is_some());
+    let has_group = base.clients.iter().any(|client| client.work.group().is_some());
     let (is_met, precondition) = match fault {
-        ChangeVoters => (cluster.all_controllers().any(is_dynamic), "a dynamic KRaft quorum"),
+        ChangeVoters => {
+            let is_dynamic = cluster
+                .all_controllers()
+                .any(|node| node.list("controller.quorum.voters").next().is_none());
+            (is_dynamic, "a dynamic KRaft quorum")
+        }
         ForceStandalone => (!cluster.controllers.is_empty(), "a dedicated controller"),
         UnregisterBroker => (cluster.is_kraft() && cluster.brokers.len() > 1, "two KRaft brokers"),
         ReplaceDisk => {
@@ -365,14 +378,19 @@ fn missing_precondition(
         }
         ChangeMembers | DeleteGroup => (has_group, "a consumer group"),
         ClientFailure => {
-            let mut producers = works().filter_map(|work| work.producer());
-            let has_transactions = producers.any(|producer| producer.transactions.is_some());
+            let has_transactions = base.clients.iter().any(is_transactional);
             (has_group || has_transactions, "a consumer group or a transactional producer")
         }
-        FailRequests => (works().any(|work| work.topic().is_some()), "a Kafka client"),
+        FailRequests => {
+            (base.clients.iter().any(|client| client.work.topic().is_some()), "a Kafka client")
+        }
         _ => return None,
     };
-    (!is_met).then_some(precondition)
+    if is_met { None } else { Some(precondition) }
+}
+
+fn is_transactional(client: &ClientEntry) -> bool {
+    client.work.producer().is_some_and(|producer| producer.transactions.is_some())
 }
 
 /// Tells the invariants to allow known issues, and the losses that Kafka's design permits for these
@@ -381,9 +399,11 @@ fn relax_invariants(mut scenario: Builder, base: &Scenario, swarm: &Swarm) -> Bu
     let mut losses = SortedSet::new();
     for client in &base.clients {
         let Some(topic) = client.work.topic() else { continue };
-        let is_loose = client.work.producer().is_some_and(|producer| producer.acks != Acks::All);
-        let acks_one = is_loose.then_some(LossCause::AcksOne);
-        for cause in swarm.allowed_losses().into_iter().chain(acks_one) {
+        let mut causes = swarm.allowed_losses();
+        if client.work.producer().is_some_and(|producer| producer.acks != Acks::All) {
+            causes.push(LossCause::AcksOne);
+        }
+        for cause in causes {
             let offsets = client.work.group().map(|_| broker::topic_names::CONSUMER_OFFSETS);
             let topics = client.work.written_topics().chain([topic]).chain(offsets);
             losses.extend(topics.map(|topic| (topic, cause)));
@@ -454,13 +474,13 @@ impl Swarm {
             && !names.brokers.is_empty()
             && base.application.is_none()
             && (faults.len() == 1 || rng("roll").random_ratio(1, 6));
+        // These two occur at most once per run, so they are not generated like the other faults.
         faults.retain(|fault| ![ChaosFault::DeleteTopic, ChaosFault::Roll].contains(fault));
         if faults.is_empty() {
             faults.push(ChaosFault::Describe);
         }
         let selected = section.nodes.as_ref().and_then(|nodes| names.static_nodes(nodes));
-        let all = || names.cluster_nodes().cloned().collect();
-        let mut nodes: Vec<String> = selected.unwrap_or_else(all);
+        let mut nodes = selected.unwrap_or_else(|| names.cluster_nodes().cloned().collect());
         let mut nodes_rng = rng("nodes");
         // Repeated faults on a few nodes reach states that evenly spread faults do not.
         if nodes_rng.random_ratio(1, 2) && nodes.len() > 1 {
@@ -476,25 +496,20 @@ impl Swarm {
         };
         // Fault combinations choose their own nodes, so they are disabled if the scenario limits
         // the targets.
-        let may_combine = |needed: &[ChaosFault], allowed: &[ChaosFault]| {
-            needed.iter().all(|fault| allowed.contains(fault))
-                && names.brokers.len() > 1
-                && section.nodes.is_none()
-                && section.at_once.is_none()
-        };
-        let may_split_successors = may_combine(&[ChaosFault::Partition, ChaosFault::Stop], &faults);
+        let has_free_targets = section.nodes.is_none() && section.at_once.is_none();
+        let may_combine = has_free_targets && names.brokers.len() > 1;
+        let may_split_successors =
+            may_combine && contains_all(&faults, &[ChaosFault::Partition, ChaosFault::Stop]);
         let may_hit_controller =
-            may_combine(&[ChaosFault::Partition, ChaosFault::CreateTopic], &faults);
+            may_combine && contains_all(&faults, &[ChaosFault::Partition, ChaosFault::CreateTopic]);
+        let may_fail_clients = contains_all(&section.faults, &COORDINATOR_FAULTS);
         let is_long_run = is_long_run(seed);
-        let is_transactional = |client: &&ClientEntry| {
-            client.work.producer().is_some_and(|producer| producer.transactions.is_some())
-        };
         let coordinated = base.clients.iter().filter(|client| {
             section.nodes.is_none() && (is_transactional(client) || client.work.group().is_some())
         });
         let coordinated: Vec<_> = coordinated.collect();
-        let hits_coordinator = may_combine(&COORDINATOR_FAULTS, &section.faults)
-            && rng("coordinator").random_ratio(2, 3);
+        let hits_coordinator =
+            may_combine && may_fail_clients && rng("coordinator").random_ratio(2, 3);
         let client = rng("coordinated-client").choose(&coordinated);
         let client = if hits_coordinator { client } else { None };
         let mut groups: SortedMap<_, Vec<_>> = SortedMap::new();
@@ -518,17 +533,16 @@ impl Swarm {
                 .collect(),
             hits_controller: may_hit_controller && rng("controller").random_ratio(1, 3),
             is_long_run,
-            has_roll: has_roll && section.nodes.is_none() && section.at_once.is_none(),
+            has_roll: has_roll && has_free_targets,
             may_hit_clients: section.nodes.is_none(),
             fails_server_requests: false,
             groups,
-            has_transactions: coordinated.iter().any(is_transactional),
-            may_fail_clients: COORDINATOR_FAULTS.iter().all(|fault| section.faults.contains(fault)),
+            has_transactions: coordinated.iter().copied().any(is_transactional),
+            may_fail_clients,
             deleted_topic,
-            is_aimed: section.nodes.is_none()
-                && section.at_once.is_none()
-                && rng("aimed").random_ratio(1, 2),
-            has_maintenance: may_combine(&MAINTENANCE_FAULTS, &section.faults)
+            is_aimed: has_free_targets && rng("aimed").random_ratio(1, 2),
+            has_maintenance: may_combine
+                && contains_all(&section.faults, &MAINTENANCE_FAULTS)
                 && is_long_run
                 && rng("maintenance").random_ratio(3, 4),
             seed,
@@ -579,20 +593,23 @@ impl Swarm {
 
     /// The loss rules under which Kafka may lose acks=all records after these faults.
     fn allowed_losses(&self) -> Vec<LossCause> {
-        let has = |fault| self.faults.contains(&fault);
-        let is_damaged =
-            has(ChaosFault::ReplaceDisk) || self.faults.iter().any(|fault| fault.damages_disks());
+        let is_damaged = self.faults.contains(&ChaosFault::ReplaceDisk)
+            || self.faults.iter().any(|fault| fault.damages_disks());
         let mut rules = Vec::new();
-        if has(ChaosFault::UncleanElection) {
+        if self.faults.contains(&ChaosFault::UncleanElection) {
             rules.push(LossCause::UncleanElection);
         }
         // Kafka does not fsync records before it acknowledges them. If a known issue loses metadata
         // in the same way, that counts as external damage.
-        if is_damaged || has(ChaosFault::PowerLoss) {
+        if is_damaged || self.faults.contains(&ChaosFault::PowerLoss) {
             rules.extend([LossCause::LostDiskData, LossCause::ExternalDamage]);
         }
         rules
     }
+}
+
+fn contains_all(faults: &[ChaosFault], needed: &[ChaosFault]) -> bool {
+    needed.iter().all(|fault| faults.contains(fault))
 }
 
 fn deleted_topic(base: &Scenario, faults: &[ChaosFault]) -> Option<(cluster::Topic, Vec<String>)> {

@@ -34,7 +34,8 @@ pub(super) fn for_generated_cluster(
 
 /// The longest time that an operation and its rollback may take after the faults.
 pub(super) fn time_limit(cluster: &Cluster) -> Duration {
-    Duration::from_secs(200).saturating_mul(cluster.brokers.len() as u64)
+    const TIME_PER_BROKER: Duration = Duration::from_secs(200);
+    TIME_PER_BROKER.saturating_mul(cluster.brokers.len() as u64)
 }
 
 /// Builds the steps of an operation. The last step is [`FINISHED`], which comes after [`HEALED`]. A

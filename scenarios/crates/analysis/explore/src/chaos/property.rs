@@ -30,7 +30,9 @@ impl Property {
         bare.expect.known.clear();
         // The time at which an outage begins describes the scenario's own faults.
         if !scenario.steps.is_empty() {
-            bare.expect.outages.retain(|one| one.opens.value == Window::WHOLE_RUN && !one.must);
+            bare.expect
+                .outages
+                .retain(|outage| outage.opens.value == Window::WHOLE_RUN && !outage.must);
         }
         bare.remove_invalid_expectations(cluster);
         let mut expect = bare.expect;
@@ -39,7 +41,8 @@ impl Property {
         let mut claims = Vec::new();
         let is_whole = written.lists_outages && expect.outages.len() == written.outages.len();
         for work in operations(scenario) {
-            let entries: Vec<_> = expect.outages.iter().filter(|one| one.work == work).collect();
+            let entries: Vec<_> =
+                expect.outages.iter().filter(|outage| outage.work == work).collect();
             if !is_whole && entries.is_empty() {
                 unrestricted.push(work);
             } else if !expect.outages.is_empty() && !entries.into_iter().any(has_all_clients) {
@@ -76,7 +79,7 @@ impl Property {
             && never.is_empty()
             && finally.is_empty()
             && recovery.is_none()
-            && outages.iter().all(|one| one.opens.value == Window::WHOLE_RUN)
+            && outages.iter().all(|outage| outage.opens.value == Window::WHOLE_RUN)
     }
 
     /// Adds the property to a scenario with random faults. `last_step` ends those faults, no later
@@ -132,7 +135,10 @@ fn operations(scenario: &Scenario) -> Vec<&'static str> {
     let mut operations = Vec::new();
     for client in &scenario.clients {
         operations.push(client.work.keyword());
-        operations.extend(client.work.topic().is_none().then_some("session"));
+        // A client without a topic is a ZooKeeper client.
+        if client.work.topic().is_none() {
+            operations.push("session");
+        }
     }
     operations.sort_unstable();
     operations.dedup();

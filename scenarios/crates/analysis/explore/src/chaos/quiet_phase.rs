@@ -42,18 +42,13 @@ pub(super) fn recovery_time(clients: &[ClientEntry], cluster: &Cluster) -> Durat
             timeouts.extend(producer.transactions.as_ref().map(|config| config.timeout));
         }
         if let ClientWorkload::Consume(consumer) = &client.work {
-            timeouts.extend(
-                consumer
-                    .properties
-                    .time(&REQUEST_TIMEOUT)
-                    .into_iter()
-                    .chain(consumer.properties.time(&GROUP_SESSION_TIMEOUT)),
-            );
+            timeouts.extend(consumer.properties.time(&REQUEST_TIMEOUT));
+            timeouts.extend(consumer.properties.time(&GROUP_SESSION_TIMEOUT));
         }
     }
     // A follower leaves the ISR after up to 1.5 times `replica.lag.time.max.ms`.
-    let needed = |timeout: Duration| timeout + timeout.divided_by(2) + TIMEOUT_MARGIN;
-    let time = timeouts.into_iter().map(needed).fold(RECOVERY_TIME_MIN, Duration::max);
+    let longest = timeouts.into_iter().max().unwrap_or_default();
+    let time = RECOVERY_TIME_MIN.max(longest + longest.divided_by(2) + TIMEOUT_MARGIN);
     // A consume-transform-produce client uses its producer only once its consumer has recovered,
     // so the timeouts of the two add up.
     let has_pipeline = clients
@@ -69,15 +64,8 @@ pub(super) fn new_clients(
     deleted_topic: Option<&str>,
     start: Duration,
 ) -> Vec<(String, Client)> {
-    let like = |name: &str, old: &ClientEntry, new: Client| {
-        let new = match &old.servers {
-            KnownServers::BootstrapServers(addresses) => new.bootstrap(addresses),
-            _ => new,
-        };
-        clients.iter().all(|client| *client.id != name).then(|| (name.to_owned(), new.start(start)))
-    };
-    let lasting = || clients.iter().filter(|client| client.work.topic() != deleted_topic);
-    let producer = lasting().find_map(|old| {
+    let lasting = clients.iter().filter(|client| client.work.topic() != deleted_topic);
+    let producer = lasting.clone().find_map(|old| {
         let ClientWorkload::Produce(work) = &old.work else { return None };
         let mut work = ProducerWorkload {
             every: Duration::from_secs(1),
@@ -85,15 +73,33 @@ pub(super) fn new_clients(
             batches: None,
             ..work.clone()
         };
-        work.transactions.iter_mut().for_each(|config| config.id = None);
-        like("new-producer", old, client("new-producer").does(Producer::from(work)))
+        // With the same transactional id, the copy would fence the original.
+        if let Some(transactions) = &mut work.transactions {
+            transactions.id = None;
+        }
+        Some((
+            "new-producer",
+            with_servers_of(old, client("new-producer").does(Producer::from(work))),
+        ))
     });
-    let consumer = lasting().find_map(|old| {
+    let consumer = lasting.clone().find_map(|old| {
         let ClientWorkload::Consume(work) = &old.work else { return None };
         let work = consume(&work.topic).from_beginning(false).read_committed(work.read_committed);
-        like("new-consumer", old, client("new-consumer").does(work))
+        Some(("new-consumer", with_servers_of(old, client("new-consumer").does(work))))
     });
-    producer.into_iter().chain(consumer).collect()
+    producer
+        .into_iter()
+        .chain(consumer)
+        .filter(|(name, _)| clients.iter().all(|client| *client.id != *name))
+        .map(|(name, new)| (name.to_owned(), new.start(start)))
+        .collect()
+}
+
+fn with_servers_of(old: &ClientEntry, new: Client) -> Client {
+    match &old.servers {
+        KnownServers::BootstrapServers(addresses) => new.bootstrap(addresses),
+        _ => new,
+    }
 }
 
 /// The Kafka clients that a service manager restarts after a fatal error, from `at` onwards.
@@ -106,9 +112,11 @@ pub(super) fn supervised_clients(
     let scenario = scenario.with_members();
     let names = ScenarioNames::new(&scenario, cluster);
     let mut removed = SortedSet::new();
-    let is_exit = |kind: &ActionKind| matches!(kind, ActionKind::Kill | ActionKind::Stop);
-    let mut exits: Vec<_> =
-        scenario.steps.iter().filter(|step| is_exit(&step.action.kind)).collect();
+    let mut exits: Vec<_> = scenario
+        .steps
+        .iter()
+        .filter(|step| matches!(step.action.kind, ActionKind::Kill | ActionKind::Stop))
+        .collect();
     exits.sort_by_key(|step| step.undo_after.is_some());
     for step in exits {
         for name in names.static_nodes(&step.action.targets).into_iter().flatten() {
@@ -122,6 +130,7 @@ pub(super) fn supervised_clients(
     }
     let mut transactional_ids = SortedSet::new();
     let mut supervised = Vec::new();
+    // Of the producers that share a transactional id, the last one is the successor.
     for client in scenario.clients.iter().rev().filter(|client| client.work.topic().is_some()) {
         let id =
             client.work.producer().and_then(|producer| producer.transactions.as_ref()?.id.clone());

@@ -32,10 +32,10 @@ pub(super) fn step(
     // An injected authorization error would be inconsistent with the cluster's other responses.
     let mut codes = errors::of_api(api).to_vec();
     codes.retain(|code| *code != error::TOPIC_AUTHORIZATION_FAILED);
-    let killed = || kill(Selector::node(&client.id)).lasting(lasts.min(REPEAT_TIME_MAX));
+    let killed = kill(Selector::node(&client.id)).lasting(lasts.min(REPEAT_TIME_MAX));
     let fault = match rng.below(8) {
-        0 => return Some(killed().request(pattern).starting(at)),
-        1 => return Some(killed().response(pattern).starting(at)),
+        0 => return Some(killed.request(pattern).starting(at)),
+        1 => return Some(killed.response(pattern).starting(at)),
         2 => drop_request(pattern),
         3 | 4 => drop_response(pattern),
         5 => delay_response(pattern, millis(rng.between(100, 10_000))),
@@ -66,6 +66,7 @@ pub(super) fn server_step(broker: &str, is_kraft: bool, swarm: &Swarm, rng: &mut
 
 /// The APIs that a client calls repeatedly or after a failure.
 fn apis_of(work: &ClientWorkload) -> Vec<Api> {
+    // An API that is listed several times is chosen more often.
     let mut apis = Vec::new();
     let is_transactional = work.producer().is_some_and(|producer| producer.transactions.is_some());
     if work.producer().is_some() {

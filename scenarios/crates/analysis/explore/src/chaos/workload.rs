@@ -21,14 +21,24 @@ pub(super) type AddWorkload =
 /// A group of related settings, each with its minimum and maximum value.
 type SettingRanges = &'static [(&'static str, u64, u64)];
 
-/// Optional workloads in addition to plain producers and consumers. Each has the name of its random
-/// stream and a number n, and is enabled in one in n seeds.
-const WORKLOADS: [(&str, u64, AddWorkload); 4] = [
-    ("group", 4, consumer_group),
-    ("transactions", 5, transactional_clients),
-    ("pipeline", 6, pipeline),
-    ("compaction", 5, compacted_topic),
+/// A workload in addition to plain producers and consumers.
+struct OptionalWorkload {
+    /// The name of its random stream.
+    purpose: &'static str,
+    /// The workload is enabled in one in this many seeds.
+    one_in: u64,
+    add: AddWorkload,
+}
+
+const WORKLOADS: [OptionalWorkload; 4] = [
+    OptionalWorkload { purpose: "group", one_in: 4, add: consumer_group },
+    OptionalWorkload { purpose: "transactions", one_in: 5, add: transactional_clients },
+    OptionalWorkload { purpose: "pipeline", one_in: 6, add: pipeline },
+    OptionalWorkload { purpose: "compaction", one_in: 5, add: compacted_topic },
 ];
+
+/// One second after the faults end by default.
+const AFTER_FAULTS_SECS: u64 = 41;
 
 const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
@@ -102,7 +112,8 @@ pub(super) fn default_scenario(
     let brokers = imported.map_or(broker_count as usize, |cluster| cluster.brokers.len());
     if topics.is_empty() && brokers > 0 {
         let replicas = brokers.min(3) as u64;
-        for name in ["orders", "payments"].into_iter().take(1 + rng.below(4) as usize / 3) {
+        let topic_count = if rng.below(4) == 3 { 2 } else { 1 };
+        for name in ["orders", "payments"].into_iter().take(topic_count) {
             // In some seeds, use at most two replicas, so that not every broker has one.
             let replicas = if rng.random_ratio(1, 4) { replicas.min(2) } else { replicas };
             let mut topic = topic(name)
@@ -123,10 +134,12 @@ pub(super) fn default_scenario(
         }
     }
     // Imported clusters may have too few brokers for the internal topics.
-    if let (None, Some(topic)) = (imported, topics.first()) {
+    if imported.is_none()
+        && let Some(topic) = topics.first()
+    {
         let protocols = Protocols::generate(kafka_variant, &mut stream(seed, "protocols"));
         section = protocols.configure(section);
-        for (purpose, one_in, add) in WORKLOADS {
+        for OptionalWorkload { purpose, one_in, add } in WORKLOADS {
             let rng = &mut stream(seed, purpose);
             // Long runs are rare, and these workloads find more bugs in them, so enable the
             // workloads more often in long runs.
@@ -345,7 +358,7 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
         if rng.random_ratio(1, 2) {
             // This consumer reads everything again, from whichever replica leads after the faults.
             let again = client(&format!("final-consumer-{number}")).does(consume(topic));
-            clients.push(again.start(secs(41)));
+            clients.push(again.start(secs(AFTER_FAULTS_SECS)));
         }
     }
     clients
@@ -399,7 +412,8 @@ impl Protocols {
         let has_new_protocols = kafka_variant
             .is_some_and(|variant| variant.version.coordinators.is_new_group_coordinator);
         let group = if has_new_protocols && rng.random_ratio(3, 5) {
-            GroupProtocol::Consumer { assignor: rng.random_ratio(1, 3).then(|| "range".to_owned()) }
+            let assignor = if rng.random_ratio(1, 3) { Some("range".to_owned()) } else { None };
+            GroupProtocol::Consumer { assignor }
         } else if rng.random_ratio(1, 3)
             && kafka_variant
                 .is_some_and(|variant| variant.version.clients.reads_without_coordinator)
@@ -484,7 +498,7 @@ pub(super) fn transactional_clients(
     let mut clients = vec![
         client("transactional-producer").does(producer.clone()),
         client("committed-consumer").does(consumer.clone()),
-        client("final-committed-consumer").does(consumer).start(secs(41)),
+        client("final-committed-consumer").does(consumer).start(secs(AFTER_FAULTS_SECS)),
     ];
     if rng.random_ratio(1, 4) {
         // The successor fences the first producer, whatever state it is in.
@@ -546,7 +560,9 @@ pub(super) fn compacted_topic(
     let clients = vec![
         client("account-producer").does(steady),
         client("deleting-producer").does(temporary),
-        client("account-consumer").does(consume(NAME)).start(secs(rng.between(0, 41))),
+        client("account-consumer")
+            .does(consume(NAME))
+            .start(secs(rng.between(0, AFTER_FAULTS_SECS))),
     ];
     (section.topic(topic), clients)
 }

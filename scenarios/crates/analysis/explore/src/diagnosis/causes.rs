@@ -181,7 +181,7 @@ fn suspects<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Suspect<'a>> {
                 continue;
             }
         }
-        if step.had_effect() && suspects.iter().all(|known| known.id != step.id) {
+        if step.had_effect() && suspects.iter().all(|suspect| suspect.id != step.id) {
             let is_before = step.at <= begins;
             let is_repair = planned.action.kind.is_repair();
             // The re-run removes a whole rolling restart, and not just one of its stops or starts.

@@ -19,28 +19,29 @@ const REPORTED_MAX: usize = 7;
 pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
     let timeline = run_data::timeline(run);
     let steps: Vec<_> = diagnosis.steps().into_iter().map(|index| &run.steps[index]).collect();
-    let find = |kind, node: &str, at: Duration| {
-        let at = at.micros();
-        timeline.iter().position(|line| line.kind == kind && line.at == at && line.node == node)
-    };
-    let mut chain: Vec<_> =
-        steps.iter().filter_map(|step| find(TimelineKind::Fault, &step.id, step.at)).collect();
+    let mut chain: Vec<_> = steps
+        .iter()
+        .filter_map(|step| find_entry(run, TimelineKind::Fault, &step.id, step.at))
+        .collect();
     let first_cause_at = steps.iter().map(|step| step.at.micros()).min();
 
     let (events, until) = match diagnosis.subject {
         subject if let Some(violation) = subject.violation(run) => {
-            let entry = find(TimelineKind::Violation, &violation.invariant, violation.at);
-            chain.extend(entry);
-            let since = first_cause_at.unwrap_or(0);
-            (
-                entry.map(|entry| before(&timeline[entry], since, run)).unwrap_or_default(),
-                violation.at,
-            )
+            let mut events = Vec::new();
+            if let Some(entry) =
+                find_entry(run, TimelineKind::Violation, &violation.invariant, violation.at)
+            {
+                chain.push(entry);
+                events = before(&timeline[entry], first_cause_at.unwrap_or(0), run);
+            }
+            (events, violation.at)
         }
         Subject::Outage(index) => {
             let outage = &run.impact.outages[index];
-            let end = outage.to.and_then(|to| find(TimelineKind::Outage, &outage.operation, to));
-            chain.extend(find(TimelineKind::Outage, &outage.operation, outage.from));
+            let end = outage
+                .to
+                .and_then(|to| find_entry(run, TimelineKind::Outage, &outage.operation, to));
+            chain.extend(find_entry(run, TimelineKind::Outage, &outage.operation, outage.from));
             chain.extend(end);
             (during(outage, end.map(|end| &timeline[end]), run), outage.to.unwrap_or(run.end()))
         }
@@ -49,10 +50,9 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
     chain.extend(events);
 
     // Later steps on the same nodes may have ended the outage.
-    let is_affected = |node: &String| steps.iter().any(|step| step.nodes.contains(node));
     let later = timeline.iter().enumerate().filter(|(_, line)| {
         first_cause_at.is_some_and(|at| at < line.at && line.at <= until.micros())
-            && line.targets.iter().any(is_affected)
+            && line.targets.iter().any(|node| steps.iter().any(|step| step.nodes.contains(node)))
     });
     let mut reported = Vec::new();
     for (index, line) in later {
@@ -64,6 +64,13 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
     chain.sort_unstable();
     chain.dedup();
     chain
+}
+
+fn find_entry(run: &Run, kind: TimelineKind, node: &str, at: Duration) -> Option<usize> {
+    let at = at.micros();
+    run_data::timeline(run)
+        .iter()
+        .position(|line| line.kind == kind && line.at == at && line.node == node)
 }
 
 /// The events that ended an outage or, if there are none, the first key events during it.
@@ -90,17 +97,16 @@ fn during(outage: &Outage, end: Option<&TimelineEntry>, run: &Run) -> Vec<usize>
 fn before(entry: &TimelineEntry, since: u64, run: &Run) -> Vec<usize> {
     let timeline = run_data::timeline(run);
     let partition = entry.partition.as_deref();
-    let found = match entry.step {
+    let mut found = match entry.step {
         0 => timeline.lead_up(None, entry.at, partition, usize::MAX),
         step => timeline.lead_up(Some(step), entry.at, partition, SEARCHED_MAX),
     };
-    let is_wanted = |index: &usize| {
+    found.retain(|index| {
         let line = &timeline[*index];
         line.at >= since
             && line.is_event()
             && (entry.step > 0 || line.kind == TimelineKind::KeyEvent)
-    };
-    let mut found: Vec<_> = found.into_iter().filter(is_wanted).collect();
+    });
     found.drain(..found.len().saturating_sub(SEARCHED_MAX));
     let mut events = without_duplicates(found.into_iter(), run);
     events.sort_by_key(|index| (timeline[*index].kind == TimelineKind::KeyEvent, *index));
@@ -108,18 +114,18 @@ fn before(entry: &TimelineEntry, since: u64, run: &Run) -> Vec<usize> {
 }
 
 fn without_duplicates(events: impl Iterator<Item = usize>, run: &Run) -> Vec<usize> {
+    let timeline = run_data::timeline(run);
     let mut reported: Vec<usize> = Vec::new();
     for index in events {
-        let line = &run_data::timeline(run)[index];
-        let is_same = |other: &TimelineEntry| {
-            let has_same_rule = line.rule.is_some() && other.rule == line.rule;
-            other.node == line.node
-                && (other.message == line.message
-                    || has_same_rule && line.at - other.at <= SAME_MOMENT)
-        };
-        if !reported.iter().any(|other| is_same(&run_data::timeline(run)[*other])) {
+        if !reported.iter().any(|earlier| repeats(&timeline[index], &timeline[*earlier])) {
             reported.push(index);
         }
     }
     reported
+}
+
+fn repeats(line: &TimelineEntry, earlier: &TimelineEntry) -> bool {
+    let has_same_rule = line.rule.is_some() && earlier.rule == line.rule;
+    earlier.node == line.node
+        && (earlier.message == line.message || has_same_rule && line.at - earlier.at <= SAME_MOMENT)
 }

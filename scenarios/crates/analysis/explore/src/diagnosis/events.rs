@@ -215,7 +215,7 @@ fn choose(
     if chosen.any(|other| is_same_change(other, &timeline[index])) {
         return None;
     }
-    last.max(Some(index))
+    Some(last.unwrap_or(index))
 }
 
 fn is_same_change(entry: &TimelineEntry, other: &TimelineEntry) -> bool {

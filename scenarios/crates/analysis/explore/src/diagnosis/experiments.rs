@@ -55,10 +55,13 @@ pub(super) fn find(
         found.extend(try_all(more, diagnosis, reruns));
     }
     // The changes without effect keep their order, in which the likely ones come first.
-    found.sort_by_key(|(experiment, _)| {
-        (experiment.effect, (experiment.effect != Effect::None).then_some(experiment.left))
-    });
+    found.sort_by_key(|(experiment, _)| (experiment.effect, left_if_effective(experiment)));
     found
+}
+
+/// A sort key that is the same for all experiments without effect.
+fn left_if_effective(experiment: &Experiment) -> Option<Amount> {
+    if experiment.effect == Effect::None { None } else { Some(experiment.left) }
 }
 
 fn try_all(
@@ -89,9 +92,7 @@ fn try_all(
         found.push((experiment, candidate));
     }
     // The budget may not cover every confirmation, so the most promising change goes first.
-    found.sort_by_key(|(experiment, _)| {
-        (experiment.effect != Effect::None).then_some(experiment.left)
-    });
+    found.sort_by_key(|(experiment, _)| left_if_effective(experiment));
     for (experiment, candidate) in &mut found {
         if experiment.effect == Effect::Unconfirmed
             && let Some(harm) = confirm(candidate, diagnosis.subject, reruns)
@@ -122,6 +123,7 @@ fn confirm(
     let seeds = seeds_to_compare(subject, reruns)?;
     let mut found = harm(subject, run, &*reruns.get(&with(candidate, 0))?);
     for offset in 1..=seeds {
+        // Seeds run in pairs, which wastes at most one re-run if a seed refutes the change.
         if offset % 2 == 1 {
             reruns.prepare(&[with(candidate, offset), with(candidate, offset + 1)]);
         }
@@ -152,7 +154,9 @@ fn seeds_to_compare(subject: Subject, reruns: &mut Reruns<'_>) -> Option<u64> {
         let mut occurrences = 0;
         for variant in &variants {
             let rerun = reruns.get(variant)?;
-            occurrences += u64::from(!subject.amount_in(reruns.run, &rerun).is_zero());
+            if !subject.amount_in(reruns.run, &rerun).is_zero() {
+                occurrences += 1;
+            }
         }
         if occurrences >= CONFIRMING_SEEDS {
             return Some(seeds);
@@ -170,13 +174,12 @@ fn is_reduced(subject: Subject, run: &Run, before: &Run, after: &Run) -> bool {
         return false;
     }
     // An outage that starts later but ends no sooner has only been noticed later.
-    let end_in = |other| {
-        let periods = subject.periods_in(run, other).unwrap_or_default();
-        periods.iter().map(|period| period.to.unwrap_or(Duration::MAX)).max()
-    };
-    let ends_before = end_in(before).unwrap_or(Duration::MAX).saturating_sub(NOTABLE / 2);
+    let ends_before =
+        last_end(subject, run, before).unwrap_or(Duration::MAX).saturating_sub(NOTABLE / 2);
     let is_brief = subject.amount_in(run, after) <= Amount::Seconds(2 * NOTABLE);
-    if end_in(after).is_some_and(|end| end == Duration::MAX || end > ends_before && !is_brief) {
+    if last_end(subject, run, after)
+        .is_some_and(|end| end == Duration::MAX || end > ends_before && !is_brief)
+    {
         return false;
     }
     if is_only_hidden(subject, run, before, after) {
@@ -192,6 +195,12 @@ fn is_reduced(subject: Subject, run: &Run, before: &Run, after: &Run) -> bool {
     }
 }
 
+/// When a subject of `run` ends in `rerun`; `Duration::MAX` if it never does.
+fn last_end(subject: Subject, run: &Run, rerun: &Run) -> Option<Duration> {
+    let periods = subject.periods_in(run, rerun).unwrap_or_default();
+    periods.iter().map(|period| period.to.unwrap_or(Duration::MAX)).max()
+}
+
 /// Whether the subject has only moved, been split into pieces, or turned into another kind of
 /// failure.
 fn is_only_hidden(subject: Subject, run: &Run, before: &Run, after: &Run) -> bool {
@@ -202,15 +211,13 @@ fn is_only_hidden(subject: Subject, run: &Run, before: &Run, after: &Run) -> boo
         return true;
     }
     // A broker that used to exit, and now never finishes starting, is no better off.
-    let mut starting = after
-        .impact
-        .stalls
-        .iter()
-        .filter(|stall| stall.kind == StallKind::Startup && stall.period.to.is_none());
-    if starting
-        .any(|stall| before.impact.node_failures.iter().any(|failure| failure.node == stall.name))
-    {
-        return true;
+    for stall in &after.impact.stalls {
+        if stall.kind == StallKind::Startup
+            && stall.period.to.is_none()
+            && before.impact.node_failures.iter().any(|failure| failure.node == stall.name)
+        {
+            return true;
+        }
     }
     match subject {
         // A client that never starts has no outage.
@@ -240,9 +247,9 @@ pub(super) fn has_lasting_outage(run: &Run) -> bool {
 fn has_same_faults(subject: Subject, run: &Run, rerun: &Run, plan: &Plan) -> bool {
     let mut faults = plan.steps.iter().filter(|step| {
         // A later step may be the cure for a stall, which then has nothing to cure.
-        let first = run.steps.iter().find(|own| own.id == step.id);
+        let first = run.steps.iter().find(|executed| executed.id == step.id);
         let is_cure = matches!(subject, Subject::Stall(_))
-            && first.is_some_and(|own| own.at > subject.period(run).from);
+            && first.is_some_and(|executed| executed.at > subject.period(run).from);
         !step.action.kind.is_repair() && !is_cure
     });
     faults.all(|step| was_injected(&step.id, rerun) || !was_injected(&step.id, run))
@@ -258,7 +265,8 @@ fn has_unfinished_roll(run: &Run) -> bool {
 
 /// What a change that reduces the subject makes worse.
 fn harm(subject: Subject, before: &Run, after: &Run) -> Option<Harm> {
-    if let lost @ 1.. = after.impact.lost_records().saturating_sub(before.impact.lost_records()) {
+    let lost = after.impact.lost_records().saturating_sub(before.impact.lost_records());
+    if lost > 0 {
         return Some(Harm::LostRecords(lost));
     }
     // A node that failed anyway may exit a few more times on its way to recovery.
@@ -282,13 +290,17 @@ fn harm(subject: Subject, before: &Run, after: &Run) -> Option<Harm> {
         Subject::Outage(_) | Subject::QuorumOutage(_) | Subject::CommitOutage(_) => after >= before,
         _ => after > before + before / 2 + NOTABLE,
     };
-    has_other_outages.then_some(Harm::OtherOutages)
+    if has_other_outages { Some(Harm::OtherOutages) } else { None }
 }
 
 /// The first exit in `after` whose error no node had in `before`.
 fn new_failure<'r>(before: &Run, after: &'r Run) -> Option<&'r NodeFailure> {
-    let known = &before.impact.node_failures;
-    after.impact.node_failures.iter().find(|new| !known.iter().any(|old| old.has_error(&new.error)))
+    let earlier = &before.impact.node_failures;
+    after
+        .impact
+        .node_failures
+        .iter()
+        .find(|new| !earlier.iter().any(|old| old.has_error(&new.error)))
 }
 
 /// Compares fault-free runs. Returns `None` if the budget is exhausted.
@@ -317,8 +329,8 @@ fn outage_time(run: &Run) -> Duration {
 fn new_violation<'r>(before: &Run, after: &'r Run) -> Option<&'r Violation> {
     let expectations = [EXPECT.name, OUTAGE.name, RECOVERY.name, DATA_LOSS.name];
     after.violations.iter().chain(&after.accepted).find(|new| {
-        let mut known = before.violations.iter().chain(&before.accepted);
+        let mut earlier = before.violations.iter().chain(&before.accepted);
         !expectations.contains(&new.invariant.as_str())
-            && known.all(|old| old.invariant != new.invariant)
+            && earlier.all(|old| old.invariant != new.invariant)
     })
 }

@@ -70,7 +70,12 @@ pub(super) struct Variant<'c> {
     pub seed_offset: u64,
 }
 
-type VariantKey = (Vec<String>, Option<String>, u64);
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct VariantKey {
+    left_out: Vec<String>,
+    change: Option<String>,
+    seed_offset: u64,
+}
 
 impl Variant<'_> {
     pub fn without<'i>(ids: impl IntoIterator<Item = &'i str>) -> Self {
@@ -82,13 +87,24 @@ impl Variant<'_> {
 
     fn key(&self) -> VariantKey {
         let change = self.candidate.map(|candidate| candidate.change.to_string());
-        (self.left_out.clone(), change, self.seed_offset)
+        VariantKey { left_out: self.left_out.clone(), change, seed_offset: self.seed_offset }
     }
+}
 
-    /// Removing steps has its own budget, so that a scenario with many steps still gets
-    /// experiments.
-    fn budget(&self) -> usize {
-        usize::from(self.candidate.is_some() || self.seed_offset > 0)
+/// The re-runs that are left. Removing steps has its own budget, so that a scenario with many steps
+/// still gets experiments.
+struct RerunBudgets {
+    step_removals: u64,
+    experiments: u64,
+}
+
+impl RerunBudgets {
+    fn for_variant(&mut self, variant: &Variant<'_>) -> &mut u64 {
+        if variant.candidate.is_some() || variant.seed_offset > 0 {
+            &mut self.experiments
+        } else {
+            &mut self.step_removals
+        }
     }
 }
 
@@ -97,8 +113,7 @@ pub(super) struct Reruns<'a> {
     pub plan: &'a Plan,
     pub cluster: &'a Cluster,
     engine: &'a Engine,
-    /// The re-runs that are left, indexed by [`Variant::budget`].
-    budgets: [u64; 2],
+    budgets: RerunBudgets,
     threads: usize,
     done: SortedMap<VariantKey, Rc<Run>>,
 }
@@ -115,7 +130,8 @@ impl<'a> Reruns<'a> {
             let threads = if affordable < *RERUNS.start() { 1 } else { parallel::cores() };
             (affordable.clamp(*RERUNS.start(), *RERUNS.end()), threads)
         };
-        Self { run, plan, cluster, engine, budgets: [budget; 2], threads, done: SortedMap::new() }
+        let budgets = RerunBudgets { step_removals: budget, experiments: budget };
+        Self { run, plan, cluster, engine, budgets, threads, done: SortedMap::new() }
     }
 
     /// Returns the re-run, or `None` if the budget is exhausted.
@@ -128,7 +144,7 @@ impl<'a> Reruns<'a> {
     pub fn prepare(&mut self, variants: &[Variant<'_>]) {
         let mut pending = Vec::new();
         for variant in variants.iter().filter(|variant| !self.done.contains_key(&variant.key())) {
-            let budget = &mut self.budgets[variant.budget()];
+            let budget = self.budgets.for_variant(variant);
             if *budget > 0 {
                 *budget -= 1;
                 pending.push(variant);
@@ -146,7 +162,7 @@ impl<'a> Reruns<'a> {
             // A change can make a run much longer, which then counts as several.
             let usual = run.statistics.events.max(EVENTS_MAX / RERUNS.end());
             let excess = (rerun.statistics.events / usual).saturating_sub(1);
-            let budget = &mut self.budgets[variant.budget()];
+            let budget = self.budgets.for_variant(variant);
             *budget = budget.saturating_sub(excess);
             self.done.insert(variant.key(), Rc::new(rerun));
         }
@@ -154,7 +170,7 @@ impl<'a> Reruns<'a> {
 
     /// The re-runs that are left for experiments.
     pub fn experiments_left(&self) -> u64 {
-        self.budgets[1]
+        self.budgets.experiments
     }
 
     /// The size of the subject in a re-run; `None` if the re-run was aborted too early to tell.
@@ -162,7 +178,7 @@ impl<'a> Reruns<'a> {
         let amount = subject.amount_in(self.run, rerun);
         let end = subject.period(self.run).to.unwrap_or(self.run.end());
         let has_recurred = subject.violation(self.run).is_some() && !amount.is_zero();
-        (rerun.is_complete || rerun.end() >= end || has_recurred).then_some(amount)
+        if rerun.is_complete || rerun.end() >= end || has_recurred { Some(amount) } else { None }
     }
 }
 

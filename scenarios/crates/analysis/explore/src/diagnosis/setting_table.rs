@@ -9,7 +9,7 @@ use scenario::admin::AdminToolCommand;
 use scenario::client::{self, Acks, GIVES_UP, ProducerWorkload};
 use scenario::plan::Plan;
 
-use super::settings::Value::{Computed, DividedBy, Exactly, Times};
+use super::settings::NewValue::{Computed, DividedBy, Exactly, Times};
 use super::settings::{Alternative, Place, Requirement, Setting, Unit};
 use super::signs::Sign::*;
 
@@ -630,12 +630,9 @@ pub(super) static SETTINGS: &[Setting] = &[
     },
     Setting {
         name: "max.poll.records",
-        place: Place::Consumer(
-            |config| {
-                (config.processing_time > Duration::ZERO).then_some(config.poll_records_max.into())
-            },
-            |work, value| work.properties.set(client::MAX_POLL_RECORDS.name, value),
-        ),
+        place: Place::Consumer(poll_records_of_slow_consumer, |work, value| {
+            work.properties.set(client::MAX_POLL_RECORDS.name, value)
+        }),
         unit: Unit::Number,
         minimum: 1,
         requires: Requirement::Group,
@@ -788,10 +785,6 @@ pub(super) static SETTINGS: &[Setting] = &[
     },
 ];
 
-fn millis(value: u64) -> Option<Duration> {
-    Some(Duration::from_millis(value))
-}
-
 fn one_less(value: u64, _: &Plan, _: &Cluster) -> Option<u64> {
     value.checked_sub(1)
 }
@@ -822,12 +815,13 @@ fn disk_sizes(cluster: &Cluster) -> impl Iterator<Item = u64> {
 
 /// Also resets the settings that a producer rejects together with idempotence.
 fn enable_idempotence(work: &mut ProducerWorkload, _: u64) {
+    const IDEMPOTENT_IN_FLIGHT_MAX: u64 = 5;
     work.idempotent = Some(true);
     work.acks = Acks::All;
     if work.properties.number(&client::RETRIES) == Some(0) {
         work.properties.remove(client::RETRIES.name);
     }
-    if work.properties.number(&client::IN_FLIGHT) > Some(5) {
+    if work.properties.number(&client::IN_FLIGHT) > Some(IDEMPOTENT_IN_FLIGHT_MAX) {
         work.properties.remove(client::IN_FLIGHT.name);
     }
 }
@@ -843,10 +837,21 @@ fn classic_group(config: &ConsumerConfig) -> Option<&GroupMembershipConfig> {
     config.group.as_ref().filter(|group| !matches!(group.protocol, GroupProtocol::Consumer { .. }))
 }
 
+/// The size of a poll matters only if processing a record takes time.
+fn poll_records_of_slow_consumer(config: &ConsumerConfig) -> Option<u64> {
+    if config.processing_time == Duration::ZERO {
+        return None;
+    }
+    Some(config.poll_records_max.into())
+}
+
 /// The cache matters only if a node gets a new address.
 fn dns_cache(plan: &Plan, cluster: &Cluster) -> Option<u64> {
     let mut changes = plan.steps.iter().flat_map(|step| &step.action.change);
-    changes.any(|change| change.has_new_address).then(|| cluster.hardware.dns_cache.as_millis())
+    if !changes.any(|change| change.has_new_address) {
+        return None;
+    }
+    Some(cluster.hardware.dns_cache.as_millis())
 }
 
 /// The grace period of the first rolling restart that has one, or else that of the containers.
@@ -865,7 +870,7 @@ fn grace_period(plan: &Plan, cluster: &Cluster) -> Option<u64> {
 fn set_grace_period(plan: &mut Plan, cluster: &mut Cluster, value: u64) {
     for step in &mut plan.steps {
         if let ActionKind::Roll(roll) = &mut step.action.kind {
-            roll.grace_period = millis(value);
+            roll.grace_period = Some(Duration::from_millis(value));
         }
     }
     for container in cluster.kafka_nodes_mut().flat_map(|node| &mut node.container) {
@@ -886,7 +891,7 @@ fn startup_timeout(_: &Plan, cluster: &Cluster) -> Option<u64> {
 
 fn set_startup_timeout(_: &mut Plan, cluster: &mut Cluster, value: u64) {
     if let Some(probe) = &mut cluster.hardware.liveness_probe {
-        probe.startup_timeout = millis(value);
+        probe.startup_timeout = Some(Duration::from_millis(value));
     }
 }
 

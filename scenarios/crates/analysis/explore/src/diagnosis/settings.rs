@@ -78,13 +78,13 @@ pub(super) enum Requirement {
 }
 
 pub(super) struct Alternative {
-    pub value: Value,
+    pub value: NewValue,
     /// The alternative is tried first if the subject has any of these signs.
     pub tried_for: &'static [Sign],
     pub trade_off: &'static str,
 }
 
-pub(super) enum Value {
+pub(super) enum NewValue {
     Times(u64),
     DividedBy(u64),
     Exactly(u64),
@@ -100,7 +100,7 @@ pub(super) struct Candidates {
 
 /// The values that a setting has on the nodes or clients that use it.
 #[derive(Default)]
-struct Current {
+struct CurrentValues {
     values: SortedSet<u64>,
     origin: Option<Origin>,
 }
@@ -125,7 +125,7 @@ pub(super) fn candidates(
         for alternative in setting.alternatives {
             let Some(value) = alternative.value.of(highest, plan, cluster) else { continue };
             let value = value.max(setting.minimum);
-            if current.values.iter().all(|own| *own == value) {
+            if current.values.iter().all(|old| *old == value) {
                 continue;
             }
             let candidate = setting.candidate(&current, value, alternative.trade_off, topic);
@@ -201,25 +201,26 @@ pub(super) fn changed_property(key: &str, value: &str) -> Property {
 }
 
 impl Setting {
-    fn read(&self, topic: Option<&Topic>, plan: &Plan, cluster: &Cluster) -> Current {
+    fn read(&self, topic: Option<&Topic>, plan: &Plan, cluster: &Cluster) -> CurrentValues {
         let release = cluster.brokers.first().map_or(KafkaRelease::LATEST, |node| node.release);
-        let mut current = Current::default();
+        let mut current = CurrentValues::default();
         match self.place {
             Place::Broker | Place::BrokerOr(_) | Place::BrokerAbove(_) => {
-                cluster
-                    .kafka_nodes()
-                    .for_each(|node| self.read_from(node, self.name, &mut current));
+                for node in cluster.kafka_nodes() {
+                    self.read_from(node, self.name, &mut current);
+                }
             }
-            Place::Topic => match topic.map(|topic| topic.config.get(self.name)) {
-                Some(Some(own)) => current.values.extend(self.unit.parse(own)),
-                Some(None) => {
+            Place::Topic => {
+                let Some(topic) = topic else { return current };
+                if let Some(value) = topic.config.get(self.name) {
+                    current.values.extend(self.unit.parse(value));
+                } else {
                     let key = broker_key_of_topic_key(self.name).expect("it has a broker default");
                     if let Some(node) = cluster.deciding_node(key) {
                         self.read_from(node, key, &mut current);
                     }
                 }
-                None => {}
-            },
+            }
             Place::ZooKeeper(default) => {
                 for server in &cluster.zookeepers {
                     match server.properties.iter().rfind(|line| line.key == self.name) {
@@ -258,7 +259,7 @@ impl Setting {
             Place::Lock => {
                 for client in &plan.clients {
                     if let ClientWorkload::Lock { gives_up, .. } = client.work {
-                        let index = GIVES_UP.iter().position(|(_, known)| *known == gives_up);
+                        let index = GIVES_UP.iter().position(|(_, policy)| *policy == gives_up);
                         current.values.extend(index.map(|index| index as u64));
                     }
                 }
@@ -268,7 +269,7 @@ impl Setting {
         current
     }
 
-    fn read_from(&self, node: &Broker, key: &str, current: &mut Current) {
+    fn read_from(&self, node: &Broker, key: &str, current: &mut CurrentValues) {
         if let Some(line) = node.property(key) {
             current.add(line, self.unit);
         } else if let Some(default) = broker_key_default(key, node.release) {
@@ -282,7 +283,7 @@ impl Setting {
 
     fn candidate(
         &'static self,
-        current: &Current,
+        current: &CurrentValues,
         value: u64,
         trade_off: &'static str,
         topic: Option<&Topic>,
@@ -296,9 +297,12 @@ impl Setting {
             Place::ZooKeeperSession | Place::Lock => Scope::ZooKeeperClient,
             Place::Platform(..) => Scope::Platform,
         };
-        let topic = topic.filter(|_| scope == Scope::Topic).map(|topic| topic.name.to_string());
-        let changed = current.values.iter().filter(|own| **own != value);
-        let from: Vec<_> = changed.map(|own| self.unit.format(*own)).collect();
+        let topic = match topic {
+            Some(topic) if scope == Scope::Topic => Some(topic.name.to_string()),
+            _ => None,
+        };
+        let changed = current.values.iter().filter(|old| **old != value);
+        let from: Vec<_> = changed.map(|old| self.unit.format(*old)).collect();
         let change = Change::Setting {
             scope,
             name: self.name,
@@ -317,9 +321,9 @@ impl Setting {
 
         match self.place {
             Place::Broker | Place::BrokerOr(_) => {
-                cluster
-                    .kafka_nodes_mut()
-                    .for_each(|node| node.set(changed_property(self.name, &text)));
+                for node in cluster.kafka_nodes_mut() {
+                    node.set(changed_property(self.name, &text));
+                }
             }
             Place::BrokerAbove(bound) => {
                 for node in cluster.kafka_nodes_mut() {
@@ -328,7 +332,9 @@ impl Setting {
                 }
             }
             Place::Topic => {
-                for declared in plan.topics.iter_mut().filter(|one| Some(&*one.name) == topic) {
+                for declared in
+                    plan.topics.iter_mut().filter(|declared| Some(&*declared.name) == topic)
+                {
                     declared.config.insert(self.name.to_owned(), text.clone());
                 }
             }
@@ -373,7 +379,7 @@ impl Setting {
     }
 }
 
-impl Current {
+impl CurrentValues {
     fn add(&mut self, line: &Property, unit: Unit) {
         self.values.extend(unit.parse(&line.value));
         self.origin.get_or_insert_with(|| line.origin.clone());
@@ -401,7 +407,7 @@ impl Unit {
     }
 }
 
-impl Value {
+impl NewValue {
     fn of(&self, current: u64, plan: &Plan, cluster: &Cluster) -> Option<u64> {
         match *self {
             Self::Times(factor) => current.checked_mul(factor),
@@ -428,9 +434,9 @@ impl Requirement {
                 matches!(work, ClientWorkload::Consume(consumer)
                     if matches!(consumer.protocol, Some(GroupProtocol::Consumer { .. })))
             }),
-            Self::Transactions => {
-                workloads.filter_map(ClientWorkload::producer).any(|one| one.transactions.is_some())
-            }
+            Self::Transactions => workloads
+                .filter_map(ClientWorkload::producer)
+                .any(|producer| producer.transactions.is_some()),
         }
     }
 }

@@ -133,10 +133,12 @@ fn distinct_broker_ids(cluster: &Cluster) -> Option<Candidate> {
     }
     let trade_off = "a broker whose id changes needs an empty log directory";
     Some(Candidate::new(Change::BrokerIds, trade_off, move |_, cluster| {
-        let brokers = cluster.brokers.iter_mut().enumerate();
-        let repeating = brokers.filter(|(index, _)| ids[..*index].contains(&ids[*index]));
-        for ((_, broker), id) in repeating.zip((1..).filter(|id| !ids.contains(id))) {
-            broker.set(changed_property("broker.id", &id.to_string()));
+        let mut free_ids = (1..).filter(|id| !ids.contains(id));
+        for (index, broker) in cluster.brokers.iter_mut().enumerate() {
+            if ids[..index].contains(&ids[index]) {
+                let id = free_ids.next().expect("there are more ids than brokers");
+                broker.set(changed_property("broker.id", &id.to_string()));
+            }
         }
     }))
 }
@@ -177,8 +179,8 @@ fn restart_policy(cluster: &Cluster) -> Option<Candidate> {
 /// Whether a step changes the version or the settings of all voters, which new voters would miss.
 fn reconfigures_all_voters(run: &Run, plan: &Plan) -> bool {
     plan.steps.iter().filter(|step| step.action.change.is_some()).any(|step| {
-        let mut executions = run.steps.iter().filter(|own| own.id == step.id);
-        executions.any(|own| plan.servers.iter().all(|voter| own.nodes.contains(voter)))
+        let mut executions = run.steps.iter().filter(|executed| executed.id == step.id);
+        executions.any(|executed| plan.servers.iter().all(|voter| executed.nodes.contains(voter)))
     })
 }
 
@@ -213,7 +215,7 @@ fn actions_mut(step: &mut PlannedStep) -> impl Iterator<Item = &mut Action> {
 /// Proposes the next odd number of voters.
 fn more_voters(run: &Run, plan: &Plan, cluster: &Cluster) -> Option<Candidate> {
     let from = cluster.voters().len();
-    let to = (from + 1) | 1;
+    let to = if from.is_multiple_of(2) { from + 1 } else { from + 2 };
     if to > VOTERS_MAX || !quorum_changes::can_add_voters(cluster) {
         return None;
     }
@@ -222,7 +224,7 @@ fn more_voters(run: &Run, plan: &Plan, cluster: &Cluster) -> Option<Candidate> {
     let splits: Vec<String> = splits.map(|step| step.id.clone()).collect();
     let trade_off = "new voters need their own hosts and zones, and slow down writes";
     Some(Candidate::new(Change::Voters { quorum, from, to }, trade_off, move |plan, cluster| {
-        let known = client_addresses(cluster).len();
+        let addresses_before = client_addresses(cluster).len();
         quorum_changes::add_voters(cluster, to - from);
         let mut new: Vec<String> = cluster.voters().into_iter().map(str::to_owned).collect();
         let former = std::mem::replace(&mut plan.servers, new.clone());
@@ -237,7 +239,7 @@ fn more_voters(run: &Run, plan: &Plan, cluster: &Cluster) -> Option<Candidate> {
             );
             action.peers = action.peers.take().map(|peers| Selector::Union(vec![peers, joining]));
         }
-        let added = client_addresses(cluster).split_off(known);
+        let added = client_addresses(cluster).split_off(addresses_before);
         for client in plan.clients.iter_mut().filter(|client| !client.connect.is_empty()) {
             client.connect = quorum_changes::with_servers(&client.connect, &added);
         }
@@ -264,21 +266,21 @@ fn separate_voters(steps: &[&ExecutedStep], plan: &Plan, cluster: &Cluster) -> O
     let trade_off = "it needs another failure domain, and each write crosses between domains";
     Some(Candidate::new(change, trade_off, move |plan, _| {
         let left: Vec<_> = domain.iter().filter(|node| !moved.contains(node)).cloned().collect();
-        for action in plan
-            .steps
-            .iter_mut()
-            .flat_map(actions_mut)
-            .filter(|action| selects_exactly(&action.targets, &domain))
-        {
-            action.targets = Selector::Nodes(left.clone());
+        for action in plan.steps.iter_mut().flat_map(actions_mut) {
+            if selects_exactly(&action.targets, &domain) {
+                action.targets = Selector::Nodes(left.clone());
+            }
         }
-        plan.hosts.values_mut().for_each(|nodes| nodes.retain(|node| !moved.contains(node)));
+        for nodes in plan.hosts.values_mut() {
+            nodes.retain(|node| !moved.contains(node));
+        }
         plan.hosts.extend(moved.iter().map(|node| (format!("host of {node}"), vec![node.clone()])));
     }))
 }
 
 fn selects_exactly(selector: &Selector, nodes: &SortedSet<String>) -> bool {
-    matches!(selector, Selector::Nodes(own) if SortedSet::from_iter(own.iter().cloned()) == *nodes)
+    let Selector::Nodes(selected) = selector else { return false };
+    SortedSet::from_iter(selected.iter().cloned()) == *nodes
 }
 
 /// Proposes three replicas, or one on every broker if there are fewer brokers.
@@ -311,11 +313,13 @@ fn spread_replicas(topic: &Topic, steps: &[&ExecutedStep], cluster: &Cluster) ->
     for (node, host) in cluster.nodes() {
         machines.entry(cluster.machine_of(host)).or_default().push(node);
     }
-    let id = |node: &str| cluster.brokers.iter().find(|broker| broker.name == node)?.id();
-    let affected = steps.iter().flat_map(|step| &step.nodes).filter_map(|node| id(node));
+    let affected =
+        steps.iter().flat_map(|step| &step.nodes).filter_map(|node| broker_id(cluster, node));
     let affected: SortedSet<i32> = affected.collect();
     for (across, nodes) in [("zones", cluster.nodes_by_zone()), ("machines", machines)] {
-        let ids = nodes.values().map(|nodes| nodes.iter().filter_map(|node| id(node)).collect());
+        let ids = nodes
+            .values()
+            .map(|nodes| nodes.iter().filter_map(|node| broker_id(cluster, node)).collect());
         let domains: Vec<Vec<i32>> = ids.filter(|ids: &Vec<i32>| !ids.is_empty()).collect();
         let is_one_domain = domains.iter().any(|ids| affected.iter().all(|id| ids.contains(id)));
         if affected.len() < 2 || domains.len() < 2 || !is_one_domain {
@@ -327,8 +331,8 @@ fn spread_replicas(topic: &Topic, steps: &[&ExecutedStep], cluster: &Cluster) ->
         return Some(Candidate::new(change, trade_off, move |plan, _| {
             for declared in plan.topics.iter_mut().filter(|declared| declared.name == name) {
                 for number in 0..declared.partitions {
-                    let own = declared.assignment.get(&number).map(Vec::len);
-                    let count = own.unwrap_or(declared.replication_factor as usize);
+                    let assigned = declared.assignment.get(&number).map(Vec::len);
+                    let count = assigned.unwrap_or(declared.replication_factor as usize);
                     let brokers = alternating_brokers(&domains, number as usize);
                     declared.assignment.insert(number, brokers.take(count).collect());
                 }
@@ -338,6 +342,10 @@ fn spread_replicas(topic: &Topic, steps: &[&ExecutedStep], cluster: &Cluster) ->
     None
 }
 
+fn broker_id(cluster: &Cluster, node: &str) -> Option<i32> {
+    cluster.brokers.iter().find(|broker| broker.name == node)?.id()
+}
+
 /// The replica candidates for one partition, taken round-robin from the domains. Each partition
 /// starts at a different domain.
 fn alternating_brokers(domains: &[Vec<i32>], partition: usize) -> impl Iterator<Item = i32> {
@@ -345,7 +353,10 @@ fn alternating_brokers(domains: &[Vec<i32>], partition: usize) -> impl Iterator<
     (0..largest * domains.len()).filter_map(move |turn| {
         let brokers = &domains[(partition + turn) % domains.len()];
         let round = turn / domains.len();
-        (round < brokers.len()).then(|| brokers[(partition + round) % brokers.len()])
+        if round >= brokers.len() {
+            return None;
+        }
+        Some(brokers[(partition + round) % brokers.len()])
     })
 }
 

@@ -52,7 +52,7 @@ pub(super) type Signs = SortedSet<Sign>;
 
 /// The sign of the subject itself, and those of the impact at the same time.
 pub(super) fn of(subject: Subject, run: &Run) -> Signs {
-    let total = match subject {
+    let only_sign = match subject {
         Subject::Violation(_) | Subject::KnownIssue(_) => Some(Sign::Violation),
         Subject::Stall(index) => match run.impact.stalls[index].kind {
             StallKind::QuorumMember => Some(Sign::StalledVoter),
@@ -68,7 +68,7 @@ pub(super) fn of(subject: Subject, run: &Run) -> Signs {
         Subject::RedeliveredRecords => Some(Sign::Redelivered),
         _ => None,
     };
-    if let Some(sign) = total {
+    if let Some(sign) = only_sign {
         return Signs::from_iter([sign]);
     }
     let impact = &run.impact;

@@ -26,7 +26,7 @@ use scenario::known_issue::KnownIssue;
 use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 
 use crate::parallel::{self, STACK_SIZE};
-use points::{Point, Points, REPEATED_KEYS, application_of};
+use points::{ACKS_ALL, Point, Points, application_of};
 
 /// 12 s of input at the default rate, which is long enough for two auto-commits.
 const RECORDS: u64 = 240;
@@ -37,6 +37,8 @@ const DURATION: machine::Duration = machine::Duration::from_secs(3600);
 const PARTITIONS_MAX: i32 = 100;
 /// The limit on parallel runs per core on the real clock, where applications mostly wait.
 const JOBS_PER_CORE_MAX: f64 = 16.0;
+/// The share of each core that parallel runs on the real clock should use.
+const TARGET_LOAD: f64 = 0.5;
 
 /// The options of a fault search.
 pub struct SearchOptions<'a> {
@@ -183,16 +185,22 @@ impl Trial {
         let report = self.report();
         let has_only_stalled =
             self.run.violations.iter().all(|violation| violation.invariant == RECOVERS.name);
-        let text = format!(
+        if !report.is_stalled_by_library || !has_only_stalled {
+            return None;
+        }
+        Some(format!(
             "{}. Workaround: {}. To fail on this, use --deny known-issues",
             report.reason.as_ref()?,
             report.mitigation.as_ref()?
-        );
-        (report.is_stalled_by_library && has_only_stalled).then_some(text)
+        ))
     }
 
     fn has_worked(&self) -> bool {
         self.run.verdict == Verdict::Pass || self.is_only_at_risk()
+    }
+
+    fn has_worked_like(&self, baseline: &Self) -> bool {
+        self.has_worked() && self.report().crashes <= baseline.report().crashes
     }
 
     /// Whether this run with two instances only shows that they need the same port or file.
@@ -205,16 +213,11 @@ impl Trial {
     fn outcome(&self, point: &Point) -> PointOutcome {
         let was_evaluated = !self.report().summary.is_empty();
         let has_fault = !point.scenario.steps.is_empty()
-            || point.scenario.application.as_ref().is_some_and(|own| own.call_fault.is_some());
+            || point.scenario.application.as_ref().is_some_and(|app| app.call_fault.is_some());
+        let was_injected = !self.run.steps.is_empty() || self.report().call_fault.is_some();
         match self.run.verdict {
             Verdict::Fail => PointOutcome::Failed,
-            _ if was_evaluated
-                && has_fault
-                && self.run.steps.is_empty()
-                && self.report().call_fault.is_none() =>
-            {
-                PointOutcome::NotReached
-            }
+            _ if was_evaluated && has_fault && !was_injected => PointOutcome::NotReached,
             Verdict::Inconclusive => PointOutcome::Inconclusive,
             Verdict::Pass if self.report().crashes > 0 => PointOutcome::PassedAfterCrash,
             Verdict::Pass => PointOutcome::Passed,
@@ -258,7 +261,7 @@ impl Searcher<'_> {
         {
             let load =
                 (process::cpu_time_of_children() - cpu_before).div_duration_f64(started.elapsed());
-            self.jobs *= (0.5 / load).clamp(1.0, JOBS_PER_CORE_MAX) as usize;
+            self.jobs *= (TARGET_LOAD / load).clamp(1.0, JOBS_PER_CORE_MAX) as usize;
         }
         let (second, with_two_instances) = self.repeat(&first);
         if !second.has_worked() {
@@ -294,8 +297,8 @@ impl Searcher<'_> {
 
     /// Runs the base scenario with an empty process cache, which offers no shortcut yet.
     fn run_first(&mut self, needs_all_topics: bool) -> Trial {
-        let cache = (!self.options.is_cold_start).then(ProcessCache::new);
-        self.shortcuts.processes = cache.and_then(Result::ok).map(Arc::new);
+        self.shortcuts.processes =
+            if self.options.is_cold_start { None } else { ProcessCache::new().ok().map(Arc::new) };
         let options = ApplicationOptions { needs_all_topics, ..self.shortcuts.clone() };
         let trial = self.run_with_fallback(&self.base, options, &|| false);
         Trial { has_shortcuts: false, ..trial.expect("the run is never cancelled") }
@@ -321,35 +324,34 @@ impl Searcher<'_> {
     fn repeat(&mut self, first: &Trial) -> (Trial, Option<Trial>) {
         let needs_two_instances =
             first.report().client.group.is_some() && self.application.instances == 1;
-        let mut scenarios = [self.base.clone(), self.base.clone()];
+        let mut second = self.base.clone();
         if needs_two_instances {
-            application_of(&mut scenarios[1]).instances = 2;
+            application_of(&mut second).instances = 2;
         }
         let trials = parallel::map(self.jobs, 2, |index| {
-            if index == 0 { self.run_exactly(&self.base) } else { self.run(&scenarios[1]) }
+            if index == 0 { self.run_exactly(&self.base) } else { self.run(&second) }
         });
-        let is_as_first =
-            |trial: &Trial| trial.has_worked() && trial.report().crashes <= first.report().crashes;
         // If two instances cannot even start together, they need exclusive access to a port or a
         // file.
-        let has_conflict = !is_as_first(&trials[0])
-            || if needs_two_instances {
-                trials[1].report().summary.is_empty()
-            } else {
-                !is_as_first(&trials[1])
-            };
+        let has_second_failed = if needs_two_instances {
+            trials[1].report().summary.is_empty()
+        } else {
+            !trials[1].has_worked_like(first)
+        };
+        let has_conflict = !trials[0].has_worked_like(first) || has_second_failed;
         if has_conflict && self.application.has_real_clock && self.jobs > 1 {
             self.jobs = 1;
             self.notes.push(
                 "parallel runs interfered with each other, so they were executed sequentially"
                     .to_owned(),
             );
-            return (
-                self.run_exactly(&self.base),
-                needs_two_instances.then(|| self.run(&scenarios[1])),
-            );
+            let repeated = self.run_exactly(&self.base);
+            let with_two_instances =
+                if needs_two_instances { Some(self.run(&second)) } else { None };
+            return (repeated, with_two_instances);
         }
-        (trials[0].clone(), needs_two_instances.then(|| trials[1].clone()))
+        let with_two_instances = if needs_two_instances { Some(trials[1].clone()) } else { None };
+        (trials[0].clone(), with_two_instances)
     }
 
     fn apply_baseline(&mut self, report: &ApplicationReport) {
@@ -399,7 +401,9 @@ impl Searcher<'_> {
             points.add_rebalances();
         }
         points.add_stalled_backlogs(has_rebalances);
-        Api::ALL.iter().for_each(|api| points.add_request_faults(*api));
+        for api in Api::ALL.iter() {
+            points.add_request_faults(*api);
+        }
         points.add_lost_nodes();
         points.add_errors_for_samples();
         points.add_long_outage();
@@ -407,12 +411,14 @@ impl Searcher<'_> {
         (points.all, worst_crashes)
     }
 
+    fn is_skipped(&self, point: &Point) -> bool {
+        self.options.skip.iter().any(|text| point.title.contains(text))
+    }
+
     fn try_points(mut self, first: Trial, has_rebalances: bool) -> Search {
         let (points, worst_crashes) = self.list_points(first.report(), has_rebalances);
         let deadline = Instant::now() + self.options.time_limit;
-        let is_skipped =
-            |index: usize| self.options.skip.iter().any(|text| points[index].title.contains(text));
-        let mut selected = (0..points.len()).filter(|index| !is_skipped(*index));
+        let mut selected = (0..points.len()).filter(|index| !self.is_skipped(&points[*index]));
         let wanted =
             self.options.points_max.and_then(|max| selected.nth(max)).unwrap_or(points.len());
         // Injection points from this index onwards are no longer needed.
@@ -424,7 +430,7 @@ impl Searcher<'_> {
         let done = AtomicUsize::new(0);
         let results = parallel::map(self.jobs, points.len(), |index| {
             (self.options.on_progress)(done.load(Relaxed), wanted);
-            if is_skipped(index) {
+            if self.is_skipped(&points[index]) {
                 return (PointOutcome::Skipped, None);
             }
             let is_cancelled = || {
@@ -447,12 +453,9 @@ impl Searcher<'_> {
                 end.fetch_min(if trial.run.is_reproducible() { index } else { 0 }, Relaxed);
             }
             let outcome = trial.outcome(&points[index]);
-            (
-                outcome,
-                (matches!(outcome, PointOutcome::Failed | PointOutcome::Inconclusive)
-                    || points[index].title == REPEATED_KEYS)
-                    .then_some(trial),
-            )
+            let is_needed = matches!(outcome, PointOutcome::Failed | PointOutcome::Inconclusive)
+                || points[index].repeats_keys;
+            if is_needed { (outcome, Some(trial)) } else { (outcome, None) }
         });
         self.conclude(first, points, results)
     }
@@ -465,14 +468,20 @@ impl Searcher<'_> {
         points: Vec<Point>,
         results: Vec<(PointOutcome, Option<Trial>)>,
     ) -> Search {
+        assert_eq!(points.len(), results.len(), "every injection point has an outcome");
         let mut tried = Vec::new();
         let filtered = first.report().inputs_without_result;
         let mut candidates = vec![(first, None)];
-        for (Point { title, .. }, (mut outcome, trial)) in points.into_iter().zip(results) {
+        for (Point { title, repeats_keys, .. }, (mut outcome, trial)) in
+            points.into_iter().zip(results)
+        {
             if outcome == PointOutcome::StalledByLibrary {
-                let bug = trial.and_then(|trial| trial.library_bug());
-                self.notes.extend(bug.filter(|note| !self.notes.contains(note)));
-            } else if title == REPEATED_KEYS && outcome != PointOutcome::Failed {
+                if let Some(note) = trial.and_then(|trial| trial.library_bug())
+                    && !self.notes.contains(&note)
+                {
+                    self.notes.push(note);
+                }
+            } else if repeats_keys && outcome != PointOutcome::Failed {
                 // Keeping one result per key is correct for some applications, and a bug in others.
                 if outcome == PointOutcome::Inconclusive
                     || trial.is_some_and(|trial| trial.report().inputs_without_result > filtered)
@@ -482,11 +491,12 @@ impl Searcher<'_> {
                          that is intended, test with --keys 12 --one-result-per-input";
                     self.notes.push(note.to_owned());
                 }
-            } else {
-                candidates.extend(trial.map(|trial| (trial, Some(title.clone()))));
+            } else if let Some(trial) = trial {
+                candidates.push((trial, Some(title.clone())));
             }
             tried.push(TriedPoint::new(title, outcome));
         }
+        // `max_by_key` returns the last of equal runs, but the first should be reported.
         let worst = candidates
             .into_iter()
             .rev()
@@ -532,7 +542,9 @@ impl Searcher<'_> {
         } else if left > 0 {
             verdict = Verdict::Inconclusive;
             format!("no failures, but {left} injection points were not tested within the limit")
-        } else if !points.is_empty() && trial.report().client.acks.is_some_and(|acks| acks != -1) {
+        } else if !points.is_empty()
+            && trial.report().client.acks.is_some_and(|acks| acks != ACKS_ALL)
+        {
             verdict = Verdict::Inconclusive;
             "no records were lost in this test, but without acks=all a leader failure can lose \
              acknowledged records"
@@ -540,8 +552,7 @@ impl Searcher<'_> {
         } else {
             let once = if application.is_exactly_once { "exactly once" } else { "at least once" };
             let order = if application.is_in_order { ", in order" } else { "" };
-            let has = |outcome| points.iter().any(|point| point.outcome == outcome);
-            let scope = if has(PointOutcome::Skipped) {
+            let scope = if points.iter().any(|point| point.outcome == PointOutcome::Skipped) {
                 " at all injection points that were not skipped"
             } else {
                 ""
@@ -574,7 +585,7 @@ impl Searcher<'_> {
                  transactional, test it with `transactional-input`";
             self.notes.push(note.to_owned());
         }
-        if client.acks.is_some_and(|acks| acks != -1) {
+        if client.acks.is_some_and(|acks| acks != ACKS_ALL) {
             let note = "without acks=all, a leader failure can lose acknowledged records";
             self.notes.push(note.to_owned());
         }

@@ -31,9 +31,12 @@ const BACKLOG_RATE: u64 = 10_000;
 /// The number of keys at the injection point that repeats them.
 const KEYS: u64 = 12;
 const SAMPLES_MAX: usize = 12;
-pub(super) const REPEATED_KEYS: &str = "repeat the input keys";
+/// How a Produce request encodes `acks=all`.
+pub(super) const ACKS_ALL: i16 = -1;
 /// The default `group.consumer.session.timeout.ms`, which does not appear in any request.
 const DEFAULT_SESSION_MS: i32 = 45_000;
+/// The APIs that commit offsets. A crash at their responses is among the first injection points.
+const COMMIT_APIS: [Api; 2] = [Api::OffsetCommit, Api::EndTxn];
 
 /// The broker that receives the request that triggers the first step.
 fn trigger_broker() -> Selector {
@@ -52,11 +55,18 @@ fn allow_restart(application: &mut Application) {
     }
 }
 
+/// A third of the requests that each of `instances` sends, out of `requests` in total.
+fn third_of_share(requests: u64, instances: u32) -> u64 {
+    requests.div_ceil(3 * u64::from(instances))
+}
+
 /// An injection point: one fault at one moment.
 #[derive(Clone)]
 pub(super) struct Point {
     pub title: String,
     pub scenario: Scenario,
+    /// Whether the input repeats its keys, so that its results may differ from the baseline's.
+    pub repeats_keys: bool,
 }
 
 pub(super) struct Points<'a> {
@@ -94,7 +104,8 @@ impl<'a> Points<'a> {
             scenario = scenario.step(step.best_effort(true));
         }
         let scenario = scenario.try_into().expect("every step has a valid trigger and error code");
-        application_of(&mut self.all.push_mut(Point { title, scenario }).scenario)
+        let point = self.all.push_mut(Point { title, scenario, repeats_keys: false });
+        application_of(&mut point.scenario)
     }
 
     fn count(&self, api: Api) -> u64 {
@@ -119,8 +130,9 @@ impl<'a> Points<'a> {
             count = self.client.output_requests[topic];
         }
         // The bridge's own FindCoordinator request comes first.
-        let skipped = u64::from(api == Api::FindCoordinator && self.application.input.is_some());
-        request.nth(skipped + count.div_ceil(3 * u64::from(instances)).max(1))
+        let skipped =
+            if api == Api::FindCoordinator && self.application.input.is_some() { 1 } else { 0 };
+        request.nth(skipped + third_of_share(count, instances).max(1))
     }
 
     fn request(&self, api: Api) -> Request {
@@ -151,7 +163,7 @@ impl<'a> Points<'a> {
     /// Adds the crashes that are most likely to lose a record whose offset was committed too early.
     pub fn add_worst_crashes(&mut self) {
         self.add_crashes_during_outage();
-        for api in [Api::OffsetCommit, Api::EndTxn] {
+        for api in COMMIT_APIS {
             if self.count(api) > 0 {
                 let title = format!("kill the application at the {} response", api.name());
                 self.add(title, [self.kill_program().response(self.request(api))]);
@@ -172,7 +184,9 @@ impl<'a> Points<'a> {
             self.add_request_faults(Api::Produce);
             self.add_errors_for_samples();
             self.add_long_outage();
-            self.all[first..].iter_mut().for_each(|point| point.title += &format!(" ({topic})"));
+            for point in &mut self.all[first..] {
+                point.title += &format!(" ({topic})");
+            }
         }
         self.output = main;
     }
@@ -180,9 +194,8 @@ impl<'a> Points<'a> {
     /// Adds the faults in calls to dependencies and in file changes.
     pub fn add_call_faults(&mut self, sites: &[CallSite]) {
         use CallAction::*;
-        let mut seen = BTreeSet::new();
         for action in [KillBefore, Fail, Deadlock, Hang, KillAfter, LoseResponse, Outage] {
-            seen.clear();
+            let mut seen = BTreeSet::new();
             for CallSite { name, nth, is_file, is_statement, .. } in sites {
                 let is_useful = match action {
                     KillBefore | Fail => true,
@@ -211,8 +224,11 @@ impl<'a> Points<'a> {
     pub fn add_call_faults_in_backlog(&mut self, sites: &[CallSite], records: u64) {
         let mut seen = BTreeSet::new();
         for site in sites.iter().filter(|site| site.nth > records / 12 && seen.insert(&site.name)) {
-            let deadlock = site.is_statement.then_some(CallAction::Deadlock);
-            for action in [CallAction::Fail, CallAction::Hang].into_iter().chain(deadlock) {
+            let mut actions = vec![CallAction::Fail, CallAction::Hang];
+            if site.is_statement {
+                actions.push(CallAction::Deadlock);
+            }
+            for action in actions {
                 let fault = CallFault { call: site.name.clone(), nth: site.nth / 2 + 1, action };
                 let what = action.describe(&format!("`{}`", site.name));
                 let point = self.add(format!("during a backlog, {what}"), []);
@@ -226,9 +242,8 @@ impl<'a> Points<'a> {
     /// Rejects the Produce requests that follow the usual one, because each sample may have its own
     /// error handling.
     pub fn add_errors_for_samples(&mut self) {
-        let (Some(topic), Some(-1 | 1)) = (self.output, self.client.acks) else { return };
-        let first =
-            self.client.output_requests[topic].div_ceil(3 * u64::from(self.application.instances));
+        let (Some(topic), Some(ACKS_ALL | 1)) = (self.output, self.client.acks) else { return };
+        let first = third_of_share(self.client.output_requests[topic], self.application.instances);
         for nth in (first + 1..).take(self.application.samples.len().min(SAMPLES_MAX) - 1) {
             let error = "TOPIC_AUTHORIZATION_FAILED";
             let step = return_error(self.request(Api::Produce).nth(nth), error);
@@ -299,7 +314,8 @@ impl<'a> Points<'a> {
         if self.application.keys.is_none()
             && samples.any(|sample| sample.key.as_ref().is_none_or(|key| key.contains("{key}")))
         {
-            self.add(REPEATED_KEYS, []).keys = Some(KEYS);
+            self.add("repeat the input keys", []).keys = Some(KEYS);
+            self.all.last_mut().expect("the point was just added").repeats_keys = true;
         }
         if self.application.is_exactly_once && !self.application.has_transactional_input {
             self.add("abort transactions in the input topic", []).has_transactional_input = true;
@@ -318,7 +334,7 @@ impl<'a> Points<'a> {
     /// gaps between the errors cover any send pattern.
     pub fn add_overtaken_batches(&mut self) {
         let error = match self.client.acks {
-            Some(-1) => "NOT_ENOUGH_REPLICAS",
+            Some(ACKS_ALL) => "NOT_ENOUGH_REPLICAS",
             Some(1) => "NOT_LEADER_OR_FOLLOWER",
             _ => return,
         };
@@ -333,9 +349,8 @@ impl<'a> Points<'a> {
     /// is therefore injected at several requests, which go to different brokers.
     pub fn add_lost_leader(&mut self) {
         let (Some(acks), Some(topic)) = (self.client.acks, self.output) else { return };
-        let first =
-            self.client.output_requests[topic].div_ceil(3 * u64::from(self.application.instances));
-        let tries = if acks == -1 { 1 } else { 6 };
+        let first = third_of_share(self.client.output_requests[topic], self.application.instances);
+        let tries = if acks == ACKS_ALL { 1 } else { 6 };
         for nth in first..first + tries {
             let produce = self.request(Api::Produce).nth(nth);
             let alone =
@@ -351,20 +366,20 @@ impl<'a> Points<'a> {
 
     pub fn add_rebalances(&mut self) {
         let instances = self.application.instances.max(2);
-        let at = |api| self.request_among(api, instances);
-        let steady = self.steady_api();
+        let steady = self.request_among(self.steady_api(), instances);
+        let fetch = self.request_among(Api::Fetch, instances);
         let downtime = self.beyond_session();
         let steps = [
             (
                 "is paused at a request until its session expires",
-                pause(self.first_node()).request(at(steady)).lasting(downtime),
+                pause(self.first_node()).request(steady.clone()).lasting(downtime),
             ),
             (
                 "is paused at a Fetch response until its session expires",
-                pause(self.first_node()).response(at(Api::Fetch)).lasting(downtime),
+                pause(self.first_node()).response(fetch).lasting(downtime),
             ),
-            ("is restarted", stop(self.first_node()).request(at(steady)).lasting(secs(4))),
-            ("is killed", self.kill_program().response(at(steady))),
+            ("is restarted", stop(self.first_node()).request(steady.clone()).lasting(secs(4))),
+            ("is killed", self.kill_program().response(steady)),
         ];
         for (what, step) in steps {
             self.add(format!("one of {instances} instances {what}"), [step]).instances = instances;
@@ -397,8 +412,8 @@ impl<'a> Points<'a> {
                 format!("delay the {name} response by {DELAY}"),
                 [delay_response(request.clone(), DELAY)],
             );
-            let title = format!("kill the application at the {name} response");
-            if api == Api::Produce || self.all.iter().all(|point| point.title != title) {
+            if !COMMIT_APIS.contains(&api) {
+                let title = format!("kill the application at the {name} response");
                 self.add(title, [self.kill_program().response(request.clone())]);
             }
         }

@@ -149,8 +149,10 @@ pub fn workload_edits(mut work: ClientWorkload) -> Vec<WorkloadEdit> {
     }
     for edit in SIMPLER_TRANSACTIONS {
         edits.push(Box::new(move |work| {
-            if let ClientWorkload::Produce(produce) = work {
-                produce.transactions.iter_mut().for_each(edit);
+            if let ClientWorkload::Produce(produce) = work
+                && let Some(transactions) = &mut produce.transactions
+            {
+                edit(transactions);
             }
         }));
     }

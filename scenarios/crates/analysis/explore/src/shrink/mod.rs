@@ -33,6 +33,11 @@ use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 use crate::chaos::{FIRST_FAULT_AT, LOST, RESTARTED};
 use edits::{FEWER_NODES, SIMPLER_CLUSTER, SIMPLER_TOPIC, workload_edits};
 
+/// The durations to which a fault is shortened, shortest first.
+const FAULT_LENGTHS_MS: [u64; 6] = [100, 1_000, 2_000, 5_000, 10_000, 20_000];
+/// The units to which the time of a step is rounded, coarsest first.
+const ROUNDING_UNITS_MS: [u64; 3] = [5_000, 1_000, 100];
+
 /// The result of shrinking.
 #[derive(Clone, Debug)]
 pub struct ShrunkScenario {
@@ -67,9 +72,9 @@ impl Preserve {
     fn violation(self, run: &Run) -> Option<&Violation> {
         let mut all = run.violations.iter();
         match (self, run.main_violation()?) {
-            (Self::UnmetExpectation, _) => all.find(|one| one.is_expectation()),
+            (Self::UnmetExpectation, _) => all.find(|violation| violation.is_expectation()),
             (Self::MainViolation, main) if main.is_expectation() => {
-                all.find(|one| one.kind == ViolationKind::Unexplained).or(Some(main))
+                all.find(|violation| violation.kind == ViolationKind::Unexplained).or(Some(main))
             }
             (Self::MainViolation, main) => Some(main),
         }
@@ -150,7 +155,8 @@ pub fn shrink_on(
         invariant: violation.invariant.clone(),
         runs: 1,
         best: best.clone(),
-        last: (violation, first.fingerprint),
+        violation,
+        fingerprint: first.fingerprint,
         preserve,
         effective_steps: Vec::new(),
         is_interrupted: false,
@@ -162,7 +168,7 @@ pub fn shrink_on(
         return Err(ScenarioError::new(&original.source.file, message, help));
     }
     let steps_before = shrinker.best.steps.len();
-    if shrinker.last.0.is_expectation() && original.expect.recovery_phase.is_some() {
+    if shrinker.violation.is_expectation() && original.expect.recovery_phase.is_some() {
         shrinker.reduce_faults();
     } else {
         shrinker.remove_recovery();
@@ -170,10 +176,13 @@ pub fn shrink_on(
     }
     shrinker.remove_names();
     shrinker.remove_unneeded_expectations();
-    let Shrinker { best, last: (violation, fingerprint), runs, .. } = shrinker;
+    let Shrinker { best, violation, fingerprint, runs, .. } = shrinker;
+    assert!(best.steps.len() <= steps_before, "shrinking never adds a step");
     let steps = (steps_before, best.steps.len());
     let mut description = format!("{}: {}", violation.invariant, violation.message);
-    description.extend(violation.kind.known().map(|known| format!(" (known: {})", known.name)));
+    if let Some(issue) = violation.kind.known() {
+        description += &format!(" (known: {})", issue.name);
+    }
     let scenario = Scenario {
         description,
         seed: Some(seed),
@@ -192,8 +201,10 @@ struct Shrinker<'a> {
     invariant: String,
     runs: u64,
     best: Scenario,
-    /// The violation and the fingerprint of the last run that failed.
-    last: (Violation, String),
+    /// The violation of the last run that failed.
+    violation: Violation,
+    /// The fingerprint of that run.
+    fingerprint: String,
     preserve: Preserve,
     /// The ids of the steps that had an effect in the last run that failed.
     effective_steps: Vec<String>,
@@ -318,15 +329,19 @@ impl Shrinker<'_> {
     /// Returns whether it was kept.
     fn try_candidate(&mut self, mut candidate: Scenario) -> bool {
         let Some(run) = self.run(&mut candidate) else { return false };
-        let (wanted, _) = &self.last;
+        // The main violation of a run that does not fail is an accepted known issue.
+        if run.violations.is_empty() {
+            return false;
+        }
+        let Some(violation) = self.preserve.violation(&run) else { return false };
         // A violation with a different reason counts as a different failure.
-        let same = self.preserve.violation(&run).filter(|violation| {
-            !run.violations.is_empty() && violation.identity() == wanted.identity()
-        });
-        let Some(violation) = same.cloned() else { return false };
+        if violation.identity() != self.violation.identity() {
+            return false;
+        }
+        self.violation = violation.clone();
         let effective = run.steps.into_iter().filter(|step| step.had_effect());
         self.effective_steps = effective.map(|step| step.id).collect();
-        self.last = (violation, run.fingerprint);
+        self.fingerprint = run.fingerprint;
         self.best = candidate;
         true
     }
@@ -360,12 +375,13 @@ impl Shrinker<'_> {
                 let to = (from + size).min(candidate.steps.len());
                 // `recovery` excludes permanently lost nodes, so those must stay lost. Removing the
                 // restart of an exited process would make `recovery` fail for a trivial reason.
-                let has_exit = self.last.0.reason.as_str().ends_with("-exited");
+                let has_exit = self.violation.reason.as_str().ends_with("-exited");
                 let changes_goal = candidate.steps.drain(from..to).any(|step| {
                     step.id.starts_with(LOST) || has_exit && RESTARTED.contains(&step.id.as_str())
                 });
-                if changes_goal && self.invariant == RECOVERY.name || !self.try_candidate(candidate)
-                {
+                let is_needed = changes_goal && self.invariant == RECOVERY.name;
+                // After a removal, the next chunk starts at the same index.
+                if is_needed || !self.try_candidate(candidate) {
                     from += size;
                 }
             }
@@ -375,7 +391,7 @@ impl Shrinker<'_> {
 
     /// Ends the scenario soon after the violation.
     fn end_early(&mut self) {
-        let end = Duration::from_secs(self.last.0.at.as_secs() + 1);
+        let end = Duration::from_secs(self.violation.at.as_secs() + 1);
         // Never extend the run: a violation at its very end would keep moving with the end.
         if end < self.best.duration.value {
             self.try_edit(|scenario| scenario.duration.value = end);
@@ -399,7 +415,9 @@ impl Shrinker<'_> {
         }
         for index in (0..self.best.cluster_section.topics.len()).rev() {
             let name = self.best.cluster_section.topics[index].name.clone();
-            if self.try_edit(|scenario| scenario.cluster_section.retain_topics(|own| name != own)) {
+            if self
+                .try_edit(|scenario| scenario.cluster_section.retain_topics(|topic| name != topic))
+            {
                 continue;
             }
             for edit in SIMPLER_TOPIC {
@@ -418,7 +436,7 @@ impl Shrinker<'_> {
                 if may_prolong && self.try_length(index, None) {
                     continue;
                 }
-                let lengths = [100, 1_000, 2_000, 5_000, 10_000, 20_000].map(Duration::from_millis);
+                let lengths = FAULT_LENGTHS_MS.map(Duration::from_millis);
                 for shorter in lengths.into_iter().take_while(|shorter| *shorter < length) {
                     if self.try_length(index, Some(shorter)) {
                         break;
@@ -426,7 +444,7 @@ impl Shrinker<'_> {
                 }
             }
             let Some(at) = fixed_time_ms(&self.best.steps[index]) else { continue };
-            for unit in [5_000, 1_000, 100].into_iter().take_while(|unit| at % unit != 0) {
+            for unit in ROUNDING_UNITS_MS.into_iter().take_while(|unit| at % unit != 0) {
                 let round = Window::from(Duration::from_millis((at + unit / 2) / unit * unit));
                 if self.try_edit(|scenario| scenario.steps[index].when = StepTime::At(round.into()))
                 {
@@ -459,7 +477,7 @@ fn length_of(step: &StepEntry) -> Option<Duration> {
 fn fixed_time_ms(step: &StepEntry) -> Option<u64> {
     let StepTime::At(window) = &step.when else { return None };
     let is_fixed = window.from == window.to && window.from.anchor == Anchor::Start;
-    is_fixed.then(|| window.from.at(0) / 1_000)
+    if is_fixed { Some(window.from.at(0) / 1_000) } else { None }
 }
 
 /// Moves the steps to the start of the run, and ends the run a minute after the last of them. Does

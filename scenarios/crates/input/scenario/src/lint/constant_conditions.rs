@@ -2,6 +2,7 @@
 //! of nodes and replicas.
 
 use super::LintContext;
+use super::selector_bounds::Bounds;
 use crate::condition::{
     self, ComparisonOperator, Condition, NumericExpr, Predicate, StatedCondition,
 };
@@ -75,24 +76,24 @@ fn warn_if_constant(stated: &StatedCondition, purpose: ConditionUse, lint: &Lint
         }
     };
     let spans = condition::comparison_spans(stated, &lint.scenario.source.text);
-    let span = |index: usize| spans.get(index).unwrap_or(&stated.text.span);
     let mut reasons = result.reasons.into_iter();
-    let (first, why) = reasons.next().unwrap_or((usize::MAX, String::new()));
-    let mut report = lint.cx.warn(code, span(first), message);
+    let (first_span, why) = match reasons.next() {
+        Some((index, why)) => (spans.get(index), why),
+        None => (None, String::new()),
+    };
+    let mut report = lint.cx.warn(code, first_span.unwrap_or(&stated.text.span), message);
     if !why.is_empty() {
         report = report.label(why);
     }
     for (index, why) in reasons {
-        report = report.also(span(index), why);
+        report = report.also(spans.get(index).unwrap_or(&stated.text.span), why);
     }
 }
 
 /// `next` is the index of the next comparison in source order.
 fn analyze(condition: &Condition, next: &mut usize, lint: &LintContext<'_>) -> StaticResult {
     let index = *next;
-    let mut all =
-        |parts: &[Condition]| parts.iter().map(|part| analyze(part, next, lint)).collect();
-    let known = match condition {
+    let constant = match condition {
         Condition::Believed(inner) => return analyze(inner, next, lint),
         Condition::Not(inner) => {
             let inner = analyze(inner, next, lint);
@@ -104,12 +105,14 @@ fn analyze(condition: &Condition, next: &mut usize, lint: &LintContext<'_>) -> S
             return StaticResult { truth, ..inner };
         }
         Condition::All(parts) => {
-            let result = combine(all(parts), StaticTruth::AlwaysFalse, StaticTruth::AlwaysTrue);
+            let results = parts.iter().map(|part| analyze(part, next, lint)).collect();
+            let result = combine(results, StaticTruth::AlwaysFalse, StaticTruth::AlwaysTrue);
             let is_known = result.truth != StaticTruth::Unknown;
             return if is_known { result } else { contradiction(parts, index).unwrap_or(result) };
         }
         Condition::Any(parts) => {
-            return combine(all(parts), StaticTruth::AlwaysTrue, StaticTruth::AlwaysFalse);
+            let results = parts.iter().map(|part| analyze(part, next, lint)).collect();
+            return combine(results, StaticTruth::AlwaysTrue, StaticTruth::AlwaysFalse);
         }
         Condition::Is { selector, negated, predicate } => {
             analyze_is(selector, *negated, predicate, lint)
@@ -122,7 +125,7 @@ fn analyze(condition: &Condition, next: &mut usize, lint: &LintContext<'_>) -> S
         | Condition::Migration(_) => None,
     };
     *next += 1;
-    known.map_or(UNKNOWN, |(truth, why)| StaticResult { truth, reasons: vec![(index, why)] })
+    constant.map_or(UNKNOWN, |(truth, why)| StaticResult { truth, reasons: vec![(index, why)] })
 }
 
 /// Combines the operands of `and` or `or`. A single operand with the value `decisive` determines
@@ -156,24 +159,13 @@ fn contradiction(parts: &[Condition], first: usize) -> Option<StaticResult> {
         placed.push((place, part));
         place += comparison_count(part);
     }
-    for (index, (a, part)) in placed.iter().enumerate() {
-        for (b, other) in &placed[index + 1..] {
-            let opposed = match (part, other) {
-                (Condition::Not(inner), other) => **inner == **other,
-                (part, Condition::Not(inner)) => **part == **inner,
-                (
-                    Condition::Is { selector: a, negated: x, predicate: b },
-                    Condition::Is { selector: c, negated: y, predicate: d },
-                ) => a == c && b == d && x != y,
-                _ => {
-                    let ranges = (literal_range(part), literal_range(other));
-                    matches!(ranges, (Some((a, x)), Some((b, y)))
-                    if a == b && (x.1 < y.0 || y.1 < x.0))
-                }
-            };
-            if opposed {
-                let because =
-                    vec![(*a, "this comparison".into()), (*b, "contradicts this one".into())];
+    for (index, (place, part)) in placed.iter().enumerate() {
+        for (other_place, other) in &placed[index + 1..] {
+            if are_opposed(part, other) {
+                let because = vec![
+                    (*place, "this comparison".into()),
+                    (*other_place, "contradicts this one".into()),
+                ];
                 return Some(StaticResult { truth: StaticTruth::AlwaysFalse, reasons: because });
             }
         }
@@ -181,13 +173,29 @@ fn contradiction(parts: &[Condition], first: usize) -> Option<StaticResult> {
     None
 }
 
+fn are_opposed(first: &Condition, second: &Condition) -> bool {
+    match (first, second) {
+        (Condition::Not(inner), _) => **inner == *second,
+        (_, Condition::Not(inner)) => **inner == *first,
+        (Condition::Is { selector, negated, predicate }, _) => {
+            let (selector, predicate) = (selector.clone(), predicate.clone());
+            *second == Condition::Is { selector, negated: !negated, predicate }
+        }
+        _ => {
+            let Some((number, range)) = literal_range(first) else { return false };
+            let Some((other, other_range)) = literal_range(second) else { return false };
+            number == other && range.is_disjoint(other_range)
+        }
+    }
+}
+
 /// The range of numbers that satisfy a comparison with a literal.
-fn literal_range(condition: &Condition) -> Option<(&NumericExpr, (u64, u64))> {
+fn literal_range(condition: &Condition) -> Option<(&NumericExpr, Bounds)> {
     let Condition::Compare { left, operator, right: NumericExpr::Literal(literal) } = condition
     else {
         return None;
     };
-    let range = match operator {
+    let (min, max) = match operator {
         ComparisonOperator::Less => (0, literal.checked_sub(1)?),
         ComparisonOperator::AtMost => (0, *literal),
         ComparisonOperator::Equal => (*literal, *literal),
@@ -195,7 +203,7 @@ fn literal_range(condition: &Condition) -> Option<(&NumericExpr, (u64, u64))> {
         ComparisonOperator::More => (literal.checked_add(1)?, u64::MAX),
         ComparisonOperator::Unequal => return None,
     };
-    Some((left, range))
+    Some((left, Bounds { min, max }))
 }
 
 /// The reason why the condition is always false, if that is known.
@@ -238,33 +246,42 @@ fn compare(
     right: &NumericExpr,
     lint: &LintContext<'_>,
 ) -> Option<(StaticTruth, String)> {
-    let (a, b) = bounds(left, lint);
-    let (c, d) = bounds(right, lint);
-    let (surely, never) = match operator {
-        ComparisonOperator::Less => (b < c, a >= d),
-        ComparisonOperator::AtMost => (b <= c, a > d),
-        ComparisonOperator::Equal => (a == b && c == d && a == c, b < c || d < a),
-        ComparisonOperator::Unequal => (b < c || d < a, a == b && c == d && a == c),
-        ComparisonOperator::AtLeast => (a >= d, b < c),
-        ComparisonOperator::More => (a > d, b <= c),
+    let (is_always_true, is_never_true) = {
+        let (left, right) = (bounds(left, lint), bounds(right, lint));
+        let are_equal = left.min == left.max && left == right;
+        match operator {
+            ComparisonOperator::Less => (left.max < right.min, left.min >= right.max),
+            ComparisonOperator::AtMost => (left.max <= right.min, left.min > right.max),
+            ComparisonOperator::Equal => (are_equal, left.is_disjoint(right)),
+            ComparisonOperator::Unequal => (left.is_disjoint(right), are_equal),
+            ComparisonOperator::AtLeast => (left.min >= right.max, left.max < right.min),
+            ComparisonOperator::More => (left.min > right.max, left.max <= right.min),
+        }
     };
-    let why = |number: &NumericExpr, (least, most): (u64, u64)| match (number, least, most) {
-        (NumericExpr::Literal(_), ..) => None,
-        (_, least, most) if least == most => Some(format!("the value is always {most}")),
-        (_, least, u64::MAX) => Some(format!("the value is at least {least}")),
-        (_, least, most) => Some(format!("the value is between {least} and {most}")),
-    };
-    let why = why(left, (a, b)).or(why(right, (c, d))).unwrap_or_default();
+    let why =
+        describe_bounds(left, lint).or_else(|| describe_bounds(right, lint)).unwrap_or_default();
     // Comparisons with a number that does not exist are false, so such a condition is never always
     // true.
     let exist = exists(left) && exists(right);
-    if never {
+    if is_never_true {
         Some((StaticTruth::AlwaysFalse, why))
-    } else if surely && exist {
+    } else if is_always_true && exist {
         Some((StaticTruth::AlwaysTrue, why))
     } else {
         None
     }
+}
+
+/// Returns `None` for a literal, which needs no explanation.
+fn describe_bounds(number: &NumericExpr, lint: &LintContext<'_>) -> Option<String> {
+    if matches!(number, NumericExpr::Literal(_)) {
+        return None;
+    }
+    Some(match bounds(number, lint) {
+        Bounds { min, max } if min == max => format!("the value is always {max}"),
+        Bounds { min, max: u64::MAX } => format!("the value is at least {min}"),
+        Bounds { min, max } => format!("the value is between {min} and {max}"),
+    })
 }
 
 fn exists(number: &NumericExpr) -> bool {
@@ -280,15 +297,15 @@ fn exists(number: &NumericExpr) -> bool {
 }
 
 /// The minimum and maximum value of a number.
-fn bounds(number: &NumericExpr, lint: &LintContext<'_>) -> (u64, u64) {
+fn bounds(number: &NumericExpr, lint: &LintContext<'_>) -> Bounds {
     match number {
-        NumericExpr::Literal(literal) => (*literal, *literal),
+        NumericExpr::Literal(literal) => Bounds { min: *literal, max: *literal },
         NumericExpr::Size(selector) => lint.size_range(selector),
-        NumericExpr::Count(selector, _) => (0, lint.size_range(selector).1),
+        NumericExpr::Count(selector, _) => Bounds::up_to(lint.size_range(selector).max),
         NumericExpr::OfflinePartitions | NumericExpr::UnderReplicatedPartitions => {
             let counts = lint.names.topics.values().map(|count| u64::try_from((*count)?).ok());
-            (0, counts.sum::<Option<u64>>().unwrap_or(u64::MAX))
+            Bounds::up_to(counts.sum::<Option<u64>>().unwrap_or(u64::MAX))
         }
-        _ => (0, u64::MAX),
+        _ => Bounds::up_to(u64::MAX),
     }
 }

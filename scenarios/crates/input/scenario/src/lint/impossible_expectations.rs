@@ -31,7 +31,7 @@ pub(super) fn check(lint: &LintContext<'_>) {
 fn check_topics_not_yet_created(lint: &LintContext<'_>) {
     let expect = &lint.scenario.expect;
     for (index, (_, window)) in expect.eventually.iter().chain(&expect.always).enumerate() {
-        let Some((_, ends)) = lint.step_times.range(&window.to) else { continue };
+        let Some(end) = lint.step_times.range(&window.to) else { continue };
         for mention in
             lint.references.iter().filter(|reference| reference.owner == Owner::Expected(index))
         {
@@ -42,18 +42,7 @@ fn check_topics_not_yet_created(lint: &LintContext<'_>) {
                 }
                 _ => continue,
             };
-            let mut creating = lint.scenario.admin_steps().filter_map(|(step, admin)| {
-                let AdminToolCommand::CreateTopic(new) = &admin.command else { return None };
-                (new.name == topic).then_some(step)
-            });
-            let is_late = |step: &StepEntry| {
-                lint.step_times.first_firing(&step.id).is_some_and(|(from, _)| from > ends)
-            };
-            if !lint.cluster.topics.iter().any(|there| there.name == topic)
-                && let Some(first) = creating.next()
-                && is_late(first)
-                && creating.all(is_late)
-            {
+            if let Some(first) = creation_after(topic, end.latest, lint) {
                 let message = format!("this window ends before topic `{topic}` is created");
                 let report = lint.cx.warn("W0606", &window.span, message).label("too early");
                 report
@@ -63,6 +52,25 @@ fn check_topics_not_yet_created(lint: &LintContext<'_>) {
             }
         }
     }
+}
+
+/// The first step that creates `topic`, if the topic cannot exist until after `deadline` (in µs).
+fn creation_after<'s>(topic: &str, deadline: u64, lint: &LintContext<'s>) -> Option<&'s StepEntry> {
+    if lint.cluster.topics.iter().any(|declared| declared.name == topic) {
+        return None;
+    }
+    let mut first = None;
+    for (step, admin) in lint.scenario.admin_steps() {
+        if let AdminToolCommand::CreateTopic(new) = &admin.command
+            && new.name == topic
+        {
+            if lint.step_times.first_firing(&step.id)?.earliest <= deadline {
+                return None;
+            }
+            first.get_or_insert(step);
+        }
+    }
+    first
 }
 
 /// Checks each topic's `min.insync.replicas`: the topic config, or else the broker default.
@@ -80,9 +88,9 @@ fn check_min_insync(lint: &LintContext<'_>) {
         mechanisms.high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays
     });
     for (topic, span) in declared.chain(created) {
-        let own = topic.config.get(MIN_INSYNC);
+        let of_topic = topic.config.get(MIN_INSYNC);
         let default = section.kafka_config.get(MIN_INSYNC);
-        let written = own.or(default.map(|written| &written.value));
+        let written = of_topic.or(default.map(|written| &written.value));
         let Some(needed) = written.and_then(|text| text.parse::<i16>().ok()) else { continue };
         let name = &topic.name;
         let factor = topic.replication_factor;
@@ -104,7 +112,9 @@ fn check_min_insync(lint: &LintContext<'_>) {
         let report =
             lint.cx.warn("W0608", span, message).label(format!("replication factor {factor}"));
         let report = report.help("raise `replication-factor`, or lower min.insync.replicas");
-        if let (None, Some(default)) = (own, default) {
+        if of_topic.is_none()
+            && let Some(default) = default
+        {
             report.also(&default.span, "the default for all topics is set here");
         }
     }

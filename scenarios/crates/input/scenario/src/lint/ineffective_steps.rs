@@ -64,8 +64,9 @@ impl LintContext<'_> {
 
     /// The location of a step's target: the first name that is not part of its trigger.
     fn target_span<'a>(&'a self, step: &'a StepEntry) -> &'a Span {
-        let is_target = |reference: &&NameReference| matches!(reference.owner, Owner::Action(_));
-        self.references_of(step).find(is_target).map_or(&step.span, |target| &target.span)
+        let target =
+            self.references_of(step).find(|reference| matches!(reference.owner, Owner::Action(_)));
+        target.map_or(&step.span, |target| &target.span)
     }
 
     /// Reports a step that refers to the nodes affected by a later step. Returns `true` if it
@@ -78,17 +79,16 @@ impl LintContext<'_> {
                 continue;
             };
             let Some(other) = self.scenario.step(&mention.name) else { continue };
+            // A repeated step may refer to its own previous firing.
             let is_self = other.id == step.id && !matches!(step.when, StepTime::Every { .. });
             if is_self || self.step_times.is_later(other, step) {
-                let (message, label) = if matches!(mention.owner, Owner::Trigger(_)) {
-                    ("this step's trigger depends on a later step", "selects no nodes yet")
+                let message = if matches!(mention.owner, Owner::Trigger(_)) {
+                    "this step's trigger depends on a later step"
                 } else {
-                    (
-                        "this step targets the nodes of a step that has not run yet",
-                        "selects no nodes yet",
-                    )
+                    "this step targets the nodes of a step that has not run yet"
                 };
-                let report = self.cx.warn("W0604", &mention.span, message).label(label);
+                let report =
+                    self.cx.warn("W0604", &mention.span, message).label("selects no nodes yet");
                 let report = report.also(&other.span, "this step runs later");
                 report.help("reorder the steps, or name the nodes directly");
                 found = true;
@@ -98,28 +98,30 @@ impl LintContext<'_> {
     }
 
     fn check_nothing_to_undo(&self, step: &StepEntry) {
-        let Some((what, does)) = action_undone_by(&step.action.kind) else { return };
-        let mut mine = self.all_targets(step);
+        let Some((what, is_undone)) = action_undone_by(&step.action.kind) else { return };
+        let mut targets = self.all_targets(step);
         if step.action.kind == ActionKind::Start {
-            let has_new_node = mine.iter().any(|node| self.cluster.new_nodes.contains(node));
-            if has_new_node || self.may_exit_by_itself(&mine) {
+            let has_new_node = targets.iter().any(|node| self.cluster.new_nodes.contains(node));
+            if has_new_node || self.may_exit_by_itself(&targets) {
                 return;
             }
-            if self.cluster.is_kraft() || mine.iter().any(|node| self.names.brokers.contains(node))
+            if self.cluster.is_kraft()
+                || targets.iter().any(|node| self.names.brokers.contains(node))
             {
                 // A broker exits if it starts without a quorum, and any KRaft node exits if the
                 // quorum has lost committed records.
-                mine.extend(self.names.servers.iter().cloned());
+                targets.extend(self.names.servers.iter().cloned());
             }
         }
         let is_for_all = step.action.kind == ActionKind::HealAll;
-        let mut doing = self.scenario.steps.iter().filter(|other| does(&other.action.kind));
-        let may_have_done = |other: &StepEntry| {
-            !self.step_times.is_later(other, step)
-                && (is_for_all || !self.all_targets(other).is_disjoint(&mine))
-        };
-        if doing.clone().any(may_have_done) {
-            return;
+        let mut undone_steps =
+            self.scenario.steps.iter().filter(|other| is_undone(&other.action.kind));
+        for other in undone_steps.clone() {
+            if !self.step_times.is_later(other, step)
+                && (is_for_all || !self.all_targets(other).is_disjoint(&targets))
+            {
+                return;
+            }
         }
         let message = format!(
             "step `{}` has no effect, because none of its targets was {what} earlier",
@@ -129,7 +131,7 @@ impl LintContext<'_> {
         let report = report
             .label(format!("not {what} by an earlier step"))
             .help("correct the step's nodes or time, or remove the step");
-        if let Some(other) = doing.next() {
+        if let Some(other) = undone_steps.next() {
             let when = if self.step_times.is_later(other, step) { "later" } else { "here" };
             report.also(self.target_span(other), format!("{what} {when}"));
         }
@@ -160,10 +162,11 @@ impl LintContext<'_> {
             nodes.extend(self.candidates(peers));
         }
         if step.action.kind == ActionKind::PowerLoss {
+            // A power loss affects all nodes on a host.
             let hosts = self.names.hosts.values();
-            let hit = hosts.filter(|on| on.iter().any(|node| nodes.contains(node)));
-            let with: Vec<String> = hit.flatten().cloned().collect();
-            nodes.extend(with);
+            let hit = hosts.filter(|residents| residents.iter().any(|node| nodes.contains(node)));
+            let neighbours: Vec<String> = hit.flatten().cloned().collect();
+            nodes.extend(neighbours);
         }
         nodes
     }

@@ -65,19 +65,21 @@ fn span_of(key: &str, lint: &LintContext<'_>) -> Span {
     written.map_or(&lint.scenario.name.span, |value| &value.span).clone()
 }
 
+fn has_finding(code: FindingCode, lint: &LintContext<'_>) -> bool {
+    lint.cluster.findings.iter().any(|finding| finding.rule == code)
+}
+
 fn state(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    let mut findings = lint.cluster.findings.iter();
-    let span = lint.scenario.name.span.clone();
-    findings
-        .any(|finding| finding.rule == FindingCode::DegradedCluster)
-        .then_some(Located { value: NotSimulated::StateOfCluster, span })
+    if !has_finding(FindingCode::DegradedCluster, lint) {
+        return None;
+    }
+    Some(Located { value: NotSimulated::StateOfCluster, span: lint.scenario.name.span.clone() })
 }
 
 fn container_restart(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    lint.cluster
-        .findings
-        .iter()
-        .find(|finding| finding.rule == FindingCode::ContainerCannotRestart)?;
+    if !has_finding(FindingCode::ContainerCannotRestart, lint) {
+        return None;
+    }
     let step = lint.scenario.steps.iter().find(|step| {
         let kind = &step.action.kind;
         let is_undone_by_start =
@@ -93,7 +95,10 @@ fn unknown_zones(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let span = references.find(|reference| is_zone(&reference.name))?.span.clone();
     let nodes: Vec<String> =
         lint.cluster.nodes_without_zone().into_iter().map(Into::into).collect();
-    (!nodes.is_empty()).then_some(Located { value: NotSimulated::UnknownZones { nodes }, span })
+    if nodes.is_empty() {
+        return None;
+    }
+    Some(Located { value: NotSimulated::UnknownZones { nodes }, span })
 }
 
 fn other_features(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
@@ -108,19 +113,31 @@ fn other_features(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
 fn ignored_settings(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let broker = lint.cluster.brokers.first()?;
     let (_, warnings) = broker.config(Mechanisms::of(broker.release)).ok()?;
-    let explained = [&THROTTLED_RATES[..], &TIMESTAMP_LIMITS, &DEFAULT_QUOTAS, &[TIMESTAMP_TYPE]];
+    // These are reported with their own explanations, or are among the keys already.
+    let covered = [
+        &THROTTLED_RATES[..],
+        &TIMESTAMP_LIMITS,
+        &DEFAULT_QUOTAS,
+        &[TIMESTAMP_TYPE],
+        &IGNORED_LIMITS,
+    ]
+    .concat();
     let mut keys = IGNORED_LIMITS.to_vec();
     for warning in &warnings {
         if let ConfigWarning::NotModelled(key) = warning
             && lint.scenario.cluster_section.kafka_config.contains_key(key)
-            && explained.iter().chain([&&IGNORED_LIMITS[..]]).all(|keys| !keys.contains(&&**key))
+            && !covered.contains(&key.as_str())
         {
             keys.push(key);
         }
     }
-    let is_set = |value: &str| !matches!(value.trim(), "" | "-1" | "2147483647");
     let Located { value: settings, span } = find_settings(&keys, &[], is_set, lint)?;
     Some(Located { value: NotSimulated::IgnoredSettings { settings }, span })
+}
+
+/// Whether a value is none of Kafka's ways to write "no limit".
+fn is_set(value: &str) -> bool {
+    !matches!(value.trim(), "" | "-1" | "2147483647")
 }
 
 fn client_properties(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
@@ -193,7 +210,7 @@ fn find_settings(
         for key in topic_keys {
             let setting = format!("{key} of {topic}");
             let is_set = config.get(*key).is_some_and(|value| matters(value));
-            if is_set && found.iter().all(|(known, _)| *known != setting) {
+            if is_set && found.iter().all(|(listed, _)| *listed != setting) {
                 found.push((setting, span.clone()));
             }
         }
@@ -225,16 +242,22 @@ fn find_settings(
 /// Finds replication throttles. Throttle rates are dynamic configs, which simulated brokers do not
 /// load from files or snapshots.
 fn throttles(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    let is_given = |value: &str| !value.trim().is_empty();
-    let Located { value: settings, span } =
-        find_settings(&THROTTLED_RATES, &THROTTLED_REPLICAS, is_given, lint)?;
+    let Located { value: settings, span } = find_settings(
+        &THROTTLED_RATES,
+        &THROTTLED_REPLICAS,
+        |value| !value.trim().is_empty(),
+        lint,
+    )?;
     Some(Located { value: NotSimulated::ReplicationThrottles { settings }, span })
 }
 
 fn log_append_time(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    let is_chosen = |value: &str| value.trim() == "LogAppendTime";
-    let Located { value: settings, span } =
-        find_settings(&[TIMESTAMP_TYPE], &["message.timestamp.type"], is_chosen, lint)?;
+    let Located { value: settings, span } = find_settings(
+        &[TIMESTAMP_TYPE],
+        &["message.timestamp.type"],
+        |value| value.trim() == "LogAppendTime",
+        lint,
+    )?;
     Some(Located { value: NotSimulated::LogAppendTime { settings }, span })
 }
 
@@ -247,12 +270,15 @@ fn timestamp_limits(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
 }
 
 fn quotas(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    let is_set = |key: &&str| {
+    let mut settings = Vec::new();
+    for key in DEFAULT_QUOTAS {
         let mut brokers = lint.cluster.brokers.iter();
-        brokers
+        if brokers
             .any(|broker| broker.release.broker.has_static_quotas && broker.property(key).is_some())
-    };
-    let settings: Vec<_> = DEFAULT_QUOTAS.into_iter().filter(is_set).map(str::to_owned).collect();
+        {
+            settings.push(key.to_owned());
+        }
+    }
     let span = span_of(settings.first()?, lint);
     Some(Located { value: NotSimulated::ClientQuotas { settings }, span })
 }
@@ -263,21 +289,21 @@ fn adaptive_partitioning(lint: &LintContext<'_>) -> Option<Located<NotSimulated>
     if !lint.cluster.brokers.first()?.release.clients.has_adaptive_partitioning {
         return None;
     }
-    let chooses_partitions = |client: &&ClientEntry| {
-        client.work.producer().is_some_and(|producer| {
-            producer.keys.is_none()
-                && producer.partition.is_none()
-                && !lint.cluster.is_compacted(&producer.topic)
-                && lint.names.topics.get(&producer.topic) != Some(&Some(1))
-        })
-    };
-    let producers = lint.scenario.clients.iter().filter(chooses_partitions);
+    let producers = lint.scenario.clients.iter().filter(|client| chooses_partitions(client, lint));
     let producers: Vec<_> = producers.map(|client| client.id.value.clone()).collect();
     if producers.is_empty() {
         return None;
     }
     let span = lint.scenario.steps.iter().find(|step| slows_broker(step, lint))?.span.clone();
     Some(Located { value: NotSimulated::AdaptivePartitioning { producers }, span })
+}
+
+fn chooses_partitions(client: &ClientEntry, lint: &LintContext<'_>) -> bool {
+    let Some(producer) = client.work.producer() else { return false };
+    // The plan gives keys to the producers of a compacted topic.
+    let has_keys = producer.keys.is_some() || lint.cluster.is_compacted(&producer.topic);
+    let has_one_partition = lint.names.topics.get(&producer.topic) == Some(&Some(1));
+    !has_keys && producer.partition.is_none() && !has_one_partition
 }
 
 fn slows_broker(step: &StepEntry, lint: &LintContext<'_>) -> bool {

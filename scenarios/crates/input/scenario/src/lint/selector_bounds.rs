@@ -12,6 +12,27 @@ use crate::selector::{Role, Selector};
 /// The maximum depth to which `victims(…)` of other steps are resolved.
 const DEPTH_MAX: usize = 8;
 
+/// The smallest and the largest value that a number can have.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Bounds {
+    pub min: u64,
+    pub max: u64,
+}
+
+impl Bounds {
+    pub fn up_to(max: u64) -> Self {
+        Self { min: 0, max }
+    }
+
+    pub fn is_disjoint(self, other: Self) -> bool {
+        self.max < other.min || other.max < self.min
+    }
+}
+
+fn set_of(names: &[String]) -> SortedSet<String> {
+    names.iter().cloned().collect()
+}
+
 impl LintContext<'_> {
     /// All nodes that the selector can match.
     pub fn candidates(&self, selector: &Selector) -> SortedSet<String> {
@@ -19,11 +40,10 @@ impl LintContext<'_> {
     }
 
     fn candidates_within(&self, selector: &Selector, depth: usize) -> SortedSet<String> {
-        let all = |names: &[String]| names.iter().cloned().collect::<SortedSet<_>>();
         if let Some(fixed) = self.names.static_nodes(selector) {
             return fixed.into_iter().collect();
         }
-        let Some(depth) = depth.checked_sub(1) else { return all(&self.names.all()) };
+        let Some(depth) = depth.checked_sub(1) else { return set_of(&self.names.all()) };
         match selector {
             Selector::Role { role: Role::KRaftLeader | Role::Controller, .. }
                 if self.cluster.is_migrating() =>
@@ -32,7 +52,7 @@ impl LintContext<'_> {
             }
             Selector::Role { role: Role::QuorumLeader | Role::KRaftLeader, .. }
             | Selector::InState(..)
-            | Selector::ServerOf(_) => all(&self.names.servers),
+            | Selector::ServerOf(_) => set_of(&self.names.servers),
             Selector::Role {
                 role:
                     Role::PartitionLeader(partition)
@@ -42,18 +62,20 @@ impl LintContext<'_> {
             }
             | Selector::Replicas { partition } => self.replicas_of(partition),
             Selector::Role { role: Role::Controller, .. } if self.cluster.is_kraft() => {
-                all(&self.names.servers)
+                set_of(&self.names.servers)
             }
             Selector::Role { role: Role::Controller | Role::Coordinator(_), .. } => {
-                all(&self.names.brokers)
+                set_of(&self.names.brokers)
             }
             Selector::Victims { step } => match self.scenario.step(step) {
                 // Losing a host affects all nodes on it.
-                Some(step) if step.action.kind == ActionKind::PowerLoss => all(&self.names.all()),
+                Some(step) if step.action.kind == ActionKind::PowerLoss => {
+                    set_of(&self.names.all())
+                }
                 Some(step) => self.candidates_within(&step.action.targets, depth),
                 None => SortedSet::new(),
             },
-            Selector::TriggerNode { .. } => all(&self.names.all()),
+            Selector::TriggerNode { .. } => set_of(&self.names.all()),
             Selector::Peers { step } => {
                 let to = self.scenario.step(step).and_then(|step| step.action.peers.as_ref());
                 to.map_or_else(SortedSet::new, |to| self.candidates_within(to, depth))
@@ -71,15 +93,15 @@ impl LintContext<'_> {
                 these.retain(|node| !without.contains(node));
                 these
             }
-            _ => all(&self.names.all()),
+            _ => set_of(&self.names.all()),
         }
     }
 
     /// The minimum and maximum number of nodes that the selector matches.
-    pub fn size_range(&self, selector: &Selector) -> (u64, u64) {
+    pub fn size_range(&self, selector: &Selector) -> Bounds {
         let most = self.candidates(selector).len() as u64;
         if self.names.static_nodes(selector).is_some() {
-            return (most, most);
+            return Bounds { min: most, max: most };
         }
         match selector {
             Selector::Role {
@@ -89,27 +111,26 @@ impl LintContext<'_> {
             | Selector::Replicas { partition } => {
                 let factors = self.topics(&partition.topic).map(|topic| topic.replication_factor);
                 let factor = factors.max().and_then(|factor| u64::try_from(factor).ok());
-                (0, most.min(factor.unwrap_or(u64::MAX)))
+                Bounds::up_to(most.min(factor.unwrap_or(u64::MAX)))
             }
-            Selector::Role { seen_by: None, .. } => (0, most.min(1)),
+            Selector::Role { seen_by: None, .. } => Bounds::up_to(most.min(1)),
             Selector::Any { count, selector: these, .. } => {
-                let (least, most) = self.size_range(these);
-                (least.min(*count), most.min(*count))
+                let Bounds { min, max } = self.size_range(these);
+                Bounds { min: min.min(*count), max: max.min(*count) }
             }
             Selector::Union(parts) => {
                 let sizes: Vec<_> = parts.iter().map(|part| self.size_range(part)).collect();
-                let least = sizes.iter().map(|(least, _)| *least).max().unwrap_or(0);
-                (
-                    least,
-                    sizes.iter().fold(0, |sum: u64, (_, max)| sum.saturating_add(*max)).min(most),
-                )
+                // The parts may overlap completely, or not at all.
+                let min = sizes.iter().map(|size| size.min).max().unwrap_or(0);
+                let sum = sizes.iter().map(|size| size.max).fold(0, u64::saturating_add);
+                Bounds { min, max: sum.min(most) }
             }
             Selector::Difference(these, without) => {
                 let these = self.size_range(these);
                 let without = self.size_range(without);
-                (these.0.saturating_sub(without.1), most.min(these.1))
+                Bounds { min: these.min.saturating_sub(without.max), max: most.min(these.max) }
             }
-            _ => (0, most),
+            _ => Bounds::up_to(most),
         }
     }
 
@@ -136,9 +157,10 @@ impl LintContext<'_> {
         let Some(assigned) = assigned.filter(|assigned| !assigned.is_empty()) else {
             return self.names.brokers.iter().cloned().collect();
         };
-        let can_have = |id: i32| assigned.iter().any(|ids| ids.contains(&id));
         let brokers = self.cluster.brokers.iter();
-        let brokers = brokers.filter(|broker| broker.id().is_none_or(can_have));
+        let brokers = brokers.filter(|broker| {
+            broker.id().is_none_or(|id| assigned.iter().any(|ids| ids.contains(&id)))
+        });
         brokers.map(|broker| broker.name.clone()).collect()
     }
 }

@@ -149,7 +149,8 @@ struct SeenBy<'a>(Option<&'a Selector>);
 
 impl Display for SeenBy<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        self.0.map_or(Ok(()), |observer| write!(f, " as seen by {}", At(Level::Primary, observer)))
+        let Some(observer) = self.0 else { return Ok(()) };
+        write!(f, " as seen by {}", At(Level::Primary, observer))
     }
 }
 
@@ -173,13 +174,19 @@ impl Display for Operand<'_> {
 
 impl Display for Condition {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let operand = |is_in_or| move |condition| Operand { condition, is_in_or };
         match self {
             Self::Quorum(quorum) => write!(f, "{quorum}.quorum"),
+            // The parser would cancel `not not`.
             Self::Not(inner) if matches!(**inner, Self::Not(_)) => write!(f, "not ({inner})"),
-            Self::Not(inner) => write!(f, "not {}", operand(false)(inner)),
-            Self::All(parts) => join(parts.iter().map(operand(false)), " and ", f),
-            Self::Any(parts) => join(parts.iter().map(operand(true)), " or ", f),
+            Self::Not(inner) => write!(f, "not {}", Operand { condition: inner, is_in_or: false }),
+            Self::All(parts) => {
+                let operands = parts.iter().map(|condition| Operand { condition, is_in_or: false });
+                join(operands, " and ", f)
+            }
+            Self::Any(parts) => {
+                let operands = parts.iter().map(|condition| Operand { condition, is_in_or: true });
+                join(operands, " or ", f)
+            }
             Self::Is { selector, negated, predicate } => {
                 match predicate {
                     Predicate::Session(_) => write!(f, "session({selector})")?,
