@@ -84,7 +84,8 @@ finding_codes! {
     DependsOnDoesNotWait = "N06",
     NoRestartPolicy = "N07",
     ConflictingReplicas = "N08",
-    ApproximatedVersion = "V01",
+    ApproximatedKafka = "V01",
+    ApproximatedZooKeeper = "V01",
     UnsupportedOption = "V02",
     MissingImage = "V03",
     NoZooKeeperSupport = "V04",
@@ -109,6 +110,13 @@ finding_codes! {
     EphemeralZooKeeperData = "Z12",
     DifferentServerLists = "Z14",
     NoForceSync = "Z15",
+}
+
+impl FindingCode {
+    /// Whether the finding says that a version is assumed, or simulated as another.
+    pub fn is_approximated_version(self) -> bool {
+        matches!(self, Self::ApproximatedKafka | Self::ApproximatedZooKeeper)
+    }
 }
 
 impl fmt::Display for FindingCode {

@@ -104,7 +104,7 @@ pub fn check(request: &Request, cluster: &Cluster, tool: Tool, findings: &mut Fi
     }
     if let Some(version) = running_version(cluster).map(KafkaVersion::without_patch)
         && version.to_string() != cluster.brokers[0].release.name()
-        && cluster.findings.iter().all(|finding| finding.rule != FindingCode::ApproximatedVersion)
+        && cluster.findings.iter().all(|finding| !finding.rule.is_approximated_version())
     {
         let release = cluster.brokers[0].release;
         findings.notes.push(format!("Kafka {version} is simulated as {release}"));

@@ -231,8 +231,7 @@ impl Answer {
 
 /// The assumptions that were made when importing the cluster.
 pub(super) fn assumptions(cluster: &Cluster) -> Vec<String> {
-    let releases =
-        cluster.findings.iter().filter(|finding| finding.rule == FindingCode::ApproximatedVersion);
+    let releases = cluster.findings.iter().filter(|finding| finding.rule.is_approximated_version());
     cluster.assumptions().chain(releases).map(|finding| finding.message.clone()).collect()
 }
 

@@ -222,7 +222,7 @@ impl DeclaredCluster {
         if let Some(difference) = self.version.difference("Kafka", release.name()) {
             importer.remark(
                 Information,
-                FindingCode::ApproximatedVersion,
+                FindingCode::ApproximatedKafka,
                 &self.location,
                 "",
                 difference,

@@ -315,9 +315,7 @@ fn is_only_for_kraft(key: &str) -> bool {
 /// nodes run on the same machines, have default timeouts, and are reachable by all brokers.
 pub fn move_to(cluster: &mut Cluster, kafka_variant: KafkaVariant) {
     // What the import said about the Kafka version no longer applies.
-    cluster.findings.retain(|finding| {
-        finding.rule != FindingCode::ApproximatedVersion || !finding.message.contains("Kafka")
-    });
+    cluster.findings.retain(|finding| finding.rule != FindingCode::ApproximatedKafka);
     for broker in &mut cluster.brokers {
         let versions = ["inter.broker.protocol.version", "log.message.format.version"];
         broker.properties.retain(|line| !versions.contains(&line.key.as_str()));

@@ -8,7 +8,6 @@ use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kraft::raft::InitialControllers;
 use machine::{Instant, Machine, SortedSet};
-use report::finding_code::FindingCode;
 use report::run::{
     ClientSummary, ExemptPeriod, InconclusiveKind, InconclusiveReason, InvariantResults,
     ReaderSummary, Run, Statistics, Table,
@@ -398,7 +397,7 @@ pub(crate) fn warnings(cluster: &Cluster, deployment: &Deployment) -> Vec<String
     let mut warnings: Vec<String> = Vec::new();
     // Another engine reports the versions that it runs.
     let findings = cluster.findings.iter().filter(|_| deployment.external.is_none());
-    for finding in findings.filter(|finding| finding.rule == FindingCode::ApproximatedVersion) {
+    for finding in findings.filter(|finding| finding.rule.is_approximated_version()) {
         if !warnings.contains(&finding.message) {
             warnings.push(finding.message.clone());
         }

@@ -42,7 +42,7 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
     if let Some(message) = version.difference("ZooKeeper", release.name()) {
         script.importer.remark(
             Information,
-            FindingCode::ApproximatedVersion,
+            FindingCode::ApproximatedZooKeeper,
             &service.image_span,
             &service.name,
             message,

@@ -453,21 +453,19 @@ impl<'r, 'a> StartScript<'r, 'a> {
 
     /// V01: reports that the files do not specify the version, or that a different one is
     /// simulated.
-    fn report_version(&mut self, software: &str, simulated: &str) {
+    fn report_version(&mut self, code: FindingCode, software: &str, simulated: &str) {
         if let Some(message) = self.version.difference(software, simulated) {
             let Service { image_span, name, .. } = self.service;
-            self.importer.remark(
-                Information,
-                FindingCode::ApproximatedVersion,
-                image_span,
-                name,
-                message,
-            );
+            self.importer.remark(Information, code, image_span, name, message);
         }
     }
 
     pub fn into_zookeeper(mut self) -> ImportedZooKeeper {
-        self.report_version("ZooKeeper", self.version.zookeeper_release().name());
+        self.report_version(
+            FindingCode::ApproximatedZooKeeper,
+            "ZooKeeper",
+            self.version.zookeeper_release().name(),
+        );
         let zookeeper = ZooKeeper {
             name: self.service.name.clone(),
             host: self.service.name.clone(),
@@ -491,7 +489,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         } else if self.has("process.roles") {
             release = self.version.kraft_release();
         }
-        self.report_version("Kafka", release.name());
+        self.report_version(FindingCode::ApproximatedKafka, "Kafka", release.name());
         let service = self.service;
         let broker = Broker {
             properties: self.properties,

@@ -236,7 +236,7 @@ impl<'s> ServerProperties<'s> {
             None => (&self.file.start, String::new()),
         };
         let message = format!("no Kafka version specified{protocol}; simulated as {release}");
-        importer.remark(Information, FindingCode::ApproximatedVersion, span, name, message);
+        importer.remark(Information, FindingCode::ApproximatedKafka, span, name, message);
         version
     }
 }

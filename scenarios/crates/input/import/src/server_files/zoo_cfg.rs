@@ -133,7 +133,13 @@ impl<'s> ZooCfg<'s> {
             "no ZooKeeper version specified; simulated as {release} because the configuration \
              uses {version} syntax"
         );
-        importer.remark(Information, FindingCode::ApproximatedVersion, &file.start, name, message);
+        importer.remark(
+            Information,
+            FindingCode::ApproximatedZooKeeper,
+            &file.start,
+            name,
+            message,
+        );
         if file.get("tickTime").is_none() {
             let message = "tickTime defaults to 3000, so session timeouts range from 6 s to 60 s";
             importer.remark(Information, FindingCode::DefaultTickTime, &file.start, name, message);

@@ -243,7 +243,7 @@ fn image_tag_determines_the_zookeeper_version() {
         let finding = cluster
             .findings
             .iter()
-            .find(|finding| finding.rule == FindingCode::ApproximatedVersion);
+            .find(|finding| finding.rule == FindingCode::ApproximatedZooKeeper);
         let message =
             finding.map_or("", |finding| finding.message.split("ZooKeeper ").last().unwrap_or(""));
         format!("{image} {}", message.split(',').next().unwrap_or_default())

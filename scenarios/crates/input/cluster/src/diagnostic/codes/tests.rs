@@ -45,5 +45,7 @@ fn every_finding_code_is_explained() {
     explained.retain(|code| !code.starts_with(['E', 'W']));
     explained.sort_unstable();
     let declared = report::finding_code::FindingCode::ALL.iter().map(|code| code.as_str());
-    assert_eq!(explained, declared.collect::<Vec<_>>());
+    let mut declared: Vec<_> = declared.collect();
+    declared.dedup();
+    assert_eq!(explained, declared);
 }
