@@ -69,6 +69,21 @@ impl Style {
         text
     }
 
+    /// Wraps `text` after a painted label that is padded to `width` columns.
+    pub fn wrap_labelled(
+        &self,
+        indent: &str,
+        paint: Paint,
+        label: &str,
+        width: usize,
+        text: &str,
+    ) -> String {
+        // Colour codes would count towards the indentation, so they are added after wrapping.
+        let wrapped = self.wrap_after(&format!("{indent}{label:width$}  "), text);
+        let after_label = &wrapped[indent.len() + label.len()..];
+        format!("{indent}{}{after_label}", self.paint(paint, label))
+    }
+
     /// Formats an error and, if there is one, a suggestion.
     pub fn error(&self, message: &str, help: Option<&str>) -> String {
         let help = help.map(|help| self.wrap_after("help: ", help)).unwrap_or_default();

@@ -10,8 +10,7 @@ use crate::exporter::Naming;
 
 /// The text lists this many outages of a case, and counts the rest.
 const OUTAGES_MAX: usize = 8;
-/// The label of an outage that raises no alert.
-const SILENT: &str = "NO ALERT";
+const LABEL_WIDTH: usize = 8;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct AlertReport {
@@ -134,11 +133,7 @@ impl AlertReport {
 
     /// Formats the report for a terminal.
     pub fn render(&self, style: &Style) -> String {
-        let mut text = style.wrap_after("Alerts  ", &self.headline()).replacen(
-            "Alerts",
-            &style.paint(Paint::Bold, "Alerts"),
-            1,
-        );
+        let mut text = style.wrap_labelled("", Paint::Bold, "Alerts", 0, &self.headline());
         let all = self.evaluated.len() + self.not_evaluated.len();
         let setup = format!(
             "{} of {} evaluated, with {}'s metric names and a scrape every {}",
@@ -148,61 +143,78 @@ impl AlertReport {
             format_length(self.scrape_interval)
         );
         text += &style.wrap_after("  ", &setup);
-        let mut section = |title: &str, lines: Vec<(String, String)>| {
-            if !lines.is_empty() {
-                text += &format!("\n{}\n", style.paint(Paint::Bold, title));
-                text.extend(lines.iter().map(|(label, line)| style.wrap_after(label, line)));
-            }
-        };
-        let label = |word: &str| format!("  {word:<10}");
-        let firing_lines = |firings: &[Firing], case: Option<&AlertCase>| {
-            let lines =
-                by_rule(firings).into_iter().map(|all| (label("fires"), describe(&all, case)));
-            let silence =
-                firings.is_empty().then(|| ("  ".to_owned(), "no alert fires".to_owned()));
-            Vec::from_iter(lines.chain(silence))
-        };
-        for case in self.cases.iter().filter(|_| !self.evaluated.is_empty()) {
-            let mut outages = Vec::from_iter(&case.outages);
-            outages.sort_by_key(|outage| (outage.is_tested, !outage.alerts.is_empty()));
-            let listed = outages.iter().take(OUTAGES_MAX);
-            let mut lines = Vec::from_iter(listed.map(|it| (label(it.label()), it.describe())));
-            if let more @ 1.. = outages.len().saturating_sub(OUTAGES_MAX) {
-                lines.push((
-                    label(""),
-                    format!("and {}", pluralize(more as u64, "more outage", "more outages")),
-                ));
-            }
-            let own = Vec::from_iter(case.firings.iter().filter(|it| !self.is_noise(it)).cloned());
-            lines.extend(firing_lines(&own, Some(case)));
-            section(&case.name, lines);
-        }
         if !self.evaluated.is_empty() {
+            for case in &self.cases {
+                text += &heading(&case.name, style);
+                text += &self.render_case(case, style);
+            }
             let title = match self.healthy[..] {
                 [] => "Healthy cluster",
                 _ => "Healthy cluster (these alerts are not listed or counted elsewhere)",
             };
-            section(title, firing_lines(&self.healthy, None));
-            section(
-                "Rolling restart (each node is down for 30 s)",
-                firing_lines(&self.caused_by_restart(), None),
-            );
+            text += &heading(title, style);
+            text += &render_firings(&self.healthy, None, style);
+            text += &heading("Rolling restart (each node is down for 30 s)", style);
+            text += &render_firings(&self.caused_by_restart(), None, style);
         }
-        let skipped = self.not_evaluated.iter();
-        let skipped =
-            skipped.map(|rule| ("  - ".to_owned(), format!("{}: {}", rule.alert, rule.reason)));
-        section("Not evaluated", skipped.collect());
-        section("Notes", self.notes.iter().map(|note| ("  - ".to_owned(), note.clone())).collect());
-        text.replace(SILENT, &style.paint(Paint::Failure, SILENT))
+        if !self.not_evaluated.is_empty() {
+            text += &heading("Not evaluated", style);
+            for rule in &self.not_evaluated {
+                text += &style.wrap_after("  - ", &format!("{}: {}", rule.alert, rule.reason));
+            }
+        }
+        if !self.notes.is_empty() {
+            text += &heading("Notes", style);
+            for note in &self.notes {
+                text += &style.wrap_after("  - ", note);
+            }
+        }
+        text
+    }
+
+    fn render_case(&self, case: &AlertCase, style: &Style) -> String {
+        let mut outages = Vec::from_iter(&case.outages);
+        // Untested and silent outages come first, because the list may be cut short.
+        outages.sort_by_key(|outage| (outage.is_tested, !outage.alerts.is_empty()));
+        let mut text = String::new();
+        for outage in outages.iter().take(OUTAGES_MAX) {
+            let (paint, label) = outage.label();
+            text += &style.wrap_labelled("  ", paint, label, LABEL_WIDTH, &outage.describe());
+        }
+        if outages.len() > OUTAGES_MAX {
+            let more =
+                pluralize((outages.len() - OUTAGES_MAX) as u64, "more outage", "more outages");
+            text +=
+                &style.wrap_labelled("  ", Paint::Plain, "", LABEL_WIDTH, &format!("and {more}"));
+        }
+        let firings: Vec<Firing> =
+            case.firings.iter().filter(|firing| !self.is_noise(firing)).cloned().collect();
+        text + &render_firings(&firings, Some(case), style)
     }
 }
 
+fn heading(title: &str, style: &Style) -> String {
+    format!("\n{}\n", style.paint(Paint::Bold, title))
+}
+
+fn render_firings(firings: &[Firing], case: Option<&AlertCase>, style: &Style) -> String {
+    if firings.is_empty() {
+        return style.wrap_after("  ", "no alert fires");
+    }
+    let mut text = String::new();
+    for of_rule in by_rule(firings) {
+        let description = describe(&of_rule, case);
+        text += &style.wrap_labelled("  ", Paint::Plain, "fires", LABEL_WIDTH, &description);
+    }
+    text
+}
+
 impl OutageAlerts {
-    fn label(&self) -> &'static str {
+    fn label(&self) -> (Paint, &'static str) {
         match self.alerts[..] {
-            _ if !self.is_tested => "UNTESTED",
-            [] => SILENT,
-            _ => "alerted",
+            _ if !self.is_tested => (Paint::Plain, "UNTESTED"),
+            [] => (Paint::Failure, "NO ALERT"),
+            _ => (Paint::Plain, "alerted"),
         }
     }
 

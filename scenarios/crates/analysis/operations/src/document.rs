@@ -12,11 +12,13 @@ pub struct Text {
     pub words: String,
     /// The name of the run.
     pub run: Option<String>,
+    /// Whether an HTML table highlights the text.
+    pub is_problem: bool,
 }
 
 impl From<String> for Text {
     fn from(words: String) -> Self {
-        Self { words, run: None }
+        Self { words, run: None, is_problem: false }
     }
 }
 
@@ -109,26 +111,25 @@ pub fn to_html(title: &str, blocks: &[Block], has_links: bool) -> String {
             format!("{first}<details><summary>{count} more</summary>{rest}</details>")
         }
         Block::List(items) => list(items),
-        Block::Table(columns, rows) => {
-            let line = |line: &Text| {
-                let is_bad = line.words.split(' ').any(|word| {
-                    word.len() > 3 && word.chars().all(|letter| letter.is_ascii_uppercase())
-                });
-                format!(
-                    "<span class=\"{}\">{}</span>",
-                    if is_bad { "stop" } else { "" },
-                    text(line)
-                )
-            };
-            let cell = |lines: &Vec<Text>| format!("<td>{}</td>", join(lines, "", line));
-            let heading = |column: &String| format!("<th scope=\"col\">{}</th>", escape(column));
-            format!(
-                "<div class=\"wide\"><table><tr>{}</tr>\n{}</table></div>",
-                join(columns, "", heading),
-                join(rows, "\n", |row| format!("<tr>{}</tr>", join(row, "", cell)))
-            )
-        }
+        Block::Table(columns, rows) => html_table(columns, rows, has_links),
         Block::Code(_, code) => format!("<pre>{}</pre>", escape(code)),
     };
     overview_page(title, &join(blocks, "\n", block))
+}
+
+fn html_table(columns: &[String], rows: &[Vec<Vec<Text>>], has_links: bool) -> String {
+    let head = join(columns, "", |column| format!("<th scope=\"col\">{}</th>", escape(column)));
+    let body = join(rows, "\n", |row| {
+        format!("<tr>{}</tr>", join(row, "", |cell| html_cell(cell, has_links)))
+    });
+    format!("<div class=\"wide\"><table><tr>{head}</tr>\n{body}</table></div>")
+}
+
+fn html_cell(lines: &[Text], has_links: bool) -> String {
+    let mut html = String::from("<td>");
+    for line in lines {
+        let class = if line.is_problem { "stop" } else { "" };
+        html += &format!("<span class=\"{class}\">{}</span>", line.html(has_links));
+    }
+    html + "</td>"
 }

@@ -14,8 +14,6 @@ use scenario::selector::{NodeState, Role, Selector};
 /// The ids of the first and last scenario steps that inject a failure.
 pub const FAILURE: &str = "failure";
 pub const HEALED: &str = "healed";
-/// The description of [`Failure::None`].
-pub const NO_FAILURE: &str = "nothing fails";
 /// A broker fails to start if this setting is 0.
 const MISTYPED_KEY: &str = "num.io.threads";
 
@@ -127,7 +125,7 @@ impl Failure {
         let zookeepers = majority(cluster.zookeepers.len(), Selector::Servers);
         let mut healed = build::start(Selector::victims(FAILURE));
         let (mut steps, seconds, description) = match self {
-            Self::None => (vec![at_worst(build::nothing())], 0, NO_FAILURE.to_owned()),
+            Self::None => (vec![at_worst(build::nothing())], 0, "nothing fails".to_owned()),
             Self::Broker => (
                 vec![at_worst(build::kill(Selector::node(name)))],
                 60,

@@ -28,6 +28,9 @@ pub struct Outcome {
     pub name: String,
     pub seed: u64,
     pub failure: String,
+    /// Whether `failure` merely says that nothing fails.
+    #[serde(skip)]
+    pub(crate) is_fault_free: bool,
     pub impact: ImpactLevel,
     /// The real partition or topics that have this impact, in words.
     pub affected: String,
@@ -47,10 +50,12 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    pub(crate) fn is_broken(&self) -> bool {
+    pub(crate) fn loses_records(&self) -> bool {
         self.impact == ImpactLevel::LostRecords
-            || self.violation.is_some()
-            || !self.known.is_empty()
+    }
+
+    pub(crate) fn is_broken(&self) -> bool {
+        self.loses_records() || self.violation.is_some() || !self.known.is_empty()
     }
 
     pub(crate) fn ends_well(&self) -> bool {
@@ -81,7 +86,7 @@ impl Outcome {
 
     pub(crate) fn for_clients(&self) -> String {
         match self.longest_outage {
-            _ if self.impact == ImpactLevel::LostRecords => "DATA LOSS".to_owned(),
+            _ if self.loses_records() => "DATA LOSS".to_owned(),
             _ if self.stays_unavailable => "permanent".to_owned(),
             0 if self.impact >= ImpactLevel::UnderMinIsr => "brief".to_owned(),
             0 => "-".to_owned(),

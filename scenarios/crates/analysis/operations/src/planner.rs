@@ -220,6 +220,7 @@ impl<'a> Planner<'a> {
             })?;
             if safeguard == Safeguard::InSync {
                 without.failure = format!("a broker needs {} to catch up", trial.catch_up_time);
+                without.is_fault_free = false;
             }
             Some(without)
         })

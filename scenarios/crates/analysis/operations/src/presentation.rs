@@ -7,7 +7,6 @@ use report::style::{Paint, Style, first_names, format_length, pluralize};
 use what_if::matrix::{StopImpact, alternatives};
 
 use crate::document::{self, Block, Text};
-use crate::failure::NO_FAILURE;
 use crate::outcome::Outcome;
 use crate::plan_report::{Cell, Gate, OperationReport, ToolResult};
 use crate::runbook::{COPY_FILE, Instruction, REASSIGNMENT_FILE, RunbookStep, SETUP_FILE};
@@ -30,16 +29,25 @@ const COLUMN_LEGEND: [(&str, &str); 7] = [
 ];
 
 /// The meaning of each line in a cell of the results table.
-const METRIC_LEGEND: [(&str, &str); 3] = [
+const METRIC_LEGEND: [(&str, &str); 2] = [
     ("outage", "the longest wait of a producer with acks=all (- means no outage)"),
     ("result", "done, STALLS (the operation does not finish) or VIOLATION (a guarantee is broken)"),
-    ("rollback", "whether the rollback in the Kafka documentation works after this step"),
 ];
+const ROLLBACK_LEGEND: (&str, &str) =
+    ("rollback", "whether the rollback in the Kafka documentation works after this step");
+
+/// One line in a cell of the results table.
+struct CellLine<'a> {
+    label: &'static str,
+    value: String,
+    is_problem: bool,
+    /// The run that produced the value.
+    run: &'a Outcome,
+}
 
 impl Cell {
-    /// The outage, the result and, if one was tried, the rollback. Each entry has a label, a value
-    /// and the run that produced the value.
-    fn lines(&self) -> Vec<(&'static str, String, &Outcome)> {
+    /// The outage, the result and, if one was tried, the rollback.
+    fn lines(&self) -> Vec<CellLine<'_>> {
         let forward = &self.forward;
         let result = if forward.is_broken() {
             "VIOLATION"
@@ -49,12 +57,27 @@ impl Cell {
             "done"
         };
         let mut lines = vec![
-            ("outage", forward.for_clients(), forward),
-            ("result", result.to_owned(), forward),
+            CellLine {
+                label: "outage",
+                value: forward.for_clients(),
+                is_problem: forward.loses_records(),
+                run: forward,
+            },
+            CellLine {
+                label: "result",
+                value: result.to_owned(),
+                is_problem: !forward.ends_well(),
+                run: forward,
+            },
         ];
         if let Some(rollback) = &self.rollback {
             let result = if rollback.ends_well() { "ok" } else { "FAILS" };
-            lines.push(("rollback", result.to_owned(), rollback));
+            lines.push(CellLine {
+                label: "rollback",
+                value: result.to_owned(),
+                is_problem: !rollback.ends_well(),
+                run: rollback,
+            });
         }
         lines
     }
@@ -90,7 +113,7 @@ impl ToolResult {
 impl Gate {
     fn justification(&self) -> String {
         match &self.without {
-            Some(run) if run.failure == NO_FAILURE => {
+            Some(run) if run.is_fault_free => {
                 format!("Result of skipping this gate, even without a failure: {}.", run.summary())
             }
             Some(run) => {
@@ -104,7 +127,16 @@ impl Gate {
 }
 
 fn linked(words: String, run: &Outcome) -> Text {
-    Text { words, run: Some(run.name.clone()) }
+    Text { words, run: Some(run.name.clone()), is_problem: false }
+}
+
+fn describe_problem(step: &str, run: &Outcome) -> Text {
+    let words = if run.is_fault_free {
+        format!("{step}, even without a failure: {}", run.summary())
+    } else {
+        format!("{step}, if {}: {}", run.failure, run.summary())
+    };
+    linked(words, run)
 }
 
 fn plain(items: impl IntoIterator<Item = impl ToString>) -> Vec<Text> {
@@ -234,9 +266,10 @@ impl OperationReport {
         legend.retain(|(name, _)| self.columns().any(|column| column == *name));
         let has_rollback =
             self.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.rollback.is_some());
-        legend.extend(
-            METRIC_LEGEND.into_iter().filter(|(name, _)| has_rollback || *name != "rollback"),
-        );
+        legend.extend(METRIC_LEGEND);
+        if has_rollback {
+            legend.push(ROLLBACK_LEGEND);
+        }
         legend
     }
 
@@ -283,15 +316,8 @@ impl OperationReport {
         let mut known: Vec<String> = runs.flat_map(|run| &run.known).map(describe_issue).collect();
         known.sort();
         known.dedup();
-        let describe_problem = |(step, run): &(String, &Outcome)| {
-            let words = match &*run.failure {
-                NO_FAILURE => format!("{step}, even without a failure: {}", run.summary()),
-                failure => format!("{step}, if {failure}: {}", run.summary()),
-            };
-            linked(words, run)
-        };
         let mut sections = vec![
-            ("Problems", problems.iter().map(describe_problem).collect()),
+            ("Problems", problems.iter().map(|(step, run)| describe_problem(step, run)).collect()),
             ("Known issues", plain(known)),
             ("Notes", plain(&self.findings.notes)),
         ];
@@ -319,8 +345,7 @@ impl OperationReport {
             text
         };
         let (paint, label) = self.verdict_label();
-        let mut text = line(&format!("{label}  "), &self.headline());
-        text = text.replacen(label, &style.paint(paint, label), 1);
+        let mut text = style.wrap_labelled("", paint, label, 0, &self.headline());
         for (label, value) in self.overview() {
             text += &line(&format!("  {label:14}  "), &value.words);
         }
@@ -332,9 +357,9 @@ impl OperationReport {
         let mut rows: Vec<Vec<String>> = Vec::new();
         for (number, row) in (1..).zip(&self.rows) {
             text += &format!("  {number}  {}\n", row.step);
-            for (index, (label, ..)) in row.cells[0].lines().into_iter().enumerate() {
+            for (index, CellLine { label, .. }) in row.cells[0].lines().into_iter().enumerate() {
                 let step = if index == 0 { number.to_string() } else { String::new() };
-                let values = row.cells.iter().map(|cell| cell.lines().swap_remove(index).1);
+                let values = row.cells.iter().map(|cell| cell.lines().swap_remove(index).value);
                 rows.push([step, label.to_owned()].into_iter().chain(values).collect());
             }
         }
@@ -428,18 +453,21 @@ impl OperationReport {
         }
         let mut rows = Vec::new();
         for (number, row) in (1..).zip(&self.rows) {
-            let cells = row.cells.iter().map(|cell| {
-                let lines = cell.lines().into_iter();
-                lines.map(|(label, value, run)| linked(format!("{label}: {value}"), run)).collect()
-            });
-            rows.push(
-                [plain([format!("{number}. {}", row.step)])].into_iter().chain(cells).collect(),
-            );
+            let mut cells = vec![plain([format!("{number}. {}", row.step)])];
+            for cell in &row.cells {
+                let mut lines = Vec::new();
+                for CellLine { label, value, is_problem, run } in cell.lines() {
+                    lines.push(Text { is_problem, ..linked(format!("{label}: {value}"), run) });
+                }
+                cells.push(lines);
+            }
+            rows.push(cells);
         }
         let legend = self.legend().into_iter().map(|(label, text)| format!("`{label}`: {text}"));
         let gate = |gate: &Gate| Text {
             words: format!("Gate: {}. {}", gate.rule, gate.justification()),
             run: gate.without.as_ref().map(|run| run.name.clone()),
+            is_problem: false,
         };
         vec![
             Block::Heading(2, "If something fails during a step".to_owned()),

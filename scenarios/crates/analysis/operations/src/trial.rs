@@ -324,7 +324,7 @@ impl<'a> Trials<'a> {
                 let length = run.impact.outages.iter().map(|outage| run.length_of(outage)).max();
                 let violations = run.violations.iter().map(|violation| match length {
                     // Each wait is short, or the outcome would not have been safe.
-                    Some(length) if violation.invariant == "outage" => {
+                    Some(length) if violation.is_about_outages() => {
                         format!("one delay follows another for {}", format_length(length.micros()))
                     }
                     _ => violation.message.clone(),
@@ -385,8 +385,9 @@ impl<'a> Trials<'a> {
             name: String::new(),
             seed: trial.seed,
             failure: description,
+            is_fault_free: trial.failure == Failure::None,
             impact,
-            affected: self.model.with_real_names(&partition),
+            affected: self.model.real_name(&partition),
             longest_outage: longest_outage(&run, end),
             stays_unavailable: run.impact.has_lasting_outage(),
             brokers_down: kafka.brokers.iter().filter(|broker| !broker.is_serving).count(),

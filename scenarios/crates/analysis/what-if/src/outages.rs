@@ -63,6 +63,9 @@ pub struct AffectedPartitions {
     pub total: usize,
     /// The affected partitions (`orders-0`), if they are the same in all runs.
     pub names: Vec<String>,
+    /// The partition numbers of `names`.
+    #[serde(skip)]
+    pub(super) numbers: Vec<i32>,
 }
 
 /// A type of client operation.
@@ -252,15 +255,21 @@ fn range(values: &[u64]) -> Option<(u64, u64)> {
 
 fn affected_partitions(group: &OutageGroup, total: usize) -> Option<AffectedPartitions> {
     let counts =
-        || group.partitions.values().map(|partitions| partitions.len()).filter(|count| *count > 0);
+        group.partitions.values().map(|partitions| partitions.len()).filter(|count| *count > 0);
     let mut all = group.partitions.values();
     let first = all.next()?;
-    let names = if all.all(|other| other == first) {
-        first.iter().map(ToString::to_string).collect()
-    } else {
-        Vec::new()
+    let mut affected = AffectedPartitions {
+        min: counts.clone().min()?,
+        max: counts.max()?,
+        total,
+        names: Vec::new(),
+        numbers: Vec::new(),
     };
-    Some(AffectedPartitions { min: counts().min()?, max: counts().max()?, total, names })
+    if all.all(|other| other == first) {
+        affected.names = first.iter().map(ToString::to_string).collect();
+        affected.numbers = first.iter().map(|partition| partition.partition).collect();
+    }
+    Some(affected)
 }
 
 /// The index and time of the last step before `at`. In a rolling restart, the index is always that

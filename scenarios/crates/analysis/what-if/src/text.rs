@@ -7,9 +7,11 @@ use super::answer::{Answer, NodeLoss};
 use super::measurement::{NEVER_ARRIVED, NO_COPY_LEFT};
 use super::outages::{AffectedPartitions, OperationOutage};
 use super::question::FailureMode;
+use crate::matrix::SubjectKind;
 
 /// The maximum width of comments in a scenario.
 const COMMENT_WIDTH: usize = 98;
+const LABEL_WIDTH: usize = 13;
 
 /// If there are more topic groups than this, they are listed below the result instead of in the
 /// header.
@@ -21,10 +23,6 @@ type Line = (&'static str, Paint, String);
 impl Answer {
     /// Formats the answer for the terminal.
     pub fn render(&self, style: &Style) -> String {
-        let line = |(label, paint, text): &Line| {
-            let line = style.wrap_after(&format!("  {label:13}  "), text);
-            line.replacen(label, &style.paint(*paint, label), 1)
-        };
         let question = style.paint(Paint::Bold, style.wrap_after("", &self.question_text()).trim());
         let mut cluster = self.cluster.clone();
         let mut lines = self.lines();
@@ -35,7 +33,11 @@ impl Answer {
         }
         let summary = style.wrap_after("", &self.summary());
         let cluster = style.wrap_after("", &cluster);
-        format!("{question}\n{summary}{cluster}\n{}", lines.iter().map(line).collect::<String>())
+        let mut output = format!("{question}\n{summary}{cluster}\n");
+        for (label, paint, text) in lines {
+            output += &style.wrap_labelled("  ", paint, label, LABEL_WIDTH, &text);
+        }
+        output
     }
 
     /// Summarises the result: data loss, lasting outages, then temporary outages.
@@ -94,22 +96,6 @@ impl Answer {
 
     /// The question as an English sentence.
     pub fn question_text(&self) -> String {
-        let any = |matches: &[String]| match matches {
-            [first @ .., last] if !first.is_empty() => {
-                if last.contains(',') {
-                    matches.join("; or ")
-                } else {
-                    format!("{} or {last}", first.join(", "))
-                }
-            }
-            matches => matches.concat(),
-        };
-        let describe = |loss: &NodeLoss| match any(&Vec::from_iter(
-            loss.matches.iter().map(|nodes| nodes.join(", ")),
-        )) {
-            nodes if nodes == loss.selector || nodes.is_empty() => loss.selector.clone(),
-            nodes => format!("{} ({nodes})", loss.selector),
-        };
         let (first, others) =
             self.losses.split_first().expect("a question has at least one failure");
         let verb = if first.nodes.len() == 1 { "is" } else { "are" };
@@ -117,11 +103,11 @@ impl Answer {
             FailureMode::Restart if first.nodes.len() == 1 => "restarted",
             how => how.participle(),
         };
-        let mut text = format!("What if {} {verb} {how}", describe(first));
+        let mut text = format!("What if {} {verb} {how}", describe_loss(first));
         for loss in others {
             text.push_str(&format!(
                 ", followed by {} {} s later",
-                describe(loss),
+                describe_loss(loss),
                 loss.after_seconds
             ));
         }
@@ -155,7 +141,8 @@ impl Answer {
             lines.push(("available", Paint::Success, self.unaffected.join("; ")));
         }
         for effect in &self.coordinators {
-            let label = if effect.subject == "transactions" { "transactions" } else { "groups" };
+            let label =
+                if effect.kind == SubjectKind::Transactions { "transactions" } else { "groups" };
             let (paint, text) = match (&effect.stops, effect.longest_outage_ms) {
                 (Some(which), _) if effect.never_works => {
                     (Paint::Warning, format!("even before the failure, {which}"))
@@ -274,6 +261,22 @@ impl Answer {
     }
 }
 
+/// The selector of a failure, followed by the nodes that it matched unless it already names them.
+fn describe_loss(loss: &NodeLoss) -> String {
+    let matches: Vec<String> = loss.matches.iter().map(|nodes| nodes.join(", ")).collect();
+    let ends_with_list = loss.matches.last().is_some_and(|nodes| nodes.len() > 1);
+    let nodes = match &matches[..] {
+        [] | [_] => matches.concat(),
+        _ if ends_with_list => matches.join("; or "),
+        [others @ .., last] => format!("{} or {last}", others.join(", ")),
+    };
+    if nodes == loss.selector || nodes.is_empty() {
+        loss.selector.clone()
+    } else {
+        format!("{} ({nodes})", loss.selector)
+    }
+}
+
 /// Lists the topics and other operations in `these` outages, excluding those already in `named`.
 fn affected(these: &[&OperationOutage], named: &[&OperationOutage]) -> String {
     let mut topics: Vec<&str> = Vec::new();
@@ -304,14 +307,14 @@ fn affected(these: &[&OperationOutage], named: &[&OperationOutage]) -> String {
 
 fn describe_partitions(outage: &OperationOutage) -> String {
     let Some(partitions) = &outage.partitions else { return String::new() };
-    let AffectedPartitions { min, max, total, names } = partitions;
+    let AffectedPartitions { min, max, total, names, numbers } = partitions;
     let count = names.len();
     // If there is only one topic, it has already been named, so list only the partition numbers.
-    let number = |name: &String| match outage.topics.len() {
-        1 => name.rsplit('-').next().unwrap_or_default().to_owned(),
-        _ => name.clone(),
+    let names = if outage.topics.len() == 1 {
+        numbers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    } else {
+        names.join(", ")
     };
-    let names = names.iter().map(number).collect::<Vec<_>>().join(", ");
     match count {
         _ if *total == 1 => String::new(),
         _ if min == total => ", all partitions".to_owned(),

@@ -11,14 +11,14 @@ use std::path::Path;
 use cluster::Cluster;
 use machine::Duration;
 
-use report::run::{InferredOutage, Outage, Run};
+use report::run::{InferredOutage, Run, Work};
 use report::time::{Micros, duration};
 use runner::RunObserver;
 use scenario::{Scenario, ScenarioError, plan};
 
 use crate::QuestionRunner;
 use crate::answer::Answer;
-use crate::experiment::{CoordinatedClient, Experiment, TestTopic};
+use crate::experiment::{CoordinatedClient, Experiment};
 use crate::generator::Expected;
 use crate::matrix::{Column, LossOutcome, Prominence, SubjectKind, ToleranceMatrix, Unit};
 use crate::outages::{ClientWork, list_topics};
@@ -76,7 +76,7 @@ pub fn run_whole(
         findings.coordinators.extend((!effect.never_works).then_some(effect.kind));
         findings.add_service(effect.kind, effect.stops.is_some(), effect.longest_outage_ms);
     }
-    run_worst_seed(question, source, &findings)
+    run_worst_seed(question, source, &findings, &question.lose.join(", then "))
 }
 
 impl Findings {
@@ -123,14 +123,19 @@ fn time_of_step(run: &Run, id: &str) -> Option<std::time::Duration> {
 /// The topics that stop in the analysis, but not in the run.
 fn missing_topics<'f>(findings: &'f Findings, experiment: &Experiment, run: &Run) -> Vec<&'f str> {
     let returns_at = time_of_step(run, &experiment.return_step);
-    let lasts = |outage: &&Outage| {
-        experiment.is_restart() || outage.to.is_none_or(|to| returns_at.is_some_and(|at| to >= at))
-    };
-    let lasting = run.impact.outages.iter().filter(lasts);
-    let operations = BTreeSet::from_iter(lasting.map(|outage| &*outage.operation));
-    let stops = |it: &&TestTopic| operations.contains(&*format!("produce({})", it.producer));
-    let stopped =
-        BTreeSet::from_iter(experiment.topics.iter().filter(stops).map(|it| &*it.topic.name));
+    let mut stopped_producers = BTreeSet::new();
+    for outage in run.impact.outages.iter().filter(|outage| outage.work == Work::Produce) {
+        let lasts_while_down = outage.to.is_none_or(|to| returns_at.is_some_and(|at| to >= at));
+        if lasts_while_down || experiment.is_restart() {
+            stopped_producers.insert(&outage.client);
+        }
+    }
+    let stopped: BTreeSet<&str> = experiment
+        .topics
+        .iter()
+        .filter(|tested| stopped_producers.contains(&tested.producer))
+        .map(|tested| &*tested.topic.name)
+        .collect();
     let missing = findings.stopped_topics.iter().filter(|topic| !stopped.contains(topic.as_str()));
     missing.map(String::as_str).collect()
 }
@@ -175,10 +180,12 @@ fn inferred_outages(
     outages
 }
 
+/// `lost` describes the failed nodes, for the name of the run.
 fn run_worst_seed(
     question: &Question,
     source: &SourceCluster,
     findings: &Findings,
+    lost: &str,
 ) -> Result<WholeRun, ScenarioError> {
     let runner = QuestionRunner { source, directory: Path::new(""), name: "what-if" };
     let mut experiment = runner.experiment(question, false)?;
@@ -220,7 +227,7 @@ fn run_worst_seed(
         FailureMode::Restart => "Rolling restart of",
         _ => "Loss of",
     };
-    let name = format!("{event} {}", question.lose.join(", then "));
+    let name = format!("{event} {lost}");
     Ok(WholeRun { name, scenario, cluster, run, inferred_outages })
 }
 
@@ -289,11 +296,9 @@ pub fn run_worst_cases(
     let first = *question.seeds.start();
     let mut runs = Vec::new();
     for (name, nodes, how, findings) in failures {
-        let lose = vec![nodes.clone()];
+        let lose = vec![nodes];
         let question = Question { lose, how, seeds: first..=first, ..question.clone() };
-        let mut whole = run_worst_seed(&question, &source, &findings)?;
-        whole.name = whole.name.replace(&nodes, &name);
-        runs.push(whole);
+        runs.push(run_worst_seed(&question, &source, &findings, &name)?);
     }
     Ok((runs, note))
 }

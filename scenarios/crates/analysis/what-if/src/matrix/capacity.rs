@@ -2,6 +2,8 @@
 
 use serde::Serialize;
 
+use super::label::Label;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Resource {
@@ -35,12 +37,12 @@ impl CapacityFinding {
         self.full_in.is_some_and(|seconds| seconds < IMMINENT)
     }
 
-    pub(crate) fn label(&self) -> &'static str {
+    pub(super) fn label(&self) -> Label {
         match (self.resource, self.is_exceeded) {
-            (Resource::Network, false) => "network",
-            (Resource::Network, true) => "OVERLOAD",
-            (Resource::Disk, false) => "disks",
-            (Resource::Disk, true) => "DISK FULL",
+            (Resource::Network, false) => Label::Network,
+            (Resource::Network, true) => Label::Overload,
+            (Resource::Disk, false) => Label::Disks,
+            (Resource::Disk, true) => Label::DiskFull,
         }
     }
 }

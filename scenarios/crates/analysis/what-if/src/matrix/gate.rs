@@ -8,6 +8,7 @@ use report::run::Verdict;
 use report::style::{Paint, Style, first_names, pluralize};
 use serde::{Deserialize, Serialize};
 
+use super::label::Label;
 use super::text::lines;
 use super::verdict::seconds;
 use super::{Column, ImpactLevel, Prominence, SubjectImpact, SubjectKind, ToleranceMatrix, Unit};
@@ -244,11 +245,11 @@ impl Gate {
         let mut notes: Vec<_> = self
             .inconclusive_reasons
             .iter()
-            .map(|reason| ("inconclusive", reason.clone()))
+            .map(|reason| (Label::Inconclusive, reason.clone()))
             .collect();
         for (label, weaknesses, what) in [
-            ("known", &self.known, "accepted by the baseline"),
-            ("better", &self.fixed, "listed in the baseline but no longer found"),
+            (Label::Known, &self.known, "accepted by the baseline"),
+            (Label::Better, &self.fixed, "listed in the baseline but no longer found"),
         ] {
             if !weaknesses.is_empty() {
                 notes.push((
@@ -260,7 +261,9 @@ impl Gate {
                 ));
             }
         }
-        notes.extend(tolerance.notes().into_iter().filter(|(label, _)| *label != "inconclusive"));
+        notes.extend(
+            tolerance.notes().into_iter().filter(|(label, _)| *label != Label::Inconclusive),
+        );
         format!(
             "{}  {}\n{text}{}",
             style.paint(paint, word),

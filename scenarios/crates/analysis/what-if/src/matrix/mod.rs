@@ -4,6 +4,7 @@
 
 mod capacity;
 pub mod gate;
+mod label;
 mod page;
 mod summary;
 mod text;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 pub use self::capacity::{CapacityFinding, Resource};
+use self::label::Label;
 
 pub use summary::{LostTolerance, StopImpact};
 pub use verdict::alternatives;
@@ -444,7 +446,7 @@ impl ToleranceMatrix {
     }
 
     /// The capacity findings as labelled lines.
-    fn capacity_lines(&self) -> Vec<(&'static str, String)> {
+    fn capacity_lines(&self) -> Vec<(Label, String)> {
         self.capacity.iter().map(|found| (found.label(), found.description.clone())).collect()
     }
 

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use render::html::{escape, overview_page, with_code};
 use report::style::pluralize;
 
-use super::verdict::seconds;
+use super::label::Label;
+use super::verdict::{CellStatus, CellText, seconds};
 use super::{Column, MatrixNode, Row, SubjectImpact, SubjectKind, ToleranceMatrix};
 
 /// The dialog that shows a cell, and its script.
@@ -16,12 +17,23 @@ const TITLE: &str = "Fault-tolerance analysis";
 /// appear only as a count.
 const LISTED_MAX: usize = 8;
 
-fn definitions(lines: &[(&str, String)]) -> String {
-    let line = |(label, text): &(&str, String)| {
+fn definitions(lines: &[(Label, String)]) -> String {
+    let mut html = String::from("<dl>");
+    for (label, text) in lines {
+        let label = label.text();
         let class = label.to_lowercase().replace(' ', "-");
-        format!("<dt class=\"is-{class}\">{label}</dt><dd>{}</dd>", with_code(text))
+        html += &format!("<dt class=\"is-{class}\">{label}</dt><dd>{}</dd>", with_code(text));
+    }
+    html + "</dl>\n"
+}
+
+fn cell_html(cell: &CellText) -> String {
+    let class = match cell.status {
+        CellStatus::Unaffected => "ok",
+        CellStatus::Recovers => "pause",
+        CellStatus::Fails => "stop",
     };
-    format!("<dl>{}</dl>\n", lines.iter().map(line).collect::<String>())
+    format!("<span class=\"{class}\">{}</span>", cell.text)
 }
 
 impl ToleranceMatrix {
@@ -140,15 +152,8 @@ impl ToleranceMatrix {
                 self.replication(row)
             );
             for (place, column) in columns.iter().enumerate() {
-                let value = |text: &str| {
-                    let class = match text.chars().next() {
-                        Some('A'..='Z') => "stop",
-                        Some('0'..='9') => "pause",
-                        _ => "ok",
-                    };
-                    format!("<span class=\"{class}\">{text}</span>")
-                };
-                let values: String = lines.iter().map(|line| value(&line.cells[place])).collect();
+                let values: String =
+                    lines.iter().map(|line| cell_html(&line.cells[place])).collect();
                 html +=
                     &format!("<td><button data-cell=\"{number}-{column}\">{values}</button></td>");
             }
@@ -167,8 +172,10 @@ impl ToleranceMatrix {
         }
         let mut html = String::from("<h2>Recommended fixes (simulated together)</h2>\n<ol>");
         for fix in &self.fixes {
-            let effect =
-                definitions(&[("before", fix.before.clone()), ("after", fix.after.clone())]);
+            let effect = definitions(&[
+                (Label::Before, fix.before.clone()),
+                (Label::After, fix.after.clone()),
+            ]);
             html += &format!("<li><b>{}</b>{effect}</li>", escape(&fix.describe()));
         }
         html += "</ol>\n";

@@ -38,13 +38,14 @@ pub struct LostTolerance {
 }
 
 impl MatrixSubject {
+    /// Whether the analysis made this topic up, as opposed to finding it in the input.
+    pub(crate) fn is_made_up(&self) -> bool {
+        self.is_assumed && self.kind == SubjectKind::Topic
+    }
+
     /// The topic's name, unless the analysis made the topic up.
     pub(crate) fn label(&self) -> &str {
-        if self.is_assumed && self.kind == SubjectKind::Topic {
-            "a topic with the default settings"
-        } else {
-            &self.name
-        }
+        if self.is_made_up() { "a topic with the default settings" } else { &self.name }
     }
 }
 
@@ -103,9 +104,7 @@ impl ToleranceMatrix {
     /// The assumptions about topics that the input omits or does not place.
     pub fn placement_assumptions(&self) -> Vec<String> {
         let mut matrix = self.clone();
-        matrix
-            .subjects
-            .retain(|subject| subject.label() == &*subject.name && self.is_in_use(&subject.name));
+        matrix.subjects.retain(|subject| !subject.is_made_up() && self.is_in_use(&subject.name));
         matrix.topic_assumptions()
     }
 

@@ -3,41 +3,37 @@
 use render::markdown;
 use report::style::{Paint, Style, first_names, pad_to};
 
-use super::verdict::seconds;
+use super::label::Label;
+use super::verdict::{CellStatus, CellText, seconds};
 use super::{Cell, Column, LossOutcome, Prominence, Row, SubjectKind, ToleranceMatrix};
 
 /// The maximum number of affected topics to list per failure, unless `--all` is given.
 const LISTED_IMPACTS_MAX: usize = 15;
 /// Longer row labels are truncated.
 const LABEL_WIDTH_MAX: usize = 30;
+/// The width of the labels that introduce the lines above and below the matrix.
+const LINE_LABEL_WIDTH: usize = 13;
 
 /// One line of the matrix: an operation and its cells.
 pub(super) struct MatrixLine {
     pub operation: &'static str,
-    pub cells: Vec<String>,
+    pub cells: Vec<CellText>,
 }
 
-pub(super) fn labelled(label: &str, paint: Paint, text: &str, style: &Style) -> String {
-    style.wrap_after(&format!("  {label:13}  "), text).replacen(
-        label,
-        &style.paint(paint, label),
-        1,
-    )
+pub(super) fn lines(lines: &[(Label, String)], style: &Style) -> String {
+    lines
+        .iter()
+        .map(|(label, text)| {
+            style.wrap_labelled("  ", label.paint(), label.text(), LINE_LABEL_WIDTH, text)
+        })
+        .collect()
 }
 
-fn paint_of(label: &str) -> Paint {
-    match label {
-        "Survives" | "By topic" | "after" | "better" => Paint::Success,
-        "No tolerance" | "At risk" | "Already down" | "before" | "worse" | "inconclusive"
-        | "OVERLOAD" | "DISK FULL" => Paint::Failure,
-        "Unknown" | "warning" => Paint::Warning,
-        "assumption" | "not simulated" | "pods" | "setup" | "method" => Paint::Dim,
-        _ => Paint::Bold,
-    }
-}
-
-pub(super) fn lines(lines: &[(&str, String)], style: &Style) -> String {
-    lines.iter().map(|(label, text)| labelled(label, paint_of(label), text, style)).collect()
+fn markdown_list(items: &[(Label, String)]) -> String {
+    items
+        .iter()
+        .map(|(label, text)| format!("- **{}:** {}\n", label.text(), markdown::text(text)))
+        .collect()
 }
 
 impl ToleranceMatrix {
@@ -51,7 +47,7 @@ impl ToleranceMatrix {
     }
 
     pub(super) fn matrix_lines(&self, row: &Row, columns: &[usize]) -> Vec<MatrixLine> {
-        let line = |operation, text: &dyn Fn(&Cell, &Column) -> String| {
+        let line = |operation, text: &dyn Fn(&Cell, &Column) -> CellText| {
             let cells = columns.iter().map(|index| text(&row.cells[*index], &self.columns[*index]));
             MatrixLine { operation, cells: cells.collect() }
         };
@@ -62,25 +58,30 @@ impl ToleranceMatrix {
             SubjectKind::Metadata => "",
         };
         let mut lines = vec![line(operation, &|cell, of| {
-            Cell::text(cell.stop_writing, "DOWN", cell.write_pause_ms, of)
+            CellText::new(cell.stop_writing, "DOWN", cell.write_pause_ms, of)
         })];
         if kind == SubjectKind::Topic {
             lines.push(line("read", &|cell, of| {
-                Cell::text(cell.stop_reading, "DOWN", cell.read_pause_ms, of)
+                CellText::new(cell.stop_reading, "DOWN", cell.read_pause_ms, of)
             }));
         }
         if columns.iter().any(|index| row.cells[*index].lose_records > 0) {
-            lines.push(line("data", &|cell, of| Cell::text(cell.lose_records, "LOST", 0, of)));
+            lines.push(line("data", &|cell, of| CellText::new(cell.lose_records, "LOST", 0, of)));
         }
         if columns.iter().any(|index| row.cells[*index].give_up_records > 0) {
-            lines.push(line("sends", &|cell, of| Cell::text(cell.give_up_records, "FAIL", 0, of)));
+            lines.push(line("sends", &|cell, of| {
+                CellText::new(cell.give_up_records, "FAIL", 0, of)
+            }));
         }
         lines
     }
 
     /// Renders the given columns, split into several tables if they exceed the terminal width.
     fn matrix(&self, columns: &[usize], style: &Style) -> String {
-        let headings = columns.iter().map(|index| self.columns[*index].class.heading.clone());
+        let headings = columns.iter().map(|index| CellText {
+            text: self.columns[*index].class.heading.clone(),
+            status: CellStatus::Unaffected,
+        });
         let mut table = vec![(
             "if you lose:".to_owned(),
             MatrixLine { operation: "", cells: headings.collect() },
@@ -103,14 +104,12 @@ impl ToleranceMatrix {
         }
         let label_width =
             table.iter().map(|(label, _)| label.chars().count()).max().unwrap_or_default();
-        let width = |column: usize| {
-            table
-                .iter()
-                .map(|(_, line)| line.cells[column].chars().count())
-                .max()
-                .unwrap_or_default()
-        };
-        let widths: Vec<usize> = (0..columns.len()).map(width).collect();
+        let mut widths = vec![0; columns.len()];
+        for (_, line) in &table {
+            for (width, cell) in widths.iter_mut().zip(&line.cells) {
+                *width = cell.text.chars().count().max(*width);
+            }
+        }
         if columns.len() > 1
             && label_width + 8 + widths.iter().map(|width| width + 2).sum::<usize>() > style.width
         {
@@ -123,15 +122,15 @@ impl ToleranceMatrix {
         for (number, (label, MatrixLine { operation, cells })) in table.iter().enumerate() {
             let mut line = format!("{}  {operation:6}", pad_to(label, label_width));
             for (cell, width) in cells.iter().zip(&widths) {
-                let paint = match cell.chars().next() {
+                let paint = match cell.status {
                     _ if number == 0 => Paint::Bold,
-                    Some('A'..='Z') => Paint::Failure,
-                    _ => Paint::Plain,
+                    CellStatus::Fails => Paint::Failure,
+                    CellStatus::Unaffected | CellStatus::Recovers => Paint::Plain,
                 };
                 line += &format!(
                     "  {}{}",
-                    style.paint(paint, cell),
-                    " ".repeat(width - cell.chars().count())
+                    style.paint(paint, &cell.text),
+                    " ".repeat(width - cell.text.chars().count())
                 );
             }
             text += &format!("{}\n", line.trim_end());
@@ -200,7 +199,8 @@ impl ToleranceMatrix {
                  nodes return. No data is lost unless stated below."
             )
         };
-        let unknown: Vec<_> = self.worst_case().map(|text| ("Unknown", text)).into_iter().collect();
+        let unknown: Vec<_> =
+            self.worst_case().map(|text| (Label::Unknown, text)).into_iter().collect();
         let summary = style.wrap_after("", &summary) + &style.wrap_after("", &self.inventory());
         format!(
             "{question}\n{summary}{}{}",
@@ -239,7 +239,10 @@ impl ToleranceMatrix {
         }
         for (number, fix) in (1..).zip(&self.fixes) {
             text += &style.wrap_after(&format!("{number}. "), &fix.describe());
-            text += &lines(&[("before", fix.before.clone()), ("after", fix.after.clone())], style);
+            text += &lines(
+                &[(Label::Before, fix.before.clone()), (Label::After, fix.after.clone())],
+                style,
+            );
         }
         format!("{text}\nNotes\n{}", lines(&self.notes_and_method(), style))
     }
@@ -267,7 +270,7 @@ impl ToleranceMatrix {
             let verdict: Vec<_> = tolerance
                 .verdict()
                 .into_iter()
-                .filter(|(label, _)| *label != "Fix first")
+                .filter(|(label, _)| *label != Label::FixFirst)
                 .collect();
             format!("{title}: {}\n{}", tolerance.inventory(), lines(&verdict, style))
         };
@@ -283,16 +286,11 @@ impl ToleranceMatrix {
 
     /// Renders the report as Markdown, for a pull request or a CI job summary.
     pub fn to_markdown(&self, before: Option<&Self>) -> String {
-        let list = |items: &[(&str, String)]| -> String {
-            items
-                .iter()
-                .map(|(label, text)| format!("- **{label}:** {}\n", markdown::text(text)))
-                .collect()
-        };
         let mut text =
             format!("### Fault-tolerance analysis\n\n{}\n\n", markdown::text(&self.inventory()));
-        text += &list(&before.map(|before| self.changes_since(before)).unwrap_or_default());
-        text += &list(&self.verdict());
+        text +=
+            &markdown_list(&before.map(|before| self.changes_since(before)).unwrap_or_default());
+        text += &markdown_list(&self.verdict());
         let columns = self.shown_columns(false);
         let headings = columns.iter().map(|index| &*self.columns[*index].class.heading);
         text += "\n";
@@ -305,13 +303,14 @@ impl ToleranceMatrix {
             for (label, MatrixLine { operation, cells }) in
                 labels.zip(self.matrix_lines(row, &columns))
             {
+                let cells = cells.into_iter().map(|cell| cell.text);
                 let cells = [label, operation.to_string()].into_iter().chain(cells);
                 text += &markdown::row(cells.map(|cell| markdown::text(&cell)));
             }
         }
-        text += &format!("\n#### Legend\n\n{}", list(&self.legend()));
+        text += &format!("\n#### Legend\n\n{}", markdown_list(&self.legend()));
         if !self.capacity.is_empty() {
-            text += &format!("\n#### Capacity\n\n{}", list(&self.capacity_lines()));
+            text += &format!("\n#### Capacity\n\n{}", markdown_list(&self.capacity_lines()));
         }
         if !self.fixes.is_empty() {
             text += "\n#### Recommended fixes (simulated together)\n";
@@ -321,6 +320,6 @@ impl ToleranceMatrix {
                 [&fix.describe(), &fix.before, &fix.after].map(|text| markdown::text(text));
             text += &format!("\n{number}. {change}\n   - before: {before}\n   - after: {after}\n");
         }
-        format!("{text}\n#### Notes\n\n{}", list(&self.notes_and_method()))
+        format!("{text}\n#### Notes\n\n{}", markdown_list(&self.notes_and_method()))
     }
 }

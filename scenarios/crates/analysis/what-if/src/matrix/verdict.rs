@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use report::style::{first_names, group_digits, pluralize};
 
+use super::label::Label;
 use super::{
-    Cell, Column, Fix, ImpactLevel, LossOutcome, MatrixSubject, PartitionList, Prominence, Row,
+    Column, Fix, ImpactLevel, LossOutcome, MatrixSubject, PartitionList, Prominence, Row,
     SubjectImpact, SubjectKind, ToleranceMatrix, Unit,
 };
 
@@ -156,16 +157,31 @@ impl MatrixSubject {
     }
 }
 
-impl Cell {
-    /// Formats a cell, such as `DOWN 4/6`, `11 s` or `ok`.
-    pub(super) fn text(count: usize, word: &str, pause_ms: u64, column: &Column) -> String {
-        match (count, column.losses.len()) {
-            (0, _) if pause_ms == 0 => "ok".to_owned(),
-            (0, _) => seconds(pause_ms),
-            (count, all) if count == all => word.to_owned(),
-            (count, all @ ..100) => format!("{word} {count}/{all}"),
-            (count, all) => format!("{word} {}%", (count * 100 / all).max(1)),
-        }
+#[derive(Clone, Copy)]
+pub(super) enum CellStatus {
+    Unaffected,
+    Recovers,
+    Fails,
+}
+
+/// What the matrix shows for one operation and failure type.
+pub(super) struct CellText {
+    /// For example `DOWN 4/6`, `11 s` or `ok`.
+    pub text: String,
+    pub status: CellStatus,
+}
+
+impl CellText {
+    /// `count` is the number of the column's failures that have the impact called `word`.
+    pub fn new(count: usize, word: &str, pause_ms: u64, column: &Column) -> Self {
+        let (status, text) = match (count, column.losses.len()) {
+            (0, _) if pause_ms == 0 => (CellStatus::Unaffected, "ok".to_owned()),
+            (0, _) => (CellStatus::Recovers, seconds(pause_ms)),
+            (count, all) if count == all => (CellStatus::Fails, word.to_owned()),
+            (count, all @ ..100) => (CellStatus::Fails, format!("{word} {count}/{all}")),
+            (count, all) => (CellStatus::Fails, format!("{word} {}%", (count * 100 / all).max(1))),
+        };
+        Self { text, status }
     }
 }
 
@@ -431,7 +447,7 @@ impl ToleranceMatrix {
 
     /// The verdict as labelled lines: what the cluster survives, the smallest failures that it does
     /// not survive, and the most urgent fix.
-    pub fn verdict(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn verdict(&self) -> Vec<(Label, String)> {
         let broken = self.broken();
         if broken.is_empty() {
             return self.verdict_on_losses();
@@ -443,10 +459,10 @@ impl ToleranceMatrix {
         );
         let mut rest = self.clone();
         rest.subtract_existing_impact();
-        [("Already down", now)].into_iter().chain(rest.verdict_on_losses()).collect()
+        [(Label::AlreadyDown, now)].into_iter().chain(rest.verdict_on_losses()).collect()
     }
 
-    fn verdict_on_losses(&self) -> Vec<(&'static str, String)> {
+    fn verdict_on_losses(&self) -> Vec<(Label, String)> {
         let broken = self.broken();
         let works = |name: &str| !broken.contains(name) || self.subject(name).is_placed;
         let exclusion = if broken.is_empty() { "" } else { " (excluding what is already down)" };
@@ -454,12 +470,12 @@ impl ToleranceMatrix {
         let risks = self.failures(usize::MAX, &works, true);
         if survives.is_none() && risks.is_empty() && !broken.is_empty() {
             let advice = "the current outage; failures cannot be evaluated until the cluster works";
-            return vec![("Fix first", advice.to_owned())];
+            return vec![(Label::FixFirst, advice.to_owned())];
         }
         let mut lines = vec![match survives {
-            Some(losses) => ("Survives", losses),
+            Some(losses) => (Label::Survives, losses),
             None => (
-                "No tolerance",
+                Label::NoTolerance,
                 "each tested failure can disrupt at least one topic or service".to_owned(),
             ),
         }];
@@ -472,7 +488,10 @@ impl ToleranceMatrix {
         {
             let all = tolerant.len() + weak.iter().map(|row| row.subjects.len()).sum::<usize>();
             let verb = if tolerant.len() == 1 { "survives" } else { "survive" };
-            lines.push(("By topic", format!("{} of {all} topics {verb} {more}", tolerant.len())));
+            lines.push((
+                Label::ByTopic,
+                format!("{} of {all} topics {verb} {more}", tolerant.len()),
+            ));
         }
         let shortages = self.capacity.iter().filter(|found| found.is_exceeded);
         let risks = Vec::from_iter(
@@ -480,16 +499,16 @@ impl ToleranceMatrix {
         );
         if risks.is_empty() {
             let text = format!("nothing; the cluster survives every tested failure{exclusion}");
-            lines.push(("At risk", text));
+            lines.push((Label::AtRisk, text));
         }
-        lines.extend(risks.into_iter().map(|risk| ("At risk", risk)));
-        lines.extend(self.worst_case().map(|text| ("Unknown", text)));
+        lines.extend(risks.into_iter().map(|risk| (Label::AtRisk, risk)));
+        lines.extend(self.worst_case().map(|text| (Label::Unknown, text)));
         if self.fixes.is_empty() && self.single_columns().next().is_none() {
             return lines;
         }
         let is_weak = self.rows.iter().any(|row| self.is_weak(row));
         lines.push((
-            "Fix first",
+            Label::FixFirst,
             match self.fixes.first() {
                 Some(fix) => fix.describe(),
                 None if is_weak => {
@@ -539,10 +558,13 @@ impl ToleranceMatrix {
     }
 
     /// Warnings, assumptions and limitations, as labelled lines.
-    pub(super) fn notes(&self) -> Vec<(&'static str, String)> {
-        let mut notes: Vec<_> =
-            self.inconclusive_reasons.iter().map(|text| ("inconclusive", text.clone())).collect();
-        notes.extend(self.warnings.iter().map(|text| ("warning", text.clone())));
+    pub(super) fn notes(&self) -> Vec<(Label, String)> {
+        let mut notes: Vec<_> = self
+            .inconclusive_reasons
+            .iter()
+            .map(|text| (Label::Inconclusive, text.clone()))
+            .collect();
+        notes.extend(self.warnings.iter().map(|text| (Label::Warning, text.clone())));
         let only_admin_stops = |loss: &LossOutcome| {
             matches!(&loss.impacts[..], [only] if only.reasons == [super::Reason::NoQuorum]
                 && self.subject(&only.subject).kind == SubjectKind::Metadata)
@@ -553,16 +575,16 @@ impl ToleranceMatrix {
         {
             let text = "the quorum is lost, and clients keep working only until a broker fails or \
                  restarts";
-            notes.push(("warning", format!("if you lose {which}, {text}")));
+            notes.push((Label::Warning, format!("if you lose {which}, {text}")));
         }
-        notes.extend(self.assumptions.iter().map(|text| ("assumption", text.clone())));
-        notes.extend(self.topic_assumptions().into_iter().map(|text| ("assumption", text)));
-        notes.extend(self.not_simulated.iter().map(|text| ("not simulated", text.clone())));
+        notes.extend(self.assumptions.iter().map(|text| (Label::Assumption, text.clone())));
+        notes.extend(self.topic_assumptions().into_iter().map(|text| (Label::Assumption, text)));
+        notes.extend(self.not_simulated.iter().map(|text| (Label::NotSimulated, text.clone())));
         if self.columns.iter().any(|column| column.class.is_one(Unit::Pod)) {
             let text = "the `pod restart` column covers a killed pod that Kubernetes restarts \
                  automatically. The other columns cover failures that a restart cannot fix, such \
                  as a lost machine or zone";
-            notes.push(("pods", text.to_owned()));
+            notes.push((Label::Pods, text.to_owned()));
         }
         notes
     }
@@ -594,7 +616,7 @@ impl ToleranceMatrix {
     }
 
     /// Explains the cells of the table, as labelled lines.
-    pub(super) fn legend(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn legend(&self) -> Vec<(Label, String)> {
         let mut legend = vec![
             ("10 s", "the longest outage, after which clients recover automatically"),
             ("DOWN", "unavailable until the failed nodes return"),
@@ -604,11 +626,11 @@ impl ToleranceMatrix {
         if self.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.give_up_records > 0) {
             legend.push(("FAIL", "producer sends fail before the outage ends"));
         }
-        legend.into_iter().map(|(label, text)| (label, text.to_owned())).collect()
+        legend.into_iter().map(|(cell, text)| (Label::Example(cell), text.to_owned())).collect()
     }
 
     /// The [notes](Self::notes), followed by how the analysis was run.
-    pub(super) fn notes_and_method(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn notes_and_method(&self) -> Vec<(Label, String)> {
         let back = self
             .return_after_seconds
             .map(|after| format!(" and return after {after} s"))
@@ -621,7 +643,7 @@ impl ToleranceMatrix {
             pluralize(self.runs as u64, "simulation", "simulations"),
         );
         let mut notes = self.notes();
-        notes.extend([("setup", setup), ("method", method)]);
+        notes.extend([(Label::Setup, setup), (Label::Method, method)]);
         notes
     }
 
@@ -645,7 +667,7 @@ impl ToleranceMatrix {
 
     /// For each failure type in both analyses, lists the subjects that are better or worse off than
     /// in `before`.
-    pub(super) fn changes_since(&self, before: &Self) -> Vec<(&'static str, String)> {
+    pub(super) fn changes_since(&self, before: &Self) -> Vec<(Label, String)> {
         let mut lines = Vec::new();
         for (_, column) in self.certain_columns() {
             let Some((_, former)) =
@@ -653,7 +675,7 @@ impl ToleranceMatrix {
             else {
                 continue;
             };
-            let mut changes: BTreeMap<(&str, String), Vec<&str>> = BTreeMap::new();
+            let mut changes: BTreeMap<(Label, String), Vec<&str>> = BTreeMap::new();
             for impact in ImpactLevel::ALL {
                 let [now, then] = [column, former].map(|column| column.affected(impact));
                 // Nodes whose zone is no longer known are only assumed to survive.
@@ -661,16 +683,16 @@ impl ToleranceMatrix {
                     column.class.units.contains(&Unit::Zone) && self.worst_case().is_some();
                 let is_comparable = !is_assumed || before.worst_case().is_some();
                 for (label, names) in
-                    [("better", then.difference(&now)), ("worse", now.difference(&then))]
+                    [(Label::Better, then.difference(&now)), (Label::Worse, now.difference(&then))]
                 {
                     let subjects = self.describe_subjects(names.copied());
-                    if !subjects.is_empty() && (is_comparable || label == "worse") {
+                    if !subjects.is_empty() && (is_comparable || label == Label::Worse) {
                         changes.entry((label, subjects)).or_default().push(impact.noun());
                     }
                 }
             }
             for ((label, subjects), impacts) in changes {
-                let when = if label == "better" { "no longer" } else { "now" };
+                let when = if label == Label::Better { "no longer" } else { "now" };
                 let impacts = first_names(&impacts, 5);
                 let loss = &column.class.all;
                 let text = format!("{subjects}: {when} at risk of {impacts} (tested: {loss})");

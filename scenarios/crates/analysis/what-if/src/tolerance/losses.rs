@@ -131,6 +131,11 @@ impl<'a> Units<'a> {
         }
     }
 
+    /// The noun for a column heading, shortened to keep the table narrow.
+    fn short_noun(&self, unit: Unit) -> &'static str {
+        if unit == Unit::Voter && !self.cluster.is_kraft() { "ZK server" } else { self.noun(unit) }
+    }
+
     /// Every combination of `count` units. Returns `None` if there are too many.
     pub fn any(&self, count: usize, unit: Unit) -> Option<LossSet> {
         self.choose(count, unit, &self.each(unit))
@@ -153,15 +158,17 @@ impl<'a> Units<'a> {
             chosen = larger;
         }
         let noun = self.noun(unit);
-        let (heading, plural) = match count {
-            1 if unit == Unit::Pod => (noun.to_owned(), "pods".to_owned()),
-            1 => (noun.to_owned(), format!("{noun}s")),
-            2 => (format!("2 {noun}s"), format!("pairs of {noun}s")),
-            _ => (format!("{count} {noun}s"), format!("sets of {count} {noun}s")),
+        let (all, plural) = match count {
+            1 if unit == Unit::Pod => ("any pod".to_owned(), "pods".to_owned()),
+            1 => (format!("any {noun}"), format!("{noun}s")),
+            2 => (format!("any 2 {noun}s"), format!("pairs of {noun}s")),
+            _ => (format!("any {count} {noun}s"), format!("sets of {count} {noun}s")),
         };
-        let all = if unit == Unit::Pod { "any pod".to_owned() } else { format!("any {heading}") };
+        let short_noun = self.short_noun(unit);
+        let heading =
+            if count == 1 { short_noun.to_owned() } else { format!("{count} {short_noun}s") };
         let class = LossClass {
-            heading: abbreviate(&heading),
+            heading,
             all,
             plural,
             units: vec![unit],
@@ -252,7 +259,7 @@ impl<'a> Units<'a> {
         let voters = self.each(Unit::Voter);
         let with_each = |broker: Loss| voters.iter().map(move |voter| together(&broker, voter));
         let class = LossClass {
-            heading: abbreviate(&format!("broker + {noun}")),
+            heading: format!("broker + {}", self.short_noun(Unit::Voter)),
             all: format!("one broker and one {noun} at the same time"),
             plural: format!("pairs of a broker and a {noun}"),
             units: vec![Unit::Broker, Unit::Voter],
@@ -305,11 +312,6 @@ impl<'a> Units<'a> {
         let at_worst = if unit == Unit::Zone { self.zones_at_worst(count) } else { None };
         Ok(Some([set].into_iter().chain(at_worst).collect()))
     }
-}
-
-/// Shortens a column heading to keep the table narrow.
-fn abbreviate(heading: &str) -> String {
-    heading.replace("ZooKeeper server", "ZK server")
 }
 
 /// The unit type that each part of a selector refers to.

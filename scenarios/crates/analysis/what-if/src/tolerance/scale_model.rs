@@ -10,7 +10,7 @@ use report::style::pluralize;
 use super::kinds::{NodeKinds, TopicKind};
 use super::width;
 use crate::experiment::free_name;
-use crate::matrix::{SubjectKind, ToleranceMatrix};
+use crate::matrix::ToleranceMatrix;
 
 /// The brokers to leave out of a cluster, and the topics that replace its own.
 #[derive(Clone, Debug)]
@@ -109,19 +109,30 @@ impl ScaleModel {
         Self { left_out: left_out.iter().map(|broker| broker.name.clone()).collect(), stand_ins }
     }
 
-    /// Replaces each mention of a stand-in topic or partition in a message with what it stands for.
+    /// What a stand-in topic, or one of its partitions, stands for. Other names are unchanged.
+    pub fn real_name(&self, name: &str) -> String {
+        let stand_in = self.stand_in(name).or_else(|| {
+            let partition: TopicPartition = name.parse().ok()?;
+            self.stand_in(&partition.topic)
+        });
+        stand_in.map_or_else(|| name.to_owned(), StandIn::describe)
+    }
+
+    fn stand_in(&self, topic: &str) -> Option<&StandIn> {
+        self.stand_ins.iter().find(|stand_in| stand_in.topic.name == topic)
+    }
+
+    /// Applies [`Self::real_name`] to each word of a message from the runner. Violations and step
+    /// results name their partitions only in their text.
     pub fn with_real_names(&self, message: &str) -> String {
-        let is_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '-';
-        let real = |piece: &str| {
-            let word = piece.trim_end_matches(|letter| !is_name(letter));
-            let topic = word.rsplit_once('-').filter(|(_, number)| number.parse::<i32>().is_ok());
-            let named = |name: &str| self.stand_ins.iter().find(|known| known.topic.name == name);
-            match named(word).or(topic.and_then(|(name, _)| named(name))) {
-                Some(stand_in) => stand_in.describe() + &piece[word.len()..],
-                None => piece.to_owned(),
-            }
-        };
-        message.split_inclusive(|letter| !is_name(letter)).map(real).collect()
+        let is_separator = |letter: char| !letter.is_ascii_alphanumeric() && letter != '-';
+        let mut text = String::new();
+        for piece in message.split_inclusive(is_separator) {
+            let word = piece.trim_end_matches(is_separator);
+            text += &self.real_name(word);
+            text += &piece[word.len()..];
+        }
+        text
     }
 }
 
@@ -159,8 +170,7 @@ fn stand_in_name(
 ) -> String {
     /// Leaves room for the prefix and a number within Kafka's limit of 249 characters.
     const NAME_LENGTH_MAX: usize = 200;
-    let subject = tolerance.subject(&topic.name);
-    let is_made_up = subject.is_assumed && subject.kind == SubjectKind::Topic;
+    let is_made_up = tolerance.subject(&topic.name).is_made_up();
     let real = if is_made_up { "a-default-topic" } else { topic.name.trim_start_matches('_') };
     // With only letters, digits and hyphens, the name is easy to find in a message.
     let real: String = real.replace(['.', '_'], "-").chars().take(NAME_LENGTH_MAX).collect();
