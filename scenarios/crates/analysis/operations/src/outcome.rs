@@ -1,24 +1,33 @@
 //! The result of one run of an operation, and what makes it safe.
 
+use std::time::Duration;
+
+use report::impact::Redundancy;
 use report::known::KnownIssueInfo;
 use report::style::format_length;
 use report::time::seconds;
 use scenario::Scenario;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
-/// The longest outage that counts as safe, in µs. A leadership change takes less time.
-pub(crate) const OUTAGE_MAX: u64 = 10_000_000;
+/// The longest outage that counts as safe. A leadership change takes less time.
+pub(crate) const OUTAGE_MAX: Duration = Duration::from_secs(10);
 
-/// The worst impact on any partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ImpactLevel {
+/// The worst entry in a run's [`Impact`](report::impact::Impact) on any partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WorstImpact {
     None,
-    /// Only one of three or more replicas was in sync, and the partition still accepted writes.
-    OneReplica,
-    UnderMinIsr,
-    Offline,
+    Degraded(Redundancy),
     LostRecords,
+}
+
+impl Serialize for WorstImpact {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::None => serializer.serialize_str("none"),
+            Self::Degraded(redundancy) => redundancy.serialize(serializer),
+            Self::LostRecords => serializer.serialize_str("lost-records"),
+        }
+    }
 }
 
 /// The result of one run.
@@ -31,12 +40,12 @@ pub struct Outcome {
     /// Whether `failure` merely says that nothing fails.
     #[serde(skip)]
     pub(crate) is_fault_free: bool,
-    pub impact: ImpactLevel,
+    pub impact: WorstImpact,
     /// The real partition or topics that have this impact, in words.
     pub affected: String,
-    /// The longest outage of a producer with acks=all, in µs.
+    /// The longest outage of a producer with acks=all.
     #[serde(serialize_with = "seconds")]
-    pub longest_outage: u64,
+    pub longest_outage: Duration,
     pub stays_unavailable: bool,
     /// The number of brokers that are not serving at the end of the run.
     pub brokers_down: usize,
@@ -51,7 +60,7 @@ pub struct Outcome {
 
 impl Outcome {
     pub(crate) fn loses_records(&self) -> bool {
-        self.impact == ImpactLevel::LostRecords
+        self.impact == WorstImpact::LostRecords
     }
 
     pub(crate) fn is_broken(&self) -> bool {
@@ -88,8 +97,10 @@ impl Outcome {
         match self.longest_outage {
             _ if self.loses_records() => "DATA LOSS".to_owned(),
             _ if self.stays_unavailable => "permanent".to_owned(),
-            0 if self.impact >= ImpactLevel::UnderMinIsr => "brief".to_owned(),
-            0 => "-".to_owned(),
+            Duration::ZERO if self.impact >= WorstImpact::Degraded(Redundancy::UnderMinIsr) => {
+                "brief".to_owned()
+            }
+            Duration::ZERO => "-".to_owned(),
             length => format_length(length),
         }
     }
@@ -101,17 +112,23 @@ impl Outcome {
         let known = self.known.iter().map(|issue| format!("known issue `{}` occurs", issue.name));
         let mut parts = Vec::from_iter(known.chain(self.violation.clone()));
         parts.extend(match self.impact {
-            ImpactLevel::None => None,
-            ImpactLevel::OneReplica => Some(format!("{partition} is down to one in-sync replica")),
-            ImpactLevel::UnderMinIsr => Some(format!("{partition} {briefly}rejects writes")),
-            ImpactLevel::Offline => Some(format!("{partition} {briefly}goes offline")),
-            ImpactLevel::LostRecords => Some(format!("{partition} loses acknowledged records")),
+            WorstImpact::None => None,
+            WorstImpact::Degraded(Redundancy::OneReplica) => {
+                Some(format!("{partition} is down to one in-sync replica"))
+            }
+            WorstImpact::Degraded(Redundancy::UnderMinIsr) => {
+                Some(format!("{partition} {briefly}rejects writes"))
+            }
+            WorstImpact::Degraded(Redundancy::Offline) => {
+                Some(format!("{partition} {briefly}goes offline"))
+            }
+            WorstImpact::LostRecords => Some(format!("{partition} loses acknowledged records")),
         });
         if self.stays_unavailable {
             parts.push("producers do not recover".to_owned());
-        } else if self.longest_outage > 0 {
+        } else if self.longest_outage > Duration::ZERO {
             parts.push(format!("producers wait up to {}", format_length(self.longest_outage)));
-        } else if self.impact != ImpactLevel::None && self.is_safe() {
+        } else if self.impact != WorstImpact::None && self.is_safe() {
             parts.push("no producer notices".to_owned());
         }
         parts.extend(self.stops.clone());

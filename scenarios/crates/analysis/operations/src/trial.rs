@@ -3,9 +3,9 @@
 use cluster::{Cluster, PlatformKind, Topic};
 use explore::runbook::{DUAL_WRITE, FINALIZE, FINISHED, Operation, Runbook, Safeguard, Stage};
 use machine::Duration;
-use report::impact::{Impact, Redundancy};
+use report::impact::Impact;
 use report::known::ViolationKind;
-use report::run::{Outage, Run, StepEffect, Verdict};
+use report::run::{Run, StepEffect, Verdict};
 use report::style::format_length;
 use report::style::pluralize;
 use report::time::Micros;
@@ -21,7 +21,7 @@ use scenario::{Scenario, ScenarioError, TargetCluster};
 use what_if::ScaleModel;
 
 use crate::failure::{FAILURE, Failure, HEALED, Moment, weakest_pair};
-use crate::outcome::{ImpactLevel, OUTAGE_MAX, Outcome};
+use crate::outcome::{OUTAGE_MAX, Outcome, WorstImpact};
 use crate::request::Request;
 use crate::tool::Tool;
 
@@ -313,7 +313,7 @@ impl<'a> Trials<'a> {
     pub fn with_safety_criteria(&self, outcome: Outcome) -> Outcome {
         let mut outcome = with_end_criteria(outcome);
         for outage in &mut outcome.scenario.expect.outages {
-            outage.lasts.max = Some(Duration::from_micros(OUTAGE_MAX));
+            outage.lasts.max = Some(Duration::from_micros(OUTAGE_MAX.micros()));
         }
         if outcome.is_safe() {
             let cluster =
@@ -321,7 +321,7 @@ impl<'a> Trials<'a> {
             let plan = make_plan(&outcome.scenario, &cluster, outcome.seed);
             let run = runner::run(&plan, &cluster, &mut RunObserver::default());
             if run.verdict != Verdict::Pass {
-                let length = run.impact.outages.iter().map(|outage| run.length_of(outage)).max();
+                let length = longest_outage(&run);
                 let violations = run.violations.iter().map(|violation| match length {
                     // Each wait is short, or the outcome would not have been safe.
                     Some(length) if violation.is_about_outages() => {
@@ -347,7 +347,6 @@ impl<'a> Trials<'a> {
             runner::run_with_deployment(&plan, &cluster, &mut RunObserver::default());
         let kafka = &deployment.history.kafka;
         let (impact, partition) = worst_impact(&run.impact);
-        let end = deployment.history.now.as_micros();
         let time_of = |id: &str| run.steps.iter().find(|step| step.id == id).map(|step| step.at);
         let last_roll =
             scenario.steps.iter().rev().find_map(|step| deployment.unfinished_rolls.get(&*step.id));
@@ -388,7 +387,7 @@ impl<'a> Trials<'a> {
             is_fault_free: trial.failure == Failure::None,
             impact,
             affected: self.model.real_name(&partition),
-            longest_outage: longest_outage(&run, end),
+            longest_outage: longest_producer_wait(&run),
             stays_unavailable: run.impact.has_lasting_outage(),
             brokers_down: kafka.brokers.iter().filter(|broker| !broker.is_serving).count(),
             stops: stops.map(|text| self.model.with_real_names(&text)),
@@ -411,15 +410,18 @@ pub fn with_end_criteria(mut outcome: Outcome) -> Outcome {
     outcome
 }
 
-/// The length of the longest outage. An outage can consist of consecutive short waits, so its
-/// length is capped at the longest single wait unless a send has failed.
-fn longest_outage(run: &Run, end: u64) -> u64 {
-    let length = |outage: &Outage| outage.to.map_or(end, Micros::micros) - outage.from.micros();
-    let outage = run.impact.outages.iter().map(length).max().unwrap_or(0);
+fn longest_outage(run: &Run) -> Option<std::time::Duration> {
+    run.impact.outages.iter().map(|outage| run.length_of(outage)).max()
+}
+
+/// An outage can consist of consecutive short waits, so its length is capped at the longest single
+/// wait unless a send has failed.
+fn longest_producer_wait(run: &Run) -> std::time::Duration {
+    let outage = longest_outage(run).unwrap_or_default();
     if run.clients.iter().any(|client| client.rejected + client.given_up > 0) {
         return outage;
     }
-    outage.min(run.clients.iter().map(|client| client.longest_wait.micros()).max().unwrap_or(0))
+    outage.min(run.clients.iter().map(|client| client.longest_wait).max().unwrap_or_default())
 }
 
 /// Describes the first tool that failed. The ZooKeeper shell is exempt, because it fails if there
@@ -438,15 +440,11 @@ fn failed_tool(scenario: &Scenario, run: &Run) -> Option<String> {
 }
 
 /// The worst impact, and the topic or partition that it affects.
-fn worst_impact(impact: &Impact) -> (ImpactLevel, String) {
+fn worst_impact(impact: &Impact) -> (WorstImpact, String) {
     if let Some(loss) = impact.data_losses().next().or(impact.lost.first()) {
-        return (ImpactLevel::LostRecords, loss.topic.clone());
+        return (WorstImpact::LostRecords, loss.topic.clone());
     }
-    let Some(lowest) = &impact.lowest_redundancy else { return (ImpactLevel::None, String::new()) };
-    let impact = match lowest.state {
-        Redundancy::OneReplica => ImpactLevel::OneReplica,
-        Redundancy::UnderMinIsr => ImpactLevel::UnderMinIsr,
-        Redundancy::Offline => ImpactLevel::Offline,
-    };
-    (impact, lowest.partition.clone().unwrap_or_else(|| "the whole cluster".to_owned()))
+    let Some(lowest) = &impact.lowest_redundancy else { return (WorstImpact::None, String::new()) };
+    let partition = lowest.partition.as_deref().unwrap_or("the whole cluster");
+    (WorstImpact::Degraded(lowest.state), partition.to_owned())
 }
