@@ -93,14 +93,17 @@ fn by_rule(firings: &[Firing]) -> Vec<Vec<&Firing>> {
     groups
 }
 
+fn alerts_fire(count: usize) -> String {
+    pluralize(count as u64, "alert fires", "alerts fire")
+}
+
 impl AlertReport {
     fn headline(&self) -> String {
-        let all = || self.cases.iter().flat_map(|case| &case.outages);
-        let outages = || all().filter(|outage| outage.is_tested);
-        let untested = all().count() - outages().count();
-        let silent = outages().filter(|outage| outage.alerts.is_empty()).count();
-        let alerts = |count: usize| pluralize(count as u64, "alert fires", "alerts fire");
-        let mut sentences = vec![match (silent, outages().count()) {
+        let outages = self.cases.iter().flat_map(|case| &case.outages);
+        let tested: Vec<_> = outages.clone().filter(|outage| outage.is_tested).collect();
+        let untested = outages.count() - tested.len();
+        let silent = tested.iter().filter(|outage| outage.alerts.is_empty()).count();
+        let mut sentences = vec![match (silent, tested.len()) {
             _ if self.evaluated.is_empty() => "No rule could be evaluated.".to_owned(),
             (_, 0) if untested > 0 => "No run has an outage.".to_owned(),
             (_, 0) => "There is no outage to detect.".to_owned(),
@@ -115,10 +118,10 @@ impl AlertReport {
             sentences.push(format!("{outages} could not be tested."));
         }
         if let count @ 1.. = by_rule(&self.healthy).len() {
-            sentences.push(format!("{} on a healthy cluster.", alerts(count)));
+            sentences.push(format!("{} on a healthy cluster.", alerts_fire(count)));
         }
         if let count @ 1.. = by_rule(&self.caused_by_restart()).len() {
-            sentences.push(format!("{} during a clean rolling restart.", alerts(count)));
+            sentences.push(format!("{} during a clean rolling restart.", alerts_fire(count)));
         }
         sentences.join(" ")
     }

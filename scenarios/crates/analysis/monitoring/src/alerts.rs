@@ -18,11 +18,14 @@ use scenario::{Scenario, ScenarioError};
 use crate::alert_report::{AlertCase, AlertReport, Firing, OutageAlerts, SkippedRule};
 use crate::exporter::{Exporter, Naming, series_id};
 use crate::history::{hide_startup_errors, with_history};
-use crate::promtool::{self, Evaluation};
+use crate::promtool::{self, RuleResults};
 use crate::rules::{Rule, Rules};
+use crate::selectors::SeriesSelector;
 
 /// A rule that needs a longer run than this to fire is not evaluated.
 const DELAY_MAX: Duration = Duration::from_secs(3_600);
+/// A run continues for this many scrapes after the slowest rule has had time to fire.
+const EXTRA_SCRAPES: u64 = 3;
 /// The time in which clients find their leaders and coordinators, once the cluster has started.
 const CLIENT_START_TIME: Duration = Duration::from_secs(10);
 /// In the rolling restart, each node is down for this long, which is typical of a pod or a JVM.
@@ -43,10 +46,10 @@ pub struct FaultCase<'a> {
 }
 
 /// A run that was continued until every rule had had time to fire.
-struct Observation {
+struct ScrapedRun {
     metrics: Metrics,
     outages: Vec<Outage>,
-    evaluation: Evaluation,
+    evaluation: RuleResults,
 }
 
 /// Evaluates one set of rules.
@@ -81,8 +84,11 @@ impl<'a> AlertTester<'a> {
         let mut open = vec![index];
         while let Some(next) = open.pop() {
             for selector in &self.rules[next].selection.selectors {
-                let records = |index: &usize| self.rules[*index].records(&selector.name);
-                open.extend((0..self.rules.len()).filter(records).filter(|new| found.insert(*new)));
+                for (other, rule) in self.rules.iter().enumerate() {
+                    if rule.records(&selector.name) && found.insert(other) {
+                        open.push(other);
+                    }
+                }
             }
         }
         found.into_iter().map(|index| &self.rules[index]).collect()
@@ -96,8 +102,14 @@ impl<'a> AlertTester<'a> {
             .fold(Duration::ZERO, |sum, rule| sum + rule.pending_time + rule.selection.lookback)
     }
 
+    /// How far into the past a rule and its dependencies look.
+    fn lookback_of(&self, index: usize) -> Duration {
+        let rules = self.with_dependencies(index);
+        rules.iter().fold(Duration::ZERO, |sum, rule| sum + rule.selection.lookback)
+    }
+
     /// The selectors of scraped series that a rule depends on.
-    fn inputs_of(&self, index: usize) -> impl Iterator<Item = &'a crate::selectors::Selector> {
+    fn inputs_of(&self, index: usize) -> impl Iterator<Item = &'a SeriesSelector> {
         let rules = self.with_dependencies(index).into_iter();
         let all = self.rules;
         let selectors = rules.flat_map(|rule| &rule.selection.selectors);
@@ -113,8 +125,10 @@ impl<'a> AlertTester<'a> {
         let mut inputs = self.inputs_of(index);
         let Some(missing) = inputs.find(|selector| self.metric_named(&selector.name).is_none())
         else {
-            let is_slow = self.delay_of(index) > DELAY_MAX;
-            return is_slow.then(|| "its ranges and `for` add up to more than an hour".to_owned());
+            if self.delay_of(index) > DELAY_MAX {
+                return Some("its ranges and `for` add up to more than an hour".to_owned());
+            }
+            return None;
         };
         let name = &missing.name;
         let other = if naming == Naming::Strimzi { Naming::Confluent } else { Naming::Strimzi };
@@ -162,7 +176,7 @@ impl<'a> AlertTester<'a> {
         seed: u64,
         healthy: Option<&Metrics>,
         on_progress: &mut dyn FnMut(Instant),
-    ) -> Result<Observation, ScenarioError> {
+    ) -> Result<ScrapedRun, ScenarioError> {
         let inputs = self.usable_rules().flat_map(|index| self.inputs_of(index));
         let needed =
             BTreeSet::from_iter(inputs.filter_map(|selector| self.metric_named(&selector.name)));
@@ -171,8 +185,9 @@ impl<'a> AlertTester<'a> {
         let options = ScrapeOptions { interval, skips_startup: true, has_partitions: true };
         let plan = make_plan(scenario, cluster, seed);
         let kept = self.usable_rules().map(|index| self.rules[index].keep_firing_time).max();
-        let extension =
-            delay + kept.unwrap_or_default().min(DELAY_MAX) + interval.saturating_mul(3);
+        let extension = delay
+            + kept.unwrap_or_default().min(DELAY_MAX)
+            + interval.saturating_mul(EXTRA_SCRAPES);
         let (mut metrics, outages) =
             runner::scrape_beyond_end(&plan, cluster, options, extension, on_progress);
         if metrics.scrapes == 0 {
@@ -182,14 +197,9 @@ impl<'a> AlertTester<'a> {
         let startup = CLIENT_START_TIME.as_micros().div_ceil(interval.as_micros()) as u32;
         let original = metrics.clone();
         hide_startup_errors(&mut metrics, healthy.unwrap_or(&original), startup);
-        let lookback = |index| {
-            self.with_dependencies(index)
-                .into_iter()
-                .map(|it| it.selection.lookback.as_micros())
-                .sum::<u64>()
-        };
-        let lookback = self.usable_rules().map(lookback).max().unwrap_or(0);
-        let past_scrapes = lookback.div_ceil(interval.as_micros()) as u32;
+        let lookback =
+            self.usable_rules().map(|index| self.lookback_of(index)).max().unwrap_or_default();
+        let past_scrapes = lookback.as_micros().div_ceil(interval.as_micros()) as u32;
         let extended = with_history(&metrics, healthy.unwrap_or(&metrics), past_scrapes);
         let mut input = Vec::new();
         for series in &extended.series {
@@ -207,8 +217,9 @@ impl<'a> AlertTester<'a> {
         let rules = Vec::from_iter(self.usable_rules().map(|index| (index, &self.rules[index])));
         let mut evaluation =
             promtool::evaluate(&rules, &self.required_selectors(), &input, &extended)?;
+        // The prepended past is not part of the run.
         evaluation.firing.drain(..past_scrapes as usize);
-        Ok(Observation { metrics, outages, evaluation })
+        Ok(ScrapedRun { metrics, outages, evaluation })
     }
 
     /// Evaluates the rules for each case, and for the first case's cluster and clients without
@@ -225,6 +236,7 @@ impl<'a> AlertTester<'a> {
         cases: &[FaultCase<'_>],
         on_progress: &dyn Fn(&str, Instant),
     ) -> Result<AlertReport, ScenarioError> {
+        assert!(!cases.is_empty(), "the first case provides the healthy cluster");
         let FaultCase { scenario, cluster, run, .. } = cases[0];
         if scenario.application.is_some() {
             let message = "alerts cannot be tested on a scenario with an `[application]`";
@@ -239,106 +251,156 @@ impl<'a> AlertTester<'a> {
         let mut observed = vec![observe("healthy cluster", &healthy, cluster, run.seed, None)?];
         let past = Some(&observed[0].metrics);
         observed.push(observe("rolling restart", &restart, cluster, run.seed, past)?);
-        for FaultCase { name, scenario, cluster, run: own, .. } in cases {
+        for FaultCase { name, scenario, cluster, run: faulted, .. } in cases {
             // Another seed may place the replicas differently, so it needs its own past.
-            let other = (own.seed != run.seed)
-                .then(|| observe("healthy cluster", &healthy, cluster, own.seed, None))
-                .transpose()?;
-            let past = Some(&other.as_ref().unwrap_or(&observed[0]).metrics);
-            observed.push(observe(name, scenario, cluster, own.seed, past)?);
+            let past = if faulted.seed == run.seed {
+                &observed[0]
+            } else {
+                &observe("healthy cluster", &healthy, cluster, faulted.seed, None)?
+            };
+            observed.push(observe(name, scenario, cluster, faulted.seed, Some(&past.metrics))?);
         }
 
         let obstacles = self.obstacles_after(&observed);
-        let mut firings = observed.iter().map(|Observation { metrics, evaluation, .. }| {
-            let evaluated = (0..self.rules.len()).filter(|index| obstacles[*index].is_none());
-            let mut firings = Vec::from_iter(
-                evaluated
-                    .flat_map(|index| firings_of(index, &self.rules[index], metrics, evaluation)),
-            );
-            firings.sort_by_key(|firing| firing.from);
-            firings
-        });
-        let healthy = firings.next().unwrap_or_default();
-        let rolling_restart = firings.next().unwrap_or_default();
-        let cases = cases.iter().zip(&observed[2..]).zip(firings).map(|((case, seen), firings)| {
-            // An outage that is open at the scenario's end may close before any alert fires.
-            let outages = seen.outages.iter().filter(|outage| outage.from <= case.run.end());
-            let own = outages.map(|it| (&it.operation, it.from, it.to, true));
-            let inferred = case.inferred_outages.iter();
-            let inferred = inferred.map(|it| (&it.operation, it.from, it.to, it.is_reproduced));
-            let outages = own.chain(inferred).map(|(operation, from, to, is_tested)| {
-                let firings = if is_tested { &firings[..] } else { &[] };
-                let alerts = self.alerts_between(from, to, firings, &healthy);
-                OutageAlerts { operation: operation.clone(), from, to, is_tested, alerts }
-            });
-            let outages = outages.collect();
-            let first_fault =
-                case.run.steps.iter().find(|step| step.had_effect()).map(|step| step.at);
-            AlertCase {
-                name: case.name.clone(),
-                first_fault,
-                end: case.run.end(),
-                outages,
-                firings,
+        let healthy = self.firings_in(&observed[0], &obstacles);
+        let rolling_restart = self.firings_in(&observed[1], &obstacles);
+        let mut results = Vec::new();
+        for (case, seen) in cases.iter().zip(&observed[2..]) {
+            let firings = self.firings_in(seen, &obstacles);
+            results.push(self.evaluate_case(case, &seen.outages, firings, &healthy));
+        }
+        let mut evaluated = Vec::new();
+        let mut not_evaluated = Vec::new();
+        for (rule, obstacle) in self.rules.iter().zip(&obstacles).filter(|(rule, _)| rule.is_alert)
+        {
+            let alert = rule.name.clone();
+            match obstacle {
+                Some(reason) => not_evaluated.push(SkippedRule { alert, reason: reason.clone() }),
+                None => evaluated.push(alert),
             }
-        });
-        let alerts = || self.rules.iter().zip(&obstacles).filter(|(rule, _)| rule.is_alert);
-        let skipped = alerts().filter_map(|(rule, obstacle)| {
-            Some(SkippedRule { alert: rule.name.clone(), reason: obstacle.clone()? })
-        });
-        let evaluated = alerts().filter(|(_, obstacle)| obstacle.is_none());
+        }
         Ok(AlertReport {
             naming: self.exporter.naming,
             scrape_interval: duration(self.scrape_interval.as_micros()),
-            evaluated: evaluated.map(|(rule, _)| rule.name.clone()).collect(),
-            not_evaluated: skipped.collect(),
-            cases: cases.collect(),
+            evaluated,
+            not_evaluated,
+            cases: results,
             healthy,
             rolling_restart,
             notes: Vec::from_iter(self.exporter_note(&obstacles)),
         })
     }
 
+    /// The firings of all rules without an obstacle, ordered by start time.
+    fn firings_in(&self, seen: &ScrapedRun, obstacles: &[Option<String>]) -> Vec<Firing> {
+        let mut firings = Vec::new();
+        for (index, rule) in self.rules.iter().enumerate() {
+            if obstacles[index].is_none() {
+                firings.extend(firings_of(index, rule, &seen.metrics, &seen.evaluation));
+            }
+        }
+        firings.sort_by_key(|firing| firing.from);
+        firings
+    }
+
+    /// Finds the alerts for each outage. `observed` holds the outages of the continued run, because
+    /// an outage that is open at the scenario's end may close before any alert fires.
+    fn evaluate_case(
+        &self,
+        case: &FaultCase<'_>,
+        observed: &[Outage],
+        firings: Vec<Firing>,
+        healthy: &[Firing],
+    ) -> AlertCase {
+        let end = case.run.end();
+        let mut outages = Vec::new();
+        for outage in observed.iter().filter(|outage| outage.from <= end) {
+            outages.push(OutageAlerts {
+                operation: outage.operation.clone(),
+                from: outage.from,
+                to: outage.to,
+                is_tested: true,
+                alerts: self.alerts_between(outage.from, outage.to, &firings, healthy),
+            });
+        }
+        for outage in case.inferred_outages {
+            let alerts = if outage.is_reproduced {
+                self.alerts_between(outage.from, outage.to, &firings, healthy)
+            } else {
+                Vec::new()
+            };
+            outages.push(OutageAlerts {
+                operation: outage.operation.clone(),
+                from: outage.from,
+                to: outage.to,
+                is_tested: outage.is_reproduced,
+                alerts,
+            });
+        }
+        let first_fault = case.run.steps.iter().find(|step| step.had_effect()).map(|step| step.at);
+        AlertCase { name: case.name.clone(), first_fault, end, outages, firings }
+    }
+
+    fn needs_exporter(&self, index: usize) -> bool {
+        // Prometheus itself provides `up`.
+        self.inputs_of(index)
+            .filter_map(|selector| self.metric_named(&selector.name))
+            .any(|metric| metric.source() == MetricSource::Exporter && metric != Metric::Up)
+    }
+
     /// Names the evaluated alerts that work only if a separate exporter is deployed.
     fn exporter_note(&self, obstacles: &[Option<String>]) -> Option<String> {
-        let needs_exporter = |index: &usize| {
-            let mut metrics = self.inputs_of(*index).filter_map(|it| self.metric_named(&it.name));
-            metrics.any(|metric| metric.source() == MetricSource::Exporter && metric != Metric::Up)
-        };
-        let evaluated = (0..self.rules.len()).filter(|index| obstacles[*index].is_none());
-        let rules = evaluated.filter(needs_exporter).map(|index| &self.rules[index]);
-        let names = BTreeSet::from_iter(rules.filter(|it| it.is_alert).map(|it| &*it.name));
-        let names = first_names(&Vec::from_iter(names), 5);
-        (!names.is_empty()).then(|| {
-            format!("these alerts need kafka_exporter or zookeeper-exporter, which is assumed to be deployed: {names}")
-        })
+        let mut names = BTreeSet::new();
+        for (index, rule) in self.rules.iter().enumerate() {
+            if rule.is_alert && obstacles[index].is_none() && self.needs_exporter(index) {
+                names.insert(&*rule.name);
+            }
+        }
+        if names.is_empty() {
+            return None;
+        }
+        Some(format!(
+            "these alerts need kafka_exporter or zookeeper-exporter, which is assumed to be \
+             deployed: {}",
+            first_names(&Vec::from_iter(names), 5)
+        ))
     }
 
     /// Adds the rules with a selector that matched no series in any run to the known obstacles.
-    fn obstacles_after(&self, observed: &[Observation]) -> Vec<Option<String>> {
-        let selectors = self.required_selectors();
-        let is_unmatched = |text: &str| {
-            let index = selectors.iter().position(|known| *known == text);
-            index.is_some_and(|index| {
-                observed.iter().all(|seen| !seen.evaluation.matched.contains(&index))
-            })
-        };
-        let obstacle = |index: usize| {
-            let selector = self.inputs_of(index).find(|selector| is_unmatched(&selector.text))?;
-            let metric = self.metric_named(&selector.name)?;
-            let mut series = observed.iter().flat_map(|seen| &seen.metrics.series);
-            Some(match series.find(|series| series.metric == metric.name()) {
-                None => format!("nothing in this cluster reports `{}`", selector.name),
-                Some(series) => format!(
-                    "`{}` matches no series in these runs, whose labels look like {}. If \
-                     yours differ, pass them with --label",
-                    selector.text,
-                    series_id("", &self.exporter.labels_of(series))
-                ),
-            })
-        };
-        let known = self.obstacles.iter().enumerate();
-        known.map(|(index, known)| known.clone().or_else(|| obstacle(index))).collect()
+    fn obstacles_after(&self, observed: &[ScrapedRun]) -> Vec<Option<String>> {
+        let mut unmatched = BTreeSet::new();
+        for (index, selector) in self.required_selectors().into_iter().enumerate() {
+            if observed.iter().all(|seen| !seen.evaluation.matched.contains(&index)) {
+                unmatched.insert(selector);
+            }
+        }
+        let mut obstacles = self.obstacles.clone();
+        for index in self.usable_rules() {
+            if let Some(selector) =
+                self.inputs_of(index).find(|selector| unmatched.contains(&*selector.text))
+            {
+                obstacles[index] = self.explain_unmatched(selector, observed);
+            }
+        }
+        obstacles
+    }
+
+    fn explain_unmatched(
+        &self,
+        selector: &SeriesSelector,
+        observed: &[ScrapedRun],
+    ) -> Option<String> {
+        let metric = self.metric_named(&selector.name)?;
+        let mut series = observed.iter().flat_map(|seen| &seen.metrics.series);
+        Some(match series.find(|series| series.metric == metric.name()) {
+            None => format!("nothing in this cluster reports `{}`", selector.name),
+            Some(series) => format!(
+                "`{}` matches no series in these runs, whose labels look like {}. If \
+                 yours differ, pass them with --label",
+                selector.text,
+                series_id("", &self.exporter.labels_of(series))
+            ),
+        })
     }
 
     /// The alerts that fire during an outage or at the scrape after it. An alert that also fires on
@@ -365,7 +427,7 @@ fn firings_of(
     index: usize,
     rule: &Rule,
     metrics: &Metrics,
-    evaluation: &Evaluation,
+    evaluation: &RuleResults,
 ) -> Vec<Firing> {
     let mut firings: Vec<Firing> = Vec::new();
     for (scrape, firing) in (0..).zip(&evaluation.firing) {
@@ -393,8 +455,10 @@ fn rolling_restart(healthy: &Scenario, cluster: &Cluster) -> Result<Scenario, Sc
     let hardware = &cluster.hardware;
     let start_times =
         [hardware.zookeeper_start_time, hardware.controller_start_time, hardware.broker_start_time];
-    let longest = |(StartTime::Always(_, max) | StartTime::Restarts(_, max))| max;
-    let start_time = start_times.map(longest).into_iter().max().unwrap_or_default();
+    let mut start_time = Duration::ZERO;
+    for StartTime::Always(_, max) | StartTime::Restarts(_, max) in start_times {
+        start_time = start_time.max(max);
+    }
     // A start has no effect on a broker that is still stopping.
     let until_start = hardware.broker_stop_time + RESTART_DOWNTIME;
     let mut at = RESTART_PAUSE + start_time + hardware.start_spread;

@@ -123,19 +123,19 @@ impl Exporter {
         if matches!(metric, Metric::ZooKeeperUp | Metric::ZooKeeperLeader) {
             labels.insert("zk_host".to_owned(), format!("{}:2181", series.node));
         }
-        let own = series.labels.iter();
-        labels.extend(own.map(|(name, value)| (self.naming.label_name(name), value.clone())));
+        for (name, value) in &series.labels {
+            labels.insert(self.naming.label_name(name), value.clone());
+        }
         labels
     }
 
     /// The labels that Prometheus adds to everything that it scrapes from a node, or from
     /// kafka_exporter if `node` is empty.
     fn target_labels(&self, node: &str) -> BTreeMap<String, String> {
-        let is_in = |nodes: &[String]| nodes.iter().any(|name| name == node);
         let (component, job) = match node {
             "" => ("kafka-exporter", "kafka-exporter"),
-            _ if is_in(&self.zookeepers) => ("zookeeper", "zookeeper"),
-            _ if is_in(&self.controllers) => ("kafka", "kafka-controller"),
+            _ if self.zookeepers.iter().any(|name| name == node) => ("zookeeper", "zookeeper"),
+            _ if self.controllers.iter().any(|name| name == node) => ("kafka", "kafka-controller"),
             _ => ("kafka", "kafka-broker"),
         };
         let strimzi_name = format!("{}-{component}", self.cluster_name);
@@ -180,11 +180,12 @@ pub(crate) fn series_id<'l>(
     name: &str,
     labels: impl IntoIterator<Item = (&'l String, &'l String)>,
 ) -> String {
-    let pair = |(name, value): (&String, &String)| {
+    let mut pairs = Vec::new();
+    for (label, value) in labels {
         let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-        format!("{name}=\"{value}\"")
-    };
-    format!("{name}{{{}}}", Vec::from_iter(labels.into_iter().map(pair)).join(","))
+        pairs.push(format!("{label}=\"{value}\""));
+    }
+    format!("{name}{{{}}}", pairs.join(","))
 }
 
 #[cfg(test)]

@@ -57,9 +57,10 @@ pub fn current_samples(nodes: &[(String, Vec<Sample>)], naming: Naming) -> Strin
         let Some(name) = naming.name_of(metric) else { continue };
         text += &family_header(metric, &name);
         for (node, sample) in samples {
-            let own = sample.labels.pairs().into_iter();
-            let mut labels =
-                BTreeMap::from_iter(own.map(|(name, value)| (naming.label_name(name), value)));
+            let mut labels = BTreeMap::new();
+            for (label, value) in sample.labels.pairs() {
+                labels.insert(naming.label_name(label), value);
+            }
             labels.insert("node".to_owned(), node.clone());
             writeln!(text, "{} {}", series_id(&name, &labels), sample.value)
                 .expect("writing to a string cannot fail");

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
+use std::iter::repeat_n;
 use std::process::{Command, Output};
 
 use machine::Duration;
@@ -21,7 +22,7 @@ const INDEX_LABEL: &str = "rehearsal_index";
 const SENTINEL: &str = "sentinel";
 
 /// What `promtool` found in one run.
-pub(crate) struct Evaluation {
+pub(crate) struct RuleResults {
     /// For each scrape, the indices of the rules that were firing.
     pub firing: Vec<BTreeSet<usize>>,
     /// The indices of the selectors that matched a series at any time.
@@ -75,22 +76,24 @@ fn rule_file(rules: &[(usize, &Rule)]) -> Value {
     json!({ "groups": [{ "name": "rehearsal", "rules": Vec::from_iter(entries) }] })
 }
 
+/// The output of `promtool` if it rejects the rules.
+fn rejection(rules: &[(usize, &Rule)]) -> Result<Option<String>, ScenarioError> {
+    let (output, text) = run(["check", "rules", "rules.yml"], &[("rules.yml", rule_file(rules))])?;
+    if output.status.success() { Ok(None) } else { Ok(Some(text)) }
+}
+
 /// Checks that `promtool` is installed and accepts every rule.
 pub(crate) fn check(rules: &[Rule]) -> Result<(), ScenarioError> {
-    let check = |rules: &[(usize, &Rule)]| {
-        let (output, text) =
-            run(["check", "rules", "rules.yml"], &[("rules.yml", rule_file(rules))])?;
-        Ok::<_, ScenarioError>((!output.status.success()).then_some(text))
-    };
     let all = Vec::from_iter(rules.iter().enumerate());
-    let Some(text) = check(&all)? else { return Ok(()) };
-    for one in all {
-        if let Some(text) = check(&[one])? {
+    let Some(text) = rejection(&all)? else { return Ok(()) };
+    // Check the rules one by one, so that the error can point into the user's file.
+    for (index, rule) in all {
+        if let Some(text) = rejection(&[(index, rule)])? {
             // The location in the message refers to the temporary file.
             let line = text.lines().rfind(|line| line.contains("rules.yml:")).unwrap_or(&text);
             let reason =
-                line.split_once(&format!("{:?}: ", one.1.name)).map_or(line, |(_, why)| why);
-            return Err(one.1.error(format!("`{PROGRAM}` rejects this rule: {}", reason.trim())));
+                line.split_once(&format!("{:?}: ", rule.name)).map_or(line, |(_, why)| why);
+            return Err(rule.error(format!("`{PROGRAM}` rejects this rule: {}", reason.trim())));
         }
     }
     Err(failure(format!("`{PROGRAM}` rejects the rules: {}", text.trim())))
@@ -99,16 +102,17 @@ pub(crate) fn check(rules: &[Rule]) -> Result<(), ScenarioError> {
 /// A series' values in `promtool`'s notation. Prometheus marks a series as stale as soon as a
 /// scrape lacks it.
 fn values_of(series: &Series, scrapes: u32) -> String {
-    let mut words = Vec::new();
-    let mut add = |word: &str, count: u32| words.extend((0..count).map(|_| word.to_owned()));
-    add("_", series.changes.first().map_or(0, |(first, _)| *first));
+    let first_scrape = series.changes.first().map_or(0, |(first, _)| *first);
+    // `_` stands for a scrape without a sample.
+    let mut words = vec!["_".to_owned(); first_scrape as usize];
     let ends = series.changes.iter().skip(1).map(|(from, _)| *from).chain([scrapes]);
     for ((from, value), end) in series.changes.iter().zip(ends) {
+        let count = (end - from) as usize;
         match value {
-            Some(value) => add(&value.to_string(), end - from),
+            Some(value) => words.extend(repeat_n(value.to_string(), count)),
             None => {
-                add("stale", 1);
-                add("_", end - from - 1);
+                words.push("stale".to_owned());
+                words.extend(repeat_n("_".to_owned(), count - 1));
             }
         }
     }
@@ -119,24 +123,31 @@ fn with_index(expression: &str, index: &str) -> String {
     format!("label_replace({expression}, \"{INDEX_LABEL}\", \"{index}\", \"\", \"\")")
 }
 
+/// A test that expects no samples, so that `promtool` prints the actual ones. `alternatives` is
+/// empty or ends with `or`.
+fn query(alternatives: &str, at: &str) -> Value {
+    let sentinel = with_index("vector(1)", SENTINEL);
+    json!({ "expr": format!("{alternatives}{sentinel}"), "eval_time": at, "exp_samples": [] })
+}
+
 /// Evaluates `rules` after every scrape. `input` holds each series with its name and labels.
 pub(crate) fn evaluate(
     rules: &[(usize, &Rule)],
     selectors: &[&str],
     input: &[(String, &Series)],
     metrics: &Metrics,
-) -> Result<Evaluation, ScenarioError> {
+) -> Result<RuleResults, ScenarioError> {
+    assert!(metrics.scrapes > 0, "rules cannot be evaluated without a scrape");
     let interval = Duration::from_micros(metrics.interval);
     let time_of = |scrape: u32| milliseconds(interval.saturating_mul(scrape.into()));
-    let sentinel = with_index("vector(1)", SENTINEL);
-    let query = |expression: &str, scrape: u32| json!({ "expr": format!("{expression}{sentinel}"), "eval_time": time_of(scrape), "exp_samples": [] });
     let firing = format!("count by ({INDEX_LABEL}) (ALERTS{{alertstate=\"firing\"}}) or ");
-    let mut queries = Vec::from_iter((0..metrics.scrapes).map(|scrape| query(&firing, scrape)));
+    let mut queries =
+        Vec::from_iter((0..metrics.scrapes).map(|scrape| query(&firing, &time_of(scrape))));
     let matches = selectors.iter().enumerate().map(|(index, selector)| {
         let count = format!("count(count_over_time({selector}[{}]))", time_of(metrics.scrapes));
         with_index(&count, &index.to_string()) + " or "
     });
-    queries.push(query(&matches.collect::<String>(), metrics.scrapes - 1));
+    queries.push(query(&matches.collect::<String>(), &time_of(metrics.scrapes - 1)));
     let series = input
         .iter()
         .map(|(id, series)| json!({ "series": id, "values": values_of(series, metrics.scrapes) }));
@@ -152,25 +163,28 @@ pub(crate) fn evaluate(
     });
     let files = [("rules.yml", rule_file(rules)), ("test.yml", test)];
     let (_, text) = run(["test", "rules", "test.yml"], &files)?;
-    let mut results = read_results(&text).filter(|results| results.len() == query_count);
-    match results.as_mut().and_then(Vec::pop).zip(results) {
-        Some((matched, firing)) => Ok(Evaluation { firing, matched }),
-        None => {
-            let start = Vec::from_iter(text.lines().map(str::trim).take(5)).join(" ");
-            Err(failure(format!("`{PROGRAM}` could not evaluate the rules: {start}")))
-        }
+    if let Some(mut results) = read_results(&text)
+        && results.len() == query_count
+    {
+        let matched = results.pop().expect("the last query is about the selectors");
+        return Ok(RuleResults { firing: results, matched });
     }
+    let start = Vec::from_iter(text.lines().map(str::trim).take(5)).join(" ");
+    Err(failure(format!("`{PROGRAM}` could not evaluate the rules: {start}")))
 }
 
 /// The indices in each `got:` line. Returns `None` if a line lacks the sentinel.
 fn read_results(output: &str) -> Option<Vec<BTreeSet<usize>>> {
-    let results = output.lines().filter_map(|line| line.trim_start().strip_prefix("got:"));
-    let read = |line: &str| {
-        let mut values = line.split(INDEX_LABEL).skip(1).filter_map(|rest| rest.split('"').nth(1));
-        let indices = values.clone().filter_map(|value| value.parse().ok()).collect();
-        values.any(|value| value == SENTINEL).then_some(indices)
-    };
-    results.map(read).collect()
+    let mut results = Vec::new();
+    for line in output.lines().filter_map(|line| line.trim_start().strip_prefix("got:")) {
+        let values: Vec<&str> =
+            line.split(INDEX_LABEL).skip(1).filter_map(|rest| rest.split('"').nth(1)).collect();
+        if !values.contains(&SENTINEL) {
+            return None;
+        }
+        results.push(values.iter().filter_map(|value| value.parse().ok()).collect());
+    }
+    Some(results)
 }
 
 #[cfg(test)]

@@ -80,10 +80,7 @@ impl Rules {
                 let groups =
                     document.items_of("groups").iter().chain(document.items_at("spec.groups"));
                 for group in groups {
-                    let is_set = |key: &&str| {
-                        group.get_text(key).is_some_and(|it| !matches!(it, "0" | "0s"))
-                    };
-                    let unsupported_setting = ["limit", "query_offset"].into_iter().find(is_set);
+                    let unsupported_setting = unsupported_setting(group);
                     for node in group.items_of("rules") {
                         rules.push(Rule { unsupported_setting, ..read_rule(node, &file)? });
                     }
@@ -108,6 +105,27 @@ impl Rules {
     }
 }
 
+fn unsupported_setting(group: &YamlNode) -> Option<&'static str> {
+    ["limit", "query_offset"]
+        .into_iter()
+        .find(|key| group.get_text(key).is_some_and(|value| !matches!(value, "0" | "0s")))
+}
+
+/// Reads an optional duration, which defaults to zero.
+fn read_duration(
+    rule: &YamlNode,
+    key: &str,
+    file: &(&str, Arc<str>),
+) -> Result<Duration, ScenarioError> {
+    let Some(value) = rule.get(key).filter(|value| !value.is_null()) else {
+        return Ok(Duration::ZERO);
+    };
+    value.text().and_then(selectors::parse_duration).ok_or_else(|| {
+        let help = Some("expected a duration such as 30s or 1h30m");
+        error(file.clone(), &value.span, format!("`{key}` is not a duration"), help)
+    })
+}
+
 fn read_rule(node: &YamlNode, file: &(&str, Arc<str>)) -> Result<Rule, ScenarioError> {
     let incomplete =
         |what: &str| error(file.clone(), &node.span, format!("this rule has no {what}"), None);
@@ -116,15 +134,6 @@ fn read_rule(node: &YamlNode, file: &(&str, Arc<str>)) -> Result<Rule, ScenarioE
         alert.or(node.get_text("record")).ok_or_else(|| incomplete("`alert` or `record`"))?;
     let expression = node.get("expr").ok_or_else(|| incomplete("`expr`"))?;
     let text = expression.text().ok_or_else(|| incomplete("text in `expr`"))?;
-    let duration = |key: &str| {
-        let Some(value) = node.get(key).filter(|value| !value.is_null()) else {
-            return Ok(Duration::ZERO);
-        };
-        value.text().and_then(selectors::parse_duration).ok_or_else(|| {
-            let help = Some("expected a duration such as 30s or 1h30m");
-            error(file.clone(), &value.span, format!("`{key}` is not a duration"), help)
-        })
-    };
     let labels = node.entries_of("labels").iter();
     let labels =
         labels.filter_map(|(name, value)| Some((name.text.to_string(), value.text()?.to_owned())));
@@ -133,8 +142,8 @@ fn read_rule(node: &YamlNode, file: &(&str, Arc<str>)) -> Result<Rule, ScenarioE
         is_alert: alert.is_some(),
         expression: text.to_owned(),
         selection: selectors::analyse(text),
-        pending_time: duration("for")?,
-        keep_firing_time: duration("keep_firing_for")?,
+        pending_time: read_duration(node, "for", file)?,
+        keep_firing_time: read_duration(node, "keep_firing_for", file)?,
         unsupported_setting: None,
         labels: labels.collect(),
         file: (file.0.to_owned(), file.1.clone()),

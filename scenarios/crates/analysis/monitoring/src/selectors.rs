@@ -9,10 +9,12 @@ const LABEL_LIST_KEYWORDS: [&str; 6] =
 /// Operators, number literals and aggregations, which can appear without a parenthesis after them.
 const KEYWORDS: &str = "and or unless atan2 bool offset inf nan sum min max avg group stddev \
     stdvar count count_values bottomk topk quantile limitk limit_ratio";
+/// Keeps sums of durations far from overflowing.
+const DURATION_MAX_MS: u64 = 1 << 40;
 
 /// An instant vector selector, such as `up{job="kafka"}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Selector {
+pub struct SeriesSelector {
     /// The metric name; empty if the selector has only labels.
     pub name: String,
     /// The whole selector.
@@ -21,7 +23,7 @@ pub struct Selector {
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Selection {
-    pub selectors: Vec<Selector>,
+    pub selectors: Vec<SeriesSelector>,
     /// How far back the expression can look: its longest range, plus all subquery ranges and
     /// offsets.
     pub lookback: Duration,
@@ -67,9 +69,9 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
     }
     loop {
         let (number, tail) = rest.split_at(rest.find(|symbol: char| !symbol.is_ascii_digit())?);
-        let unit;
-        (unit, rest) =
-            tail.split_at(tail.find(|symbol: char| symbol.is_ascii_digit()).unwrap_or(tail.len()));
+        let unit_length = tail.find(|symbol: char| symbol.is_ascii_digit()).unwrap_or(tail.len());
+        let unit = &tail[..unit_length];
+        rest = &tail[unit_length..];
         let unit_ms: u64 = match unit {
             "ms" => 1,
             "s" => 1_000,
@@ -82,8 +84,7 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
         };
         ms = ms.saturating_add(number.parse::<u64>().ok()?.saturating_mul(unit_ms));
         if rest.is_empty() {
-            // The limit keeps sums of durations far from overflowing.
-            return Some(Duration::from_millis(ms.min(1 << 40)));
+            return Some(Duration::from_millis(ms.min(DURATION_MAX_MS)));
         }
     }
 }
@@ -96,8 +97,10 @@ pub fn analyse(expression: &str) -> Selection {
     while let Some(first) = rest.chars().next() {
         let word = &rest[..rest.find(|symbol| !is_name_char(symbol)).unwrap_or(rest.len())];
         let after_word = rest[word.len()..].trim_start();
-        let is_word = |keyword: &str| keyword.eq_ignore_ascii_case(word);
-        let takes_labels = LABEL_LIST_KEYWORDS.into_iter().any(is_word);
+        let takes_labels =
+            LABEL_LIST_KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(word));
+        let is_keyword =
+            KEYWORDS.split_whitespace().any(|keyword| keyword.eq_ignore_ascii_case(word));
         let skipped = rest.len() - after_word.len();
         let length = match first {
             '"' | '\'' | '`' => string_length(rest, first),
@@ -106,6 +109,7 @@ pub fn analyse(expression: &str) -> Selection {
                 let length = group_length(rest, ']');
                 let inside = rest[1..length].trim_end_matches(']');
                 let range = inside.split(':').next().and_then(parse_duration).unwrap_or_default();
+                // A subquery, such as `[1h:5m]`, adds to the ranges inside it.
                 if inside.contains(':') {
                     selection.lookback = selection.lookback + range;
                 } else {
@@ -124,18 +128,14 @@ pub fn analyse(expression: &str) -> Selection {
             _ if takes_labels && after_word.starts_with('(') => {
                 skipped + group_length(after_word, ')')
             }
-            _ if after_word.starts_with('(')
-                || takes_labels
-                || KEYWORDS.split_whitespace().any(is_word) =>
-            {
-                word.len()
-            }
+            // A name that is followed by a parenthesis is a function.
+            _ if after_word.starts_with('(') || takes_labels || is_keyword => word.len(),
             _ => {
                 let has_labels = after_word.starts_with('{');
                 let length =
                     if has_labels { skipped + group_length(after_word, '}') } else { word.len() };
                 let text = rest[..length].to_owned();
-                selection.selectors.push(Selector { name: word.to_owned(), text });
+                selection.selectors.push(SeriesSelector { name: word.to_owned(), text });
                 length
             }
         };

@@ -16,7 +16,7 @@ use crate::tool::Tool;
 
 /// A disk that would have filled anyway fails the plan if it is nearly full, or if the operation
 /// makes it fill sooner and within this many seconds.
-const SOON: u64 = 7 * 24 * 3_600;
+const SOON_SECONDS: u64 = 7 * 24 * 3_600;
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct CapacityReport {
@@ -60,7 +60,8 @@ pub fn check(
     let before = LoadModel::new(cluster, &options.capacity, &[])?;
     let after = LoadModel::new(last, &options.capacity, &[])?;
     let mut report = CapacityReport::default();
-    if let moves @ [_, ..] = states.moves() {
+    let moves = states.moves();
+    if !moves.is_empty() {
         // The tool cannot set a throttle on a broker that is down (KAFKA-13392).
         let can_throttle = request.subject().is_none_or(|name| !cluster.state.down.contains(name));
         let copy = before.estimate_move(&after, moves, options.throttle, can_throttle);
@@ -90,54 +91,69 @@ pub fn check(
         report.copy = before.estimate_refill(name);
     }
     let restarted = single_losses(cluster, |name| stopped.iter().any(|node| node == name));
-    report
-        .findings
-        .extend(before.worst_network(&restarted, &|name| format!("while {name} is down")));
+    if let Some(found) = before.worst_network(&restarted, &|name| format!("while {name} is down")) {
+        report.findings.push(found);
+    }
     let disks_before = before.disks("now");
     if states.moved.is_some() {
-        let afterwards = |_: &str| "afterwards".to_owned();
-        report.findings.extend(after.worst_network_since(&before, &[("", vec![])], &afterwards));
+        let no_failure = [("", Vec::new())];
+        if let Some(found) =
+            after.worst_network_since(&before, &no_failure, &|_| "afterwards".to_owned())
+        {
+            report.findings.push(found);
+        }
         let situation = |name: &str| format!("if {name} fails afterwards");
         let survived = before.worst_network(&single_losses(cluster, |_| true), &situation);
         let failure =
             after.worst_network_since(&before, &single_losses(last, |_| true), &situation);
-        report.findings.extend(failure.map(|mut failure| {
+        if let Some(mut failure) = failure {
             // Tolerance that the cluster already lacks is not lost.
             failure.is_exceeded &= survived.is_none_or(|survived| !survived.is_exceeded);
-            failure
-        }));
+            report.findings.push(failure);
+        }
     }
     let situation = if states.after.is_some() { "afterwards" } else { "now" };
-    report.findings.extend(after.disks(situation).map(|mut disks| {
+    if let Some(mut disks) = after.disks(situation) {
         let filled_in = disks_before.and_then(|before| before.full_in);
         if let Some((was, is)) = filled_in.zip(disks.full_in) {
-            disks.is_exceeded = disks.is_nearly_full() || (is < was && is < SOON);
+            disks.is_exceeded = disks.is_nearly_full() || (is < was && is < SOON_SECONDS);
         }
-        disks
-    }));
+        report.findings.push(disks);
+    }
     findings.notes.extend(before.assumptions());
     Ok(report)
 }
 
+/// The most data that any broker has to recover: up to one segment of each of its replicas.
+fn most_unflushed_bytes(cluster: &Cluster) -> Option<u64> {
+    let configs = cluster.topic_configs(&cluster.topics);
+    let mut by_broker = Vec::new();
+    for broker in &cluster.brokers {
+        let mut bytes = 0;
+        for (topic, config) in cluster.topics.iter().zip(&configs) {
+            for (number, &size) in &topic.sizes {
+                if let Some(replicas) = topic.assignment.get(number)
+                    && broker.id().is_some_and(|id| replicas.contains(&id))
+                {
+                    bytes += size.min(config.segment_bytes.into());
+                }
+            }
+        }
+        by_broker.push(bytes);
+    }
+    by_broker.into_iter().max()
+}
+
 /// Says what happens if a broker needs longer to stop than Kubernetes allows.
 pub fn describe_grace_period(cluster: &Cluster, tool: Tool) -> Option<String> {
+    if !tool.needs_kubernetes() {
+        return None;
+    }
     let containers = cluster.brokers.iter().filter_map(|broker| broker.container);
     let stated = containers.map(|container| container.stop_grace_period).min();
     let period = stated.unwrap_or(scenario::roll::Roll::by(tool.model()).default_grace_period);
-    let configs = cluster.topic_configs(&cluster.topics);
-    let unflushed = |broker: &cluster::Broker| {
-        let mut bytes = 0;
-        for (topic, config) in cluster.topics.iter().zip(&configs) {
-            let own = topic.sizes.iter().filter(|(number, _)| {
-                let replicas = topic.assignment.get(*number);
-                replicas.zip(broker.id()).is_some_and(|(replicas, id)| replicas.contains(&id))
-            });
-            bytes += own.map(|(_, size)| (*size).min(config.segment_bytes.into())).sum::<u64>();
-        }
-        bytes
-    };
     let speed = cluster.hardware.disk_speed;
-    let amount = match cluster.brokers.iter().map(unflushed).max() {
+    let amount = match most_unflushed_bytes(cluster) {
         Some(bytes) if bytes >= speed => format!(
             " (up to {}, or {} at {}/s)",
             format_bytes(bytes),
@@ -146,11 +162,9 @@ pub fn describe_grace_period(cluster: &Cluster, tool: Tool) -> Option<String> {
         ),
         _ => String::new(),
     };
-    tool.needs_kubernetes().then(|| {
-        format!(
-            "a broker that needs more than its grace period of {} to stop is killed, and must \
-             then recover its logs{amount}",
-            format_length(period.as_micros())
-        )
-    })
+    Some(format!(
+        "a broker that needs more than its grace period of {} to stop is killed, and must then \
+         recover its logs{amount}",
+        format_length(period.as_micros())
+    ))
 }

@@ -51,9 +51,9 @@ impl Text {
 
     fn html(&self, has_links: bool) -> String {
         let words = with_code(&self.words);
-        match self.run.as_ref().filter(|_| has_links) {
-            Some(run) => format!("<a href=\"{}.html\">{words}</a>", escape(run)),
-            None => words,
+        match &self.run {
+            Some(run) if has_links => format!("<a href=\"{}.html\">{words}</a>", escape(run)),
+            _ => words,
         }
     }
 }
@@ -63,7 +63,11 @@ fn join<T>(items: &[T], separator: &str, format: impl Fn(&T) -> String) -> Strin
 }
 
 pub fn to_markdown(blocks: &[Block]) -> String {
-    let block = |block: &Block| match block {
+    join(blocks, "\n", markdown_block)
+}
+
+fn markdown_block(block: &Block) -> String {
+    match block {
         Block::Header { title, label, headline, .. } => {
             format!("# {}\n\n**{label}: {}**\n", markdown::text(title), markdown::text(headline))
         }
@@ -77,44 +81,50 @@ pub fn to_markdown(blocks: &[Block]) -> String {
         Block::Warning(words) => format!("**{}**\n", markdown::text(words)),
         Block::List(items) => join(items, "", |item| format!("- {}\n", item.markdown())),
         Block::Table(columns, rows) => {
-            let cell = |lines: &Vec<Text>| join(lines, "<br>", Text::markdown);
-            let rows = join(rows, "", |row| markdown::row(row.iter().map(cell)));
+            let rows = join(rows, "", |row| {
+                markdown::row(row.iter().map(|lines| join(lines, "<br>", Text::markdown)))
+            });
             let head = markdown::row(columns.iter().map(|column| markdown::text(column)));
             format!("{head}|{}\n{rows}", "---|".repeat(columns.len()))
         }
         Block::Code(language, code) => markdown::code_block(language, code),
-    };
-    join(blocks, "\n", block)
+    }
 }
 
 /// With `has_links`, the page must be stored next to the reports of the runs.
 pub fn to_html(title: &str, blocks: &[Block], has_links: bool) -> String {
-    let text = |text: &Text| text.html(has_links);
-    let list = |items: &[Text]| {
-        format!("<ul>{}</ul>", join(items, "", |item| format!("<li>{}</li>", text(item))))
-    };
-    let block = |block: &Block| match block {
+    overview_page(title, &join(blocks, "\n", |block| html_block(block, has_links)))
+}
+
+fn html_block(block: &Block, has_links: bool) -> String {
+    match block {
         Block::Header { title, verdict, headline, .. } => {
             overview_header(*verdict, title, headline)
         }
         Block::Facts(facts) => {
-            let fact =
-                |(label, fact): &(&str, Text)| format!("<dt>{label}</dt><dd>{}</dd>", text(fact));
-            format!("<dl>{}</dl>", join(facts, "", fact))
+            let facts = join(facts, "", |(label, fact)| {
+                format!("<dt>{label}</dt><dd>{}</dd>", fact.html(has_links))
+            });
+            format!("<dl>{facts}</dl>")
         }
         Block::Heading(level, title) => format!("<h{level}>{}</h{level}>", escape(title)),
-        Block::Paragraph(words) => format!("<p>{}</p>", text(words)),
-        Block::Warning(words) => format!("<p class=\"stop\">{}</p>", text(&words.clone().into())),
+        Block::Paragraph(text) => format!("<p>{}</p>", text.html(has_links)),
+        Block::Warning(words) => format!("<p class=\"stop\">{}</p>", with_code(words)),
         Block::List(items) if items.len() > 2 * UNFOLDED_MAX => {
             let (first, rest) = items.split_at(UNFOLDED_MAX);
-            let (count, first, rest) = (rest.len(), list(first), list(rest));
+            let count = rest.len();
+            let first = html_list(first, has_links);
+            let rest = html_list(rest, has_links);
             format!("{first}<details><summary>{count} more</summary>{rest}</details>")
         }
-        Block::List(items) => list(items),
+        Block::List(items) => html_list(items, has_links),
         Block::Table(columns, rows) => html_table(columns, rows, has_links),
         Block::Code(_, code) => format!("<pre>{}</pre>", escape(code)),
-    };
-    overview_page(title, &join(blocks, "\n", block))
+    }
+}
+
+fn html_list(items: &[Text], has_links: bool) -> String {
+    format!("<ul>{}</ul>", join(items, "", |item| format!("<li>{}</li>", item.html(has_links))))
 }
 
 fn html_table(columns: &[String], rows: &[Vec<Vec<Text>>], has_links: bool) -> String {

@@ -16,6 +16,10 @@ pub const FAILURE: &str = "failure";
 pub const HEALED: &str = "healed";
 /// A broker fails to start if this setting is 0.
 const MISTYPED_KEY: &str = "num.io.threads";
+/// How long failures last. Their descriptions and the table's legend also state these times.
+const NODE_DOWN_SECONDS: u64 = 60;
+const BAD_CONFIG_SECONDS: u64 = 180;
+const QUORUM_DOWN_SECONDS: u64 = 300;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
@@ -45,6 +49,22 @@ pub enum Moment {
     CopyEnded(Duration),
 }
 
+impl Moment {
+    fn delay(self, step: Step) -> Step {
+        match self {
+            Self::Down(delay) | Self::CopyEnded(delay) if delay > Duration::ZERO => {
+                step.after(delay)
+            }
+            _ => step,
+        }
+    }
+}
+
+/// Kills just enough of the `count` voters that the others have no majority.
+fn kill_quorum(count: usize, voters: Selector) -> Step {
+    build::kill(voters.any(count.div_ceil(2) as u64))
+}
+
 impl Failure {
     /// The moments to try, in order.
     pub fn moments(self, stage: &Stage) -> Vec<Moment> {
@@ -67,8 +87,12 @@ impl Failure {
 
     pub fn columns(cluster: &Cluster) -> Vec<Self> {
         let mut all = vec![Self::None, Self::Broker, Self::Controller];
-        all.extend((!cluster.is_kraft()).then_some(Self::ZooKeeperQuorum));
-        all.extend(cluster.all_controllers().next().map(|_| Self::ControllerQuorum));
+        if !cluster.is_kraft() {
+            all.push(Self::ZooKeeperQuorum);
+        }
+        if cluster.all_controllers().next().is_some() {
+            all.push(Self::ControllerQuorum);
+        }
         all.extend([Self::Disk, Self::WrongFile]);
         all
     }
@@ -113,30 +137,21 @@ impl Failure {
         } else {
             is_done.clone()
         };
-        let delayed = |step: Step| match at {
-            Moment::Down(delay) | Moment::CopyEnded(delay) if delay > Duration::ZERO => {
-                step.after(delay)
-            }
-            _ => step,
-        };
-        let at_worst = |step: Step| delayed(step.id(FAILURE).when(moment.clone()));
-        let majority =
-            |count: usize, group: Selector| build::kill(group.any(count.div_ceil(2) as u64));
-        let zookeepers = majority(cluster.zookeepers.len(), Selector::Servers);
+        let at_worst = |step: Step| at.delay(step.id(FAILURE).when(moment.clone()));
         let mut healed = build::start(Selector::victims(FAILURE));
         let (mut steps, seconds, description) = match self {
             Self::None => (vec![at_worst(build::nothing())], 0, "nothing fails".to_owned()),
             Self::Broker => (
                 vec![at_worst(build::kill(Selector::node(name)))],
-                60,
+                NODE_DOWN_SECONDS,
                 format!("node `{name}` is down for a minute"),
             ),
             Self::Controller if stage.id == COPY => {
                 let kill = build::kill(Selector::role(Role::KRaftLeader));
-                let kill = delayed(kill.id(FAILURE).on("migration-copy-ends"));
+                let kill = at.delay(kill.id(FAILURE).on("migration-copy-ends"));
                 (
                     vec![kill],
-                    60,
+                    NODE_DOWN_SECONDS,
                     "the active controller crashes at the end of the metadata copy".to_owned(),
                 )
             }
@@ -145,25 +160,29 @@ impl Failure {
                 let is_up = controller.clone().is(NodeState::Up);
                 // The only candidate for controller may be the node that the stage has stopped.
                 let moment = if stage.rolled.is_empty() { moment } else { moment.or(is_done) };
-                let kill = delayed(build::kill(controller).id(FAILURE).when(moment.and(is_up)));
-                (vec![kill], 60, "the active controller is down for a minute".to_owned())
+                let kill = at.delay(build::kill(controller).id(FAILURE).when(moment.and(is_up)));
+                (
+                    vec![kill],
+                    NODE_DOWN_SECONDS,
+                    "the active controller is down for a minute".to_owned(),
+                )
             }
             Self::ZooKeeperQuorum => (
-                vec![at_worst(zookeepers)],
-                300,
+                vec![at_worst(kill_quorum(cluster.zookeepers.len(), Selector::Servers))],
+                QUORUM_DOWN_SECONDS,
                 "ZooKeeper has no quorum for five minutes".to_owned(),
             ),
             Self::ControllerQuorum => {
-                let kill = majority(cluster.all_controllers().count(), Selector::Controllers);
+                let kill = kill_quorum(cluster.all_controllers().count(), Selector::Controllers);
                 (
                     vec![at_worst(kill)],
-                    300,
+                    QUORUM_DOWN_SECONDS,
                     "the controllers have no quorum for five minutes".to_owned(),
                 )
             }
             Self::Disk => (
                 vec![at_worst(build::wipe(Selector::node(name)))],
-                60,
+                NODE_DOWN_SECONDS,
                 format!("node `{name}` restarts after a minute with an empty disk"),
             ),
             Self::BrokerWithoutZooKeeper => {
@@ -225,7 +244,7 @@ impl Failure {
                     .kafka_config(MISTYPED_KEY, 0);
                 (
                     vec![edit.general()],
-                    180,
+                    BAD_CONFIG_SECONDS,
                     format!(
                         "an invalid configuration prevents node `{}` from starting for three \
                          minutes",
@@ -241,7 +260,11 @@ impl Failure {
             .kafka_nodes()
             .filter(|node| *runbook.operation != Operation::Remove(node.name.clone()));
         let stays = Selector::nodes(stays.map(|node| &node.name));
-        let last = if seconds < 300 { build::nothing() } else { build::start(stays).general() };
+        let last = if seconds < QUORUM_DOWN_SECONDS {
+            build::nothing()
+        } else {
+            build::start(stays).general()
+        };
         steps.push(last.id(HEALED).at(later(seconds + seconds / 12)));
         (steps.into_iter().map(|step| step.best_effort(true)).collect(), description)
     }
@@ -255,21 +278,23 @@ pub fn weakest_pair<'c>(runbook: &Runbook<'c>, stage: &Stage) -> (&'c Broker, &'
         stage.rolled.contains(&node.name)
             || *runbook.operation == Operation::Remove(node.name.clone())
     };
-    let partitions = cluster
-        .topics
-        .iter()
-        .flat_map(|topic| topic.assignment.values().map(move |replicas| (topic, replicas)));
-    let pairs = partitions.filter_map(|(topic, replicas)| {
-        let mut nodes: Vec<_> = cluster
-            .brokers
-            .iter()
-            .filter(|broker| broker.id().is_some_and(|id| replicas.contains(&id)))
-            .collect();
-        nodes.sort_by_key(|node| !is_affected(node));
-        let spare = replicas.len().saturating_sub(cluster.min_insync_replicas(topic));
-        Some((*nodes.first()?, *nodes.get(1)?, spare))
-    });
-    let weakest = pairs.min_by_key(|(first, _, spare)| (!is_affected(first), *spare));
-    let brokers = &cluster.brokers;
-    weakest.map_or((&brokers[0], &brokers[brokers.len() - 1]), |(first, second, _)| (first, second))
+    let mut pairs = Vec::new();
+    for topic in &cluster.topics {
+        for replicas in topic.assignment.values() {
+            let mut nodes: Vec<_> = cluster
+                .brokers
+                .iter()
+                .filter(|broker| broker.id().is_some_and(|id| replicas.contains(&id)))
+                .collect();
+            nodes.sort_by_key(|node| !is_affected(node));
+            let spare = replicas.len().saturating_sub(cluster.min_insync_replicas(topic));
+            if let [first, second, ..] = nodes[..] {
+                pairs.push(((first, second), spare));
+            }
+        }
+    }
+    match pairs.into_iter().min_by_key(|((first, _), spare)| (!is_affected(first), *spare)) {
+        Some((pair, _)) => pair,
+        None => (&cluster.brokers[0], &cluster.brokers[cluster.brokers.len() - 1]),
+    }
 }

@@ -43,7 +43,7 @@ use scenario::kafka_variant::KafkaVariant;
 use scenario::{Scenario, ScenarioError, TargetCluster};
 use what_if::{CapacityInputs, Progress, SourceCluster};
 
-pub use outcome::Outcome;
+pub use outcome::TrialOutcome;
 pub use plan_report::OperationReport;
 pub use request::Request;
 pub use tool::Tool;
@@ -198,8 +198,8 @@ fn starting_point(
     let of_brokers = cluster.brokers.first().and_then(|broker| broker.stated_version);
     let new_nodes = cluster.new_nodes.clone();
     for node in cluster.kafka_nodes_mut() {
-        let of_table = node.release.name().parse().ok().filter(|_| is_in_table);
-        let inherited = of_brokers.filter(|_| new_nodes.contains(&node.name));
+        let of_table = if is_in_table { node.release.name().parse().ok() } else { None };
+        let inherited = if new_nodes.contains(&node.name) { of_brokers } else { None };
         node.stated_version = requested.or(of_table).or(node.stated_version).or(inherited);
     }
     Ok((base, cluster))
@@ -229,7 +229,7 @@ pub fn pages<'r>(
     source: &SourceCluster,
     report: &'r OperationReport,
     options: &PlanOptions<'_>,
-) -> Vec<(&'r Outcome, String)> {
+) -> Vec<(&'r TrialOutcome, String)> {
     let target = target_of(source);
     in_parallel(&Vec::from_iter(report.runs()), options.on_progress, |outcome| {
         let file = options.directory.join(format!("{}.toml", outcome.name));

@@ -32,7 +32,7 @@ impl Serialize for WorstImpact {
 
 /// The result of one run.
 #[derive(Clone, Debug, Serialize)]
-pub struct Outcome {
+pub struct TrialOutcome {
     /// The file stem of the run's scenario and HTML report.
     pub name: String,
     pub seed: u64,
@@ -58,7 +58,7 @@ pub struct Outcome {
     pub scenario: Scenario,
 }
 
-impl Outcome {
+impl TrialOutcome {
     pub(crate) fn loses_records(&self) -> bool {
         self.impact == WorstImpact::LostRecords
     }

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use crate::capacity::CapacityReport;
 use crate::findings::Findings;
-use crate::outcome::Outcome;
+use crate::outcome::TrialOutcome;
 use crate::runbook::Runbook;
 use crate::states::StateReport;
 use crate::tool::Tool;
@@ -13,10 +13,10 @@ use crate::tool::Tool;
 #[derive(Clone, Debug, Serialize)]
 pub struct Cell {
     pub column: &'static str,
-    pub forward: Outcome,
+    pub forward: TrialOutcome,
     /// The run that rolls back after this step and then kills a leader. `None` if there is no
     /// rollback.
-    pub rollback: Option<Outcome>,
+    pub rollback: Option<TrialOutcome>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -29,7 +29,7 @@ pub struct Row {
 #[derive(Clone, Debug, Serialize)]
 pub struct ToolResult {
     pub tool: Tool,
-    pub outcome: Outcome,
+    pub outcome: TrialOutcome,
     /// Whether the tool is safe for some of the tested catch-up times, but not for all.
     pub depends_on_catch_up: bool,
     /// The longest tested catch-up time for which the tool was safe. `None` if there is none, or if
@@ -37,14 +37,14 @@ pub struct ToolResult {
     pub safe_up_to_seconds: Option<u64>,
     /// The run in which every process keeps a pod's old address for the JVM's full cache time, if
     /// the real cache time is unknown and that run is worse.
-    pub with_stale_dns: Option<Outcome>,
+    pub with_stale_dns: Option<TrialOutcome>,
 }
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Gate {
     pub rule: &'static str,
     /// A run that is worse without the gate.
-    pub without: Option<Outcome>,
+    pub without: Option<TrialOutcome>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -69,7 +69,7 @@ pub struct OperationReport {
 
 impl OperationReport {
     /// The worst run without a failure, with the tool that the verdict is about.
-    pub fn fault_free(&self) -> &Outcome {
+    pub fn fault_free(&self) -> &TrialOutcome {
         &self.tools[0].outcome
     }
 
@@ -125,7 +125,7 @@ impl OperationReport {
     }
 
     /// Every run that the report refers to.
-    pub fn runs(&self) -> impl Iterator<Item = &Outcome> {
+    pub fn runs(&self) -> impl Iterator<Item = &TrialOutcome> {
         let cells = self.rows.iter().flat_map(|row| &row.cells);
         let cells = cells.flat_map(|cell| cell.rollback.iter().chain([&cell.forward]));
         let tools =

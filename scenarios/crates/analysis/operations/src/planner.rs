@@ -6,7 +6,7 @@ use explore::runbook::{COPY, DUAL_WRITE, FINALIZE, Safeguard, Stage, TO_KRAFT, T
 use machine::Duration;
 
 use crate::failure::{Failure, Moment};
-use crate::outcome::Outcome;
+use crate::outcome::TrialOutcome;
 use crate::plan_report::{Cell, Gate, Row, ToolResult};
 use crate::request::Request;
 use crate::tool::Tool;
@@ -18,6 +18,8 @@ use crate::{PlanOptions, runbook};
 const CATCH_UP_TIMES: [u64; 15] = [0, 2, 5, 10, 15, 20, 30, 45, 60, 75, 90, 105, 120, 180, 300];
 /// The number of seeds for the fault-free operation. The worst result is reported.
 const SEEDS: u64 = 3;
+/// The minimum catch-up time in the runs that justify waiting for in-sync replicas.
+const SLOW_CATCH_UP: Duration = Duration::from_secs(20);
 
 pub struct Planner<'a> {
     trials: &'a Trials<'a>,
@@ -27,8 +29,8 @@ pub struct Planner<'a> {
     options: &'a PlanOptions<'a>,
 }
 
-fn named(name: &str, outcome: Outcome) -> Outcome {
-    Outcome { name: name.to_owned(), ..outcome }
+fn named(name: &str, outcome: TrialOutcome) -> TrialOutcome {
+    TrialOutcome { name: name.to_owned(), ..outcome }
 }
 
 impl<'a> Planner<'a> {
@@ -54,20 +56,22 @@ impl<'a> Planner<'a> {
         Self { trials, stages, fault_free, is_dns_cache_known: dns_cache.is_some(), options }
     }
 
-    fn run_forward(&self, trial: &Trial) -> Outcome {
+    fn run_forward(&self, trial: &Trial) -> TrialOutcome {
         self.trials.run(trial).expect("a forward trial always has a scenario")
     }
 
-    fn worst_of_seeds(&self, trial: &Trial) -> Outcome {
+    fn worst_of_seeds(&self, trial: &Trial) -> TrialOutcome {
+        // `max_by_key` returns the last of equal elements, so `rev` makes the first seed win.
         let seeds = Vec::from_iter((trial.seed..trial.seed + SEEDS).rev());
         let outcomes = in_parallel(&seeds, self.options.on_progress, |seed| {
             self.run_forward(&Trial { seed: *seed, ..trial.clone() })
         });
-        outcomes.into_iter().max_by_key(Outcome::rank).expect("there is a seed")
+        outcomes.into_iter().max_by_key(TrialOutcome::rank).expect("there is a seed")
     }
 
     /// Runs the operation with each distinct tool. The verdict is about the first.
     pub fn try_tools(&self, tools: &[Tool]) -> Vec<ToolResult> {
+        assert!(!tools.is_empty(), "the verdict needs a tool");
         let mut results: Vec<ToolResult> = Vec::new();
         for tool in tools {
             if results.iter().all(|known| known.tool.model() != tool.model()) {
@@ -150,8 +154,8 @@ impl<'a> Planner<'a> {
 
     /// Injects the failure at each candidate moment until one breaks a guarantee, and returns the
     /// worst run.
-    fn at_worst_moment(&self, stage: usize, failure: Failure) -> (Trial, Outcome) {
-        let mut worst: Option<(Trial, Outcome)> = None;
+    fn at_worst_moment(&self, stage: usize, failure: Failure) -> (Trial, TrialOutcome) {
+        let mut worst: Option<(Trial, TrialOutcome)> = None;
         for moment in failure.moments(&self.stages[stage]) {
             let trial = Trial { stage, failure, moment, ..self.fault_free.clone() };
             let outcome = self.run_forward(&trial);
@@ -191,13 +195,13 @@ impl<'a> Planner<'a> {
     }
 
     /// Finds a run that is worse without the safeguard than with it.
-    fn justify(&self, safeguard: Safeguard) -> Option<Outcome> {
+    fn justify(&self, safeguard: Safeguard) -> Option<TrialOutcome> {
         use Direction::{Forward, Rollback, RollbackAndRetry};
         let mut with = self.with_all_safeguards();
         let stage;
         (stage, with.failure, with.direction) = match safeguard {
             Safeguard::InSync => {
-                with.catch_up_time = with.catch_up_time.max(Duration::from_secs(20));
+                with.catch_up_time = with.catch_up_time.max(SLOW_CATCH_UP);
                 (&*self.stages[0].id, Failure::None, Forward)
             }
             Safeguard::Moved => (&*self.stages[0].id, Failure::Broker, Forward),
@@ -210,19 +214,22 @@ impl<'a> Planner<'a> {
             Safeguard::OldDiskFormat => (DUAL_WRITE, Failure::Disk, Rollback),
         };
         with.stage = self.stages.iter().position(|candidate| candidate.id == stage)?;
-        (with.seed..with.seed + SEEDS).find_map(|seed| {
+        for seed in with.seed..with.seed + SEEDS {
             let mut trial = Trial { seed, ..with.clone() };
-            let guarded = self.trials.run(&trial)?;
+            let Some(guarded) = self.trials.run(&trial) else { continue };
             trial.safeguards.retain(|other| *other != safeguard);
-            let mut without = self.trials.run(&trial).filter(|without| {
-                without.severity() > guarded.severity()
-                    || without.known.iter().any(|issue| !guarded.known.contains(issue))
-            })?;
+            let Some(mut without) = self.trials.run(&trial) else { continue };
+            let is_worse = without.severity() > guarded.severity()
+                || without.known.iter().any(|issue| !guarded.known.contains(issue));
+            if !is_worse {
+                continue;
+            }
             if safeguard == Safeguard::InSync {
                 without.failure = format!("a broker needs {} to catch up", trial.catch_up_time);
                 without.is_fault_free = false;
             }
-            Some(without)
-        })
+            return Some(without);
+        }
+        None
     }
 }

@@ -1,7 +1,7 @@
 //! Checks that need no simulation: what blocks an operation, and what the input leaves open.
 
 use broker::config::{PROTOCOL_VERSION, ProtocolVersion};
-use cluster::{Broker, Cluster, KafkaVersion, PlatformKind, Topic, ZooKeeper};
+use cluster::{Broker, Cluster, KafkaVersion, PlatformKind, Topic};
 use kafka_wire::topic_names::CONSUMER_OFFSETS;
 use machine::SortedSet;
 use report::finding_code::FindingCode;
@@ -29,7 +29,9 @@ pub fn describe_cluster(cluster: &Cluster) -> String {
         PlatformKind::Msk => Some("Amazon MSK"),
     };
     let mut parts = Vec::from_iter(platform.map(str::to_owned));
-    parts.extend(running_version(cluster).map(|version| format!("Kafka {version}")));
+    if let Some(version) = running_version(cluster) {
+        parts.push(format!("Kafka {version}"));
+    }
     let brokers = cluster.brokers.iter().filter(|node| !cluster.new_nodes.contains(&node.name));
     parts.push(pluralize(brokers.count() as u64, "broker", "brokers"));
     if let count @ 1.. = cluster.user_topics().map(|topic| topic.partitions as u64).sum() {
@@ -69,37 +71,7 @@ pub fn check(request: &Request, cluster: &Cluster, tool: Tool, findings: &mut Fi
         Request::Restart | Request::Replace(_) => {}
         Request::Set(lines) => settings::review(lines, cluster, findings),
         Request::Upgrade(to) => review_upgrade(*to, cluster, findings),
-        Request::Remove(_) | Request::Add(_) => {
-            let chooses_zones =
-                !matches!(cluster.platform.kind, PlatformKind::Machines | PlatformKind::Compose);
-            let is_placed =
-                |node: &Broker| node.rack().is_some() && cluster.new_nodes.contains(&node.name);
-            if chooses_zones && cluster.brokers.iter().any(is_placed) {
-                findings.inconclusive.push(
-                    "the platform chooses the zones of the new brokers, and the reassignment \
-                     depends on them. Once they have joined, take a snapshot and run `plan add \
-                     --count 0`"
-                        .to_owned(),
-                );
-            }
-            if request.subject().is_some()
-                && cluster.brokers.iter().any(|node| node.has_generated_id)
-            {
-                findings.inconclusive.push(
-                    "the broker ids are generated, so the input does not show which broker has \
-                     which id; use a snapshot"
-                        .to_owned(),
-                );
-            }
-            let unplaced = topics_with(&cluster.topics, |topic| topic.assignment.is_empty());
-            if !unplaced.is_empty() {
-                findings.inconclusive.push(format!(
-                    "the reassignment cannot be written without the replica assignment of {}; \
-                     {PASS_TOPICS}",
-                    first_names(&unplaced, 3)
-                ));
-            }
-        }
+        Request::Remove(_) | Request::Add(_) => review_reassignment(request, cluster, findings),
         Request::Migrate { .. } => review_migration(cluster, findings),
     }
     if let Some(version) = running_version(cluster).map(KafkaVersion::without_patch)
@@ -112,10 +84,16 @@ pub fn check(request: &Request, cluster: &Cluster, tool: Tool, findings: &mut Fi
 }
 
 /// A problem, and the nodes, topics or partitions that have it.
-type Problem = (&'static str, Vec<String>);
+type PossibleBlocker = (&'static str, Vec<String>);
 
 fn nodes_with(cluster: &Cluster, predicate: impl Fn(&Broker) -> bool) -> Vec<String> {
     cluster.kafka_nodes().filter(|node| predicate(node)).map(|node| node.name.clone()).collect()
+}
+
+fn nodes_older_than(cluster: &Cluster, major: u32, minor: u32) -> Vec<String> {
+    nodes_with(cluster, |node| {
+        node.stated_version.is_some_and(|version| !version.is_at_least(major, minor))
+    })
 }
 
 fn topics_with(topics: &[Topic], predicate: impl Fn(&Topic) -> bool) -> Vec<String> {
@@ -128,7 +106,7 @@ fn broker_id(name: &str, cluster: &Cluster) -> Option<i32> {
 
 /// Finds unhealthy nodes and replicas. A node that is being replaced or removed may be down, as
 /// long as it holds no record that the other brokers lack.
-fn health_problems(request: &Request, cluster: &Cluster) -> Vec<Problem> {
+fn health_problems(request: &Request, cluster: &Cluster) -> Vec<PossibleBlocker> {
     let subject = request.subject();
     let subject_id = subject.and_then(|name| broker_id(name, cluster));
     let is_subject_down = subject.is_some_and(|name| cluster.state.down.contains(name));
@@ -148,27 +126,27 @@ fn health_problems(request: &Request, cluster: &Cluster) -> Vec<Problem> {
         }
     }
     let ids: SortedSet<_> = cluster.brokers.iter().filter_map(Broker::id).collect();
-    let has_stray = |topic: &Topic| topic.assignment.values().flatten().any(|id| !ids.contains(id));
+    let stray = topics_with(&cluster.topics, |topic| {
+        topic.assignment.values().flatten().any(|id| !ids.contains(id))
+    });
     let down = cluster.state.down.iter().filter(|node| Some(node.as_str()) != subject);
     vec![
         ("only the broker that is down has the latest records of these partitions", stranded),
         ("nodes are down", down.cloned().collect()),
         ("replicas are out of sync", lagging),
-        (
-            "replicas are assigned to brokers that no longer exist",
-            topics_with(&cluster.topics, has_stray),
-        ),
+        ("replicas are assigned to brokers that no longer exist", stray),
     ]
 }
 
 /// Finds nodes that would lose their data, although the runs assume that they keep it. Changing
 /// settings or software recreates the container.
-fn storage_problems(request: &Request, cluster: &Cluster) -> Vec<Problem> {
+fn storage_problems(request: &Request, cluster: &Cluster) -> Vec<PossibleBlocker> {
     if !request.is_rolling() {
         return Vec::new();
     }
-    let pod_of = |node: &Broker| node.container.and_then(|container| container.pod);
-    let ephemeral = nodes_with(cluster, |node| pod_of(node).is_some_and(|pod| !pod.keeps_data));
+    let ephemeral = nodes_with(cluster, |node| {
+        node.container.and_then(|container| container.pod).is_some_and(|pod| !pod.keeps_data)
+    });
     let is_recreated =
         *request != Request::Restart && cluster.platform.kind == PlatformKind::Compose;
     let findings = cluster.findings.iter().filter(|finding| {
@@ -188,21 +166,17 @@ fn storage_problems(request: &Request, cluster: &Cluster) -> Vec<Problem> {
 }
 
 /// cp-ansible's restart playbook reads only `restart_strategy`. Its other playbooks read the rest.
-fn inventory_problem(request: &Request, cluster: &Cluster) -> Problem {
+fn inventory_problem(request: &Request, cluster: &Cluster) -> PossibleBlocker {
     let variables = cluster.platform.unsafe_restart_variables.iter();
-    let is_read = |name: &&String| (*name == "restart_strategy") == (*request == Request::Restart);
+    let is_restart = *request == Request::Restart;
     (
         "cp-ansible does not restart one node at a time and wait for its replicas until you remove \
          these inventory variables",
-        variables.filter(is_read).cloned().collect(),
+        variables.filter(|name| (*name == "restart_strategy") == is_restart).cloned().collect(),
     )
 }
 
-fn operation_problems(request: &Request, cluster: &Cluster) -> Vec<Problem> {
-    let older_than = |major, minor| {
-        let is_older = |own: KafkaVersion| !own.is_at_least(major, minor);
-        nodes_with(cluster, |node| node.stated_version.is_some_and(is_older))
-    };
+fn operation_problems(request: &Request, cluster: &Cluster) -> Vec<PossibleBlocker> {
     match request {
         Request::Remove(name) => vec![
             (
@@ -223,43 +197,43 @@ fn operation_problems(request: &Request, cluster: &Cluster) -> Vec<Problem> {
                 "the broker is also a controller",
                 nodes_with(cluster, |node| node.name == *name && node.is_controller()),
             ),
-            (NEEDS_REASSIGNMENT_API, older_than(2, 4)),
+            (NEEDS_REASSIGNMENT_API, nodes_older_than(cluster, 2, 4)),
         ],
         Request::Replace(name) => vec![(
             "a broker with a generated id gets a new one on an empty disk, so first set broker.id \
              to the id in meta.properties",
             nodes_with(cluster, |node| node.name == *name && node.has_generated_id),
         )],
-        Request::Add(_) => vec![(NEEDS_REASSIGNMENT_API, older_than(2, 4))],
+        Request::Add(_) => vec![(NEEDS_REASSIGNMENT_API, nodes_older_than(cluster, 2, 4))],
         Request::Upgrade(to) if to.is_at_least(4, 0) => vec![(
             "upgrading to Kafka 4 requires 3.3 or later, so upgrade these nodes to 3.9 first",
-            older_than(3, 3),
+            nodes_older_than(cluster, 3, 3),
         )],
         Request::Migrate { .. } => {
-            let is_pinned = |node: &Broker| {
+            let pinned = nodes_with(cluster, |node| {
                 node.property(PROTOCOL_VERSION).is_some_and(|line| {
                     ProtocolVersion::parse(&line.value) != ProtocolVersion::parse("3.9")
                 })
-            };
-            let takes_name = |node: &Broker| {
+            });
+            let with_name_clash = nodes_with(cluster, |node| {
                 !cluster.new_nodes.is_empty()
                     && node.is_broker()
                     && node.list("listeners").any(|listener| listener.starts_with("CONTROLLER:"))
-            };
+            });
             vec![
                 (
                     "only the Kafka 3.9 migration is simulated, so upgrade these nodes to 3.9 \
                      first",
-                    older_than(3, 9),
+                    nodes_older_than(cluster, 3, 9),
                 ),
-                ("inter.broker.protocol.version is not 3.9", nodes_with(cluster, is_pinned)),
+                ("inter.broker.protocol.version is not 3.9", pinned),
                 (
                     "copy the generated broker.id from meta.properties into server.properties",
                     nodes_with(cluster, |node| node.has_generated_id),
                 ),
                 (
                     "the new quorum needs the listener name CONTROLLER, which is already in use",
-                    nodes_with(cluster, takes_name),
+                    with_name_clash,
                 ),
             ]
         }
@@ -274,6 +248,35 @@ fn all_topics(cluster: &Cluster) -> Vec<Topic> {
         all.extend(cluster.internal_topic_by_settings(CONSUMER_OFFSETS));
     }
     all
+}
+
+fn review_reassignment(request: &Request, cluster: &Cluster, findings: &mut Findings) {
+    let chooses_zones =
+        !matches!(cluster.platform.kind, PlatformKind::Machines | PlatformKind::Compose);
+    let mut new_brokers =
+        cluster.brokers.iter().filter(|node| cluster.new_nodes.contains(&node.name));
+    if chooses_zones && new_brokers.any(|node| node.rack().is_some()) {
+        findings.inconclusive.push(
+            "the platform chooses the zones of the new brokers, and the reassignment depends on \
+             them. Once they have joined, take a snapshot and run `plan add --count 0`"
+                .to_owned(),
+        );
+    }
+    if request.subject().is_some() && cluster.brokers.iter().any(|node| node.has_generated_id) {
+        findings.inconclusive.push(
+            "the broker ids are generated, so the input does not show which broker has which id; \
+             use a snapshot"
+                .to_owned(),
+        );
+    }
+    let unplaced = topics_with(&cluster.topics, |topic| topic.assignment.is_empty());
+    if !unplaced.is_empty() {
+        findings.inconclusive.push(format!(
+            "the reassignment cannot be written without the replica assignment of {}; \
+             {PASS_TOPICS}",
+            first_names(&unplaced, 3)
+        ));
+    }
 }
 
 fn review_upgrade(to: KafkaVersion, cluster: &Cluster, findings: &mut Findings) {
@@ -307,14 +310,14 @@ fn review_upgrade(to: KafkaVersion, cluster: &Cluster, findings: &mut Findings) 
                 .to_owned(),
         ),
     }
-    let is_too_old = |server: &ZooKeeper| {
+    let has_old_server = cluster.zookeepers.iter().any(|server| {
         server.release.reported_version.starts_with("3.4") && server.syntax == server.release.syntax
-    };
+    });
     let is_managed =
         matches!(cluster.platform.kind, PlatformKind::Msk | PlatformKind::Strimzi { .. });
     // Only an image shows ZooKeeper's version. Kafka bundled ZooKeeper 3.4 until 2.3.
     let is_evident = cluster.platform.kind == PlatformKind::Compose || !from.is_at_least(2, 4);
-    if to.is_at_least(3, 6) && !is_managed && cluster.zookeepers.iter().any(is_too_old) {
+    if to.is_at_least(3, 6) && !is_managed && has_old_server {
         let rule = format!("Kafka {to} requires ZooKeeper 3.5 or later (KIP-902)");
         if is_evident {
             findings.inconclusive.push(format!("{rule}, but the servers appear to run 3.4"));

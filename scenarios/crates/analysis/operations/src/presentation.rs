@@ -7,7 +7,7 @@ use report::style::{Paint, Style, first_names, format_length, pluralize};
 use what_if::matrix::{StopImpact, alternatives};
 
 use crate::document::{self, Block, Text};
-use crate::outcome::Outcome;
+use crate::outcome::TrialOutcome;
 use crate::plan_report::{Cell, Gate, OperationReport, ToolResult};
 use crate::runbook::{COPY_FILE, Instruction, REASSIGNMENT_FILE, RunbookStep, SETUP_FILE};
 
@@ -42,7 +42,7 @@ struct CellLine<'a> {
     value: String,
     is_problem: bool,
     /// The run that produced the value.
-    run: &'a Outcome,
+    run: &'a TrialOutcome,
 }
 
 impl Cell {
@@ -87,7 +87,10 @@ impl ToolResult {
     /// Describes how the result depends on the catch-up time. With `has_impacts`, no catch-up time
     /// makes the operation safe.
     fn conditions(&self, has_impacts: bool) -> Option<String> {
-        let seconds = self.safe_up_to_seconds.filter(|_| !has_impacts)?;
+        if has_impacts {
+            return None;
+        }
+        let seconds = self.safe_up_to_seconds?;
         Some(if self.depends_on_catch_up {
             format!("safe if brokers catch up within {seconds} s")
         } else {
@@ -126,11 +129,11 @@ impl Gate {
     }
 }
 
-fn linked(words: String, run: &Outcome) -> Text {
+fn linked(words: String, run: &TrialOutcome) -> Text {
     Text { words, run: Some(run.name.clone()), is_problem: false }
 }
 
-fn describe_problem(step: &str, run: &Outcome) -> Text {
+fn describe_problem(step: &str, run: &TrialOutcome) -> Text {
     let words = if run.is_fault_free {
         format!("{step}, even without a failure: {}", run.summary())
     } else {
@@ -149,10 +152,55 @@ fn describe_impact(found: &StopImpact) -> String {
     format!("{} (caused by {nodes})", found.description)
 }
 
+fn describe_issue(issue: &KnownIssueInfo) -> String {
+    let KnownIssueInfo { name, source, evidence, what_happens, workaround, .. } = issue;
+    format!("{name} ({source}; {evidence}): {what_happens} {workaround}")
+}
+
+fn wrapped_line(style: &Style, first: &str, text: &str) -> String {
+    format!("{}\n", style.wrap_after(first, text).trim_end())
+}
+
+fn sections_as_text(sections: Vec<(&str, Vec<Text>)>, style: &Style) -> String {
+    let mut text = String::new();
+    for (title, items) in sections {
+        text += &format!("\n{}\n", style.paint(Paint::Bold, title));
+        for item in items.iter().take(LISTED_MAX) {
+            text += &wrapped_line(style, "  - ", &item.words);
+        }
+        if items.len() > LISTED_MAX {
+            let more = items.len() - LISTED_MAX;
+            text += &format!("  - and {more} more; `--html` and `--save` list them all\n");
+        }
+    }
+    text
+}
+
+fn sections_as_blocks(sections: Vec<(&str, Vec<Text>)>) -> Vec<Block> {
+    let mut blocks = Vec::new();
+    for (title, items) in sections {
+        blocks.push(Block::Heading(2, title.to_owned()));
+        blocks.push(Block::List(items));
+    }
+    blocks
+}
+
+fn instruction_block(instruction: &Instruction) -> Block {
+    match instruction {
+        Instruction::Text(words) => Block::Paragraph(words.clone().into()),
+        Instruction::Gate(rule) => Block::Paragraph(format!("Gate: {rule}.").into()),
+        Instruction::Shell(commands) => Block::Code("sh", commands.clone()),
+        Instruction::Diff(lines) => Block::Code("diff", lines.clone()),
+    }
+}
+
 impl OperationReport {
     /// The worst of the impacts that the states show, in a few words.
     fn worst_impact(&self) -> Option<String> {
         let impacts = &self.states.impacts;
+        if impacts.is_empty() {
+            return None;
+        }
         let mut lost = Vec::new();
         for found in impacts {
             lost.extend(found.impact.lose_records.iter().map(|number| match number {
@@ -166,7 +214,7 @@ impl OperationReport {
             return Some(format!("{verb} the data of {}", first_names(&lost, 3)));
         }
         let titles: Vec<&str> = impacts.iter().map(|found| &*found.title).collect();
-        (!titles.is_empty()).then(|| format!("causes an outage for {}", first_names(&titles, 3)))
+        Some(format!("causes an outage for {}", first_names(&titles, 3)))
     }
 
     fn headline(&self) -> String {
@@ -243,16 +291,14 @@ impl OperationReport {
 
     /// The runs that stall or violate a guarantee, each labelled with its step. Rollbacks after the
     /// point of no return are not expected to work.
-    fn problems(&self) -> Vec<(String, &Outcome)> {
+    fn problems(&self) -> Vec<(String, &TrialOutcome)> {
         let mut problems = Vec::new();
         for (number, row) in (1..).zip(&self.rows) {
             let is_reversible = self.point_of_no_return() != Some(&row.step);
             for Cell { forward, rollback, .. } in &row.cells {
                 problems.push((format!("step {number}"), forward));
-                if is_reversible {
-                    problems.extend(
-                        rollback.iter().map(|run| (format!("rollback after step {number}"), run)),
-                    );
+                if is_reversible && let Some(run) = rollback {
+                    problems.push((format!("rollback after step {number}"), run));
                 }
             }
         }
@@ -309,10 +355,6 @@ impl OperationReport {
     fn details(&self) -> Vec<(&'static str, Vec<Text>)> {
         let problems = self.problems();
         let runs = problems.iter().map(|(_, run)| *run).chain([self.fault_free()]);
-        let describe_issue = |issue: &KnownIssueInfo| {
-            let KnownIssueInfo { name, source, evidence, what_happens, workaround, .. } = issue;
-            format!("{name} ({source}; {evidence}): {what_happens} {workaround}")
-        };
         let mut known: Vec<String> = runs.flat_map(|run| &run.known).map(describe_issue).collect();
         known.sort();
         known.dedup();
@@ -334,22 +376,12 @@ impl OperationReport {
     }
 
     pub fn to_text(&self, style: &Style) -> String {
-        let line =
-            |first: &str, text: &str| format!("{}\n", style.wrap_after(first, text).trim_end());
-        let section = |(title, items): (&str, Vec<Text>)| {
-            let mut text = format!("\n{}\n", style.paint(Paint::Bold, title));
-            text.extend(items.iter().take(LISTED_MAX).map(|item| line("  - ", &item.words)));
-            if let more @ 1.. = items.len().saturating_sub(LISTED_MAX) {
-                text += &format!("  - and {more} more; `--html` and `--save` list them all\n");
-            }
-            text
-        };
         let (paint, label) = self.verdict_label();
         let mut text = style.wrap_labelled("", paint, label, 0, &self.headline());
         for (label, value) in self.overview() {
-            text += &line(&format!("  {label:14}  "), &value.words);
+            text += &wrapped_line(style, &format!("  {label:14}  "), &value.words);
         }
-        text.extend(self.findings().into_iter().map(section));
+        text += &sections_as_text(self.findings(), style);
         if !self.rows.is_empty() {
             text +=
                 &format!("\n{}\n", style.paint(Paint::Bold, "If something fails during a step"));
@@ -366,12 +398,12 @@ impl OperationReport {
         if !rows.is_empty() {
             let headings = ["step", "metric"].into_iter().chain(self.columns());
             text += &format!("\n{}\n", table(headings, rows, style));
-            text += &line("  ", LEGEND_INTRODUCTION);
+            text += &wrapped_line(style, "  ", LEGEND_INTRODUCTION);
             for (label, meaning) in self.legend() {
-                text += &line(&format!("  {label:10}  "), meaning);
+                text += &wrapped_line(style, &format!("  {label:10}  "), meaning);
             }
         }
-        text.extend(self.details().into_iter().map(section));
+        text += &sections_as_text(self.details(), style);
         text
     }
 
@@ -390,7 +422,7 @@ impl OperationReport {
             (REASSIGNMENT_FILE, self.runbook.reassignment.as_ref()),
         ];
         for (name, text) in files {
-            if let Some(text) = text.filter(|_| !is_saved) {
+            if !is_saved && let Some(text) = text {
                 blocks.extend([Block::Heading(2, name.to_owned()), Block::Code("", text.clone())]);
             }
         }
@@ -402,9 +434,6 @@ impl OperationReport {
     }
 
     fn to_document(&self) -> Vec<Block> {
-        let section = |(title, items): (&str, Vec<Text>)| {
-            [Block::Heading(2, title.to_owned()), Block::List(items)]
-        };
         let mut blocks = vec![
             Block::Header {
                 title: self.title(),
@@ -414,16 +443,18 @@ impl OperationReport {
             },
             Block::Facts(self.overview()),
         ];
-        blocks.extend(self.findings().into_iter().flat_map(section));
+        blocks.extend(sections_as_blocks(self.findings()));
         let runbook = &self.runbook;
         blocks.push(Block::Heading(2, "Preparation".to_owned()));
-        blocks.extend(self.instructions(&runbook.preparation));
+        blocks.extend(runbook.preparation.iter().map(instruction_block));
         for (title, steps) in [("Steps", &runbook.steps), ("Rollback", &runbook.rollback_steps)] {
-            blocks.extend(steps.first().map(|_| Block::Heading(2, title.to_owned())));
+            if !steps.is_empty() {
+                blocks.push(Block::Heading(2, title.to_owned()));
+            }
             blocks.extend((1..).zip(steps).flat_map(|(number, step)| self.step(number, step)));
         }
         blocks.extend(self.failure_table());
-        blocks.extend(self.details().into_iter().flat_map(section));
+        blocks.extend(sections_as_blocks(self.details()));
         blocks
     }
 
@@ -432,18 +463,8 @@ impl OperationReport {
         if step.is_irreversible {
             blocks.push(Block::Warning("You cannot roll back once this step has started.".into()));
         }
-        blocks.extend(self.instructions(&step.instructions));
+        blocks.extend(step.instructions.iter().map(instruction_block));
         blocks
-    }
-
-    fn instructions(&self, instructions: &[Instruction]) -> Vec<Block> {
-        let block = |instruction: &Instruction| match instruction {
-            Instruction::Text(words) => Block::Paragraph(words.clone().into()),
-            Instruction::Gate(rule) => Block::Paragraph(format!("Gate: {rule}.").into()),
-            Instruction::Shell(commands) => Block::Code("sh", commands.clone()),
-            Instruction::Diff(lines) => Block::Code("diff", lines.clone()),
-        };
-        instructions.iter().map(block).collect()
     }
 
     /// The results of the injected failures and of the skipped gates.
@@ -464,11 +485,11 @@ impl OperationReport {
             rows.push(cells);
         }
         let legend = self.legend().into_iter().map(|(label, text)| format!("`{label}`: {text}"));
-        let gate = |gate: &Gate| Text {
+        let gates = self.gates.iter().map(|gate| Text {
             words: format!("Gate: {}. {}", gate.rule, gate.justification()),
             run: gate.without.as_ref().map(|run| run.name.clone()),
             is_problem: false,
-        };
+        });
         vec![
             Block::Heading(2, "If something fails during a step".to_owned()),
             Block::Paragraph(LEGEND_INTRODUCTION.to_owned().into()),
@@ -478,7 +499,7 @@ impl OperationReport {
             ),
             Block::List(plain(legend)),
             Block::Heading(2, "Why the gates are needed".to_owned()),
-            Block::List(self.gates.iter().map(gate).collect()),
+            Block::List(gates.collect()),
         ]
     }
 }

@@ -166,14 +166,16 @@ fn receivers(count: u64, cluster: &Cluster) -> Result<Vec<String>, ScenarioError
             "create pods that are only brokers, take a snapshot, and run `plan add --count 0`",
         );
     }
-    let replicas = || cluster.topics.iter().flat_map(|topic| topic.assignment.values().flatten());
-    let average = replicas().count() / (cluster.brokers.len() - cluster.new_nodes.len()).max(1);
-    let is_receiver = |broker: &&Broker| {
-        let own = replicas().filter(|id| Some(**id) == broker.id()).count();
-        cluster.new_nodes.contains(&broker.name) || 2 * own < average
-    };
-    let names: Vec<_> =
-        cluster.brokers.iter().filter(is_receiver).map(|node| node.name.clone()).collect();
+    let replicas = cluster.topics.iter().flat_map(|topic| topic.assignment.values().flatten());
+    let average =
+        replicas.clone().count() / (cluster.brokers.len() - cluster.new_nodes.len()).max(1);
+    let mut names = Vec::new();
+    for broker in &cluster.brokers {
+        let hosted = replicas.clone().filter(|id| Some(**id) == broker.id()).count();
+        if cluster.new_nodes.contains(&broker.name) || 2 * hosted < average {
+            names.push(broker.name.clone());
+        }
+    }
     if names.is_empty() {
         return reject(
             "no broker has less than half of the average number of replicas",

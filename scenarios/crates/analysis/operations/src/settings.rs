@@ -212,8 +212,7 @@ fn is_accepted_by_msk(key: &str, value: &str) -> bool {
 
 /// A new value cannot be compared with one that the import has skipped (F05).
 fn unknown_current_value(key: &str, cluster: &Cluster) -> Option<String> {
-    let is_retention_time = RETENTION_KEYS.iter().any(|(own, _)| *own == key);
-    let wanted = if is_retention_time { "log.retention." } else { key };
+    let wanted = if is_retention_key(key) { "log.retention." } else { key };
     let mut skipped =
         cluster.findings.iter().filter(|finding| finding.rule == FindingCode::IncompleteFiles);
     let found = skipped
@@ -229,11 +228,17 @@ fn extend_once(all: &mut Vec<String>, found: impl IntoIterator<Item = String>) {
     }
 }
 
+fn is_retention_key(key: &str) -> bool {
+    RETENTION_KEYS.iter().any(|(name, _)| *name == key)
+}
+
 fn overridden_retention(lines: &[(String, String)], after: &Broker) -> Option<String> {
-    let has_key = |wanted: &str| lines.iter().any(|(key, _)| key == wanted);
     let (winner, _) = RETENTION_KEYS.iter().find(|(key, _)| after.property(key).is_some())?;
-    (!has_key(winner) && RETENTION_KEYS.iter().any(|(key, _)| has_key(key)))
-        .then(|| format!("the new retention time has no effect, because `{winner}` overrides it"))
+    let sets_retention = lines.iter().any(|(key, _)| is_retention_key(key));
+    if !sets_retention || lines.iter().any(|(key, _)| key == winner) {
+        return None;
+    }
+    Some(format!("the new retention time has no effect, because `{winner}` overrides it"))
 }
 
 /// Whether the change can make brokers reject what they accept now.
@@ -249,7 +254,8 @@ fn restricts_clients(key: &str, before: &Broker, after: &Broker, cluster: &Clust
             new < old && new < of_topics.chain(limit(after, "message.max.bytes", 1)).max()
         }
         _ if CLIENT_FEATURES.contains(&key) => {
-            let [old, new] = [before, after].map(|node| value(node, key).to_lowercase());
+            let old = value(before, key).to_lowercase();
+            let new = value(after, key).to_lowercase();
             new != "true" && old.split(',').any(|part| !new.contains(part.trim()))
         }
         _ => CLIENT_MAXIMUMS.contains(&key) && new < old,
@@ -264,21 +270,25 @@ fn impossible_value(key: &str, value: &str, cluster: &Cluster) -> Option<String>
         let brokers = pluralize(brokers as u64, "broker", "brokers");
         return Some(format!("with {key}={number}, a topic cannot be created on {brokers}"));
     }
-    let node = cluster.brokers.iter().find(|node| is_kafka_4(node))?;
-    (key == SEGMENT_BYTES && number < SEGMENT_BYTES_MIN).then(|| {
-        format!("{} would not start: `{key}` must be at least {SEGMENT_BYTES_MIN}", node.name)
-    })
+    if key == SEGMENT_BYTES && number < SEGMENT_BYTES_MIN {
+        let name = &cluster.brokers.iter().find(|node| is_kafka_4(node))?.name;
+        return Some(format!(
+            "{name} would not start: `{key}` must be at least {SEGMENT_BYTES_MIN}"
+        ));
+    }
+    None
 }
 
 fn is_kafka_4(node: &Broker) -> bool {
     node.release.real_version[0] >= 4
 }
 
+fn has_elr(node: &Broker) -> bool {
+    Mechanisms::of(node.release).eligible_leader_replicas != EligibleLeaderReplicas::Off
+}
+
 fn review_line(key: &str, value: &str, cluster: &Cluster, findings: &mut Findings) {
     let broker = &cluster.brokers[0];
-    let has_elr = |node: &Broker| {
-        Mechanisms::of(node.release).eligible_leader_replicas != EligibleLeaderReplicas::Off
-    };
     let is_strimzi = matches!(cluster.platform.kind, PlatformKind::Strimzi { .. });
     if is_strimzi && import::is_reserved_by_strimzi(key, cluster.brokers.iter().all(is_kafka_4)) {
         findings.blockers.push(format!("Strimzi ignores `{key}` in `spec.kafka.config`"));
@@ -349,30 +359,46 @@ fn format_retention(ms: i64) -> String {
     }
 }
 
+/// Names the topics that use the broker's value of a topic setting, if there are any. Retention
+/// settings apply only to topics whose cleanup policy deletes records.
+fn inheriting_topics(key: &str, default_policy: &str, cluster: &Cluster) -> Option<String> {
+    if cluster.topics.is_empty() {
+        return Some(format!("every topic that does not set `{key}`"));
+    }
+    let mut names = Vec::new();
+    for topic in cluster.user_topics().filter(|topic| !topic.config.contains_key(key)) {
+        let policy = topic.config.get("cleanup.policy").map_or(default_policy, String::as_str);
+        if key == "cleanup.policy" || policy.contains("delete") {
+            names.push(&*topic.name);
+        }
+    }
+    if names.is_empty() { None } else { Some(first_names(&names, 3)) }
+}
+
+/// The new value of a limit, if it is lower than the old one.
+fn lowered(before: &Broker, after: &Broker, limit_of: fn(&Broker) -> Option<i64>) -> Option<i64> {
+    let new = limit_of(after)?;
+    if new < limit_of(before)? { Some(new) } else { None }
+}
+
+fn log_directories(node: &Broker) -> Vec<String> {
+    let key = if node.property("log.dirs").is_some() { "log.dirs" } else { "log.dir" };
+    value(node, key).split(',').map(|path| path.trim().to_owned()).collect()
+}
+
 /// Describes the data that brokers delete, or no longer find, because of the new settings.
 fn deleted_data(before: &Broker, after: &Broker, cluster: &Cluster) -> Vec<String> {
     let policy = value(after, "log.cleanup.policy");
-    // Names the topics that use the broker's value of a topic setting, if there are any.
-    let inheriting = |key: &str| {
-        if cluster.topics.is_empty() {
-            return Some(format!("every topic that does not set `{key}`"));
-        }
-        let topics = cluster.user_topics().filter(|topic| {
-            let deletes = topic.config.get("cleanup.policy").unwrap_or(&policy).contains("delete");
-            !topic.config.contains_key(key) && (deletes || key == "cleanup.policy")
-        });
-        let names: Vec<&str> = topics.map(|topic| &*topic.name).collect();
-        (!names.is_empty()).then(|| first_names(&names, 3))
-    };
-    let lowered =
-        |of: &dyn Fn(&Broker) -> Option<i64>| of(after).filter(|_| of(after) < of(before));
     let mut deleted = Vec::new();
-    if let Some((ms, topics)) = lowered(&retention_ms).zip(inheriting("retention.ms")) {
+    if let Some(ms) = lowered(before, after, retention_ms)
+        && let Some(topics) = inheriting_topics("retention.ms", &policy, cluster)
+    {
         deleted
             .push(format!("records older than {} are deleted from {topics}", format_retention(ms)));
     }
-    let bytes = lowered(&|node| limit(node, "log.retention.bytes", 1));
-    if let Some((bytes, topics)) = bytes.zip(inheriting("retention.bytes")) {
+    if let Some(bytes) = lowered(before, after, |node| limit(node, "log.retention.bytes", 1))
+        && let Some(topics) = inheriting_topics("retention.bytes", &policy, cluster)
+    {
         let bytes = group_digits(bytes.unsigned_abs());
         deleted
             .push(format!("records beyond {bytes} bytes per partition are deleted from {topics}"));
@@ -382,22 +408,20 @@ fn deleted_data(before: &Broker, after: &Broker, cluster: &Cluster) -> Vec<Strin
         ("compact", "all but the latest record of each key"),
     ] {
         let is_new = policy.contains(added) && !value(before, "log.cleanup.policy").contains(added);
-        if let Some(topics) = inheriting("cleanup.policy").filter(|_| is_new) {
+        if is_new && let Some(topics) = inheriting_topics("cleanup.policy", &policy, cluster) {
             deleted.push(format!("{what} are deleted from {topics}"));
         }
     }
-    if let Some(ms) = lowered(&|node| limit(node, "offsets.retention.minutes", 60_000)) {
+    if let Some(ms) =
+        lowered(before, after, |node| limit(node, "offsets.retention.minutes", 60_000))
+    {
         let time = format_retention(ms);
         deleted
             .push(format!("groups that have been empty for {time} lose their committed offsets"));
     }
-    let directories = |node: &Broker| {
-        let key = if node.property("log.dirs").is_some() { "log.dirs" } else { "log.dir" };
-        value(node, key).split(',').map(|path| path.trim().to_owned()).collect::<Vec<_>>()
-    };
-    let kept = directories(after);
+    let kept = log_directories(after);
     if !cluster.platform.has_generated_addresses
-        && let Some(dropped) = directories(before).into_iter().find(|path| !kept.contains(path))
+        && let Some(dropped) = log_directories(before).into_iter().find(|path| !kept.contains(path))
     {
         deleted.push(format!("brokers start without the data in {dropped}, unless you move it"));
     }

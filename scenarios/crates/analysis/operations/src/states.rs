@@ -80,15 +80,18 @@ impl States {
                 for node in after.kafka_nodes_mut() {
                     MetadataMode::KRaft.apply_to(node, cluster, &origin);
                 }
-                (after.zookeepers, after.connect_string, after.new_nodes) = Default::default();
+                after.zookeepers.clear();
+                after.connect_string.clear();
+                after.new_nodes.clear();
             }
         }
-        let after = (after != *cluster).then(|| source.in_state(after));
-        match after {
-            Some(after) if source.cluster.is_migrating() => {
-                Self { before: after, after: None, moved }
-            }
-            after => Self { before: source.clone(), after, moved },
+        if after == *cluster {
+            Self { before: source.clone(), after: None, moved }
+        } else if source.cluster.is_migrating() {
+            // `what-if` cannot analyse a cluster in mid-migration.
+            Self { before: source.in_state(after), after: None, moved }
+        } else {
+            Self { before: source.clone(), after: Some(source.in_state(after)), moved }
         }
     }
 
@@ -112,31 +115,31 @@ impl States {
         let question = Question { acks, seeds: seed..=seed + 1, ..Question::default() };
         let options = ToleranceOptions::default();
         let analyzer = ToleranceAnalyzer::new(&question, &options, on_progress);
-        let mut evaluation = Evaluation { analyzer, report: StateReport::default(), findings };
+        let mut evaluator = StateEvaluator { analyzer, report: StateReport::default(), findings };
 
-        let present = evaluation.analyzer.one_at_a_time(&self.before, &[], FailureMode::Stop)?;
-        let model = evaluation.analyzer.scale_model(&self.before, &present, subject)?;
-        evaluation.note_assumptions(&present);
+        let present = evaluator.analyzer.one_at_a_time(&self.before, &[], FailureMode::Stop)?;
+        let model = evaluator.analyzer.scale_model(&self.before, &present, subject)?;
+        evaluator.note_assumptions(&present);
         let moved = self.moved.as_ref().map(|(state, _)| state);
-        evaluation.stop_nodes(moved.unwrap_or(&self.before), stages)?;
+        evaluator.stop_nodes(moved.unwrap_or(&self.before), stages)?;
         if let Some(state) = &self.after {
             // The last node of a rolling restart stops when all others have already changed.
-            evaluation.stop_nodes(state, stages)?;
+            evaluator.stop_nodes(state, stages)?;
             // The comparison ignores the length of outages, which is what the seeds vary.
             let question = Question { seeds: seed..=seed, ..question.clone() };
             let mut analyzer = ToleranceAnalyzer::new(&question, &options, on_progress);
             let before = analyzer.single_failures(&self.before)?;
             let after = analyzer.single_failures(state)?;
-            evaluation.compare(&before, &after, moved.is_some());
+            evaluator.compare(&before, &after, moved.is_some());
         }
         for lost in self.zones_that_get_all_replicas() {
             if lost.is_worst_case {
-                evaluation.findings.inconclusive.push(lost.description);
+                evaluator.findings.inconclusive.push(lost.description);
             } else {
-                evaluation.report.lost_tolerance.push(lost);
+                evaluator.report.lost_tolerance.push(lost);
             }
         }
-        Ok((evaluation.report, model))
+        Ok((evaluator.report, model))
     }
 
     /// Finds the moves that put all replicas of a partition into one zone. Comparing outages misses
@@ -189,7 +192,12 @@ fn broker_ids(cluster: &Cluster, nodes: &[&str]) -> Vec<i32> {
     brokers.filter_map(cluster::Broker::id).collect()
 }
 
-struct Evaluation<'a> {
+/// Whether the replica assignment of the named topic is known.
+fn is_placed(name: &str, cluster: &Cluster) -> bool {
+    cluster.topics.iter().any(|topic| topic.name == name && !topic.assignment.is_empty())
+}
+
+struct StateEvaluator<'a> {
     analyzer: ToleranceAnalyzer<'a>,
     report: StateReport,
     findings: &'a mut Findings,
@@ -203,7 +211,7 @@ fn add_new(all: &mut Vec<String>, more: &[String]) {
     }
 }
 
-impl Evaluation<'_> {
+impl StateEvaluator<'_> {
     /// Takes down, one at a time, each node of `state` that a stage stops.
     fn stop_nodes(&mut self, state: &SourceCluster, stages: &[Stage]) -> Result<(), ScenarioError> {
         let mut nodes = Vec::new();
@@ -224,13 +232,9 @@ impl Evaluation<'_> {
         // a partition of unknown placement is not on it.
         let is_emptied =
             stages.iter().any(|stage| matches!(stage.action, StageAction::Decommission(_)));
-        let is_unplaced = |name: &str| {
-            let mut topics = state.cluster.topics.iter();
-            topics.all(|topic| topic.name != name || topic.assignment.is_empty())
-        };
         for found in matrix.stop_impacts() {
             if is_emptied
-                && is_unplaced(&found.impact.subject)
+                && !is_placed(&found.impact.subject, &state.cluster)
                 && !found.impact.reasons.contains(&Reason::NoQuorum)
             {
                 continue;

@@ -21,7 +21,7 @@ use scenario::{Scenario, ScenarioError, TargetCluster};
 use what_if::ScaleModel;
 
 use crate::failure::{FAILURE, Failure, HEALED, Moment, weakest_pair};
-use crate::outcome::{OUTAGE_MAX, Outcome, WorstImpact};
+use crate::outcome::{OUTAGE_MAX, TrialOutcome, WorstImpact};
 use crate::request::Request;
 use crate::tool::Tool;
 
@@ -35,6 +35,12 @@ const NODE_TIME: Duration = Duration::from_secs(40);
 const FAILURE_TIME: Duration = Duration::from_secs(420);
 /// The time allowed for recovery at the end of the run.
 const RECOVERY_TIME: Duration = Duration::from_secs(120);
+/// When the operation begins if there is no producer to wait for.
+const START_WITHOUT_PRODUCERS: Duration = Duration::from_secs(20);
+/// The time between the first acknowledged record and the first step.
+const WARM_UP_TIME: Duration = Duration::from_secs(3);
+/// The time allowed for a stopped node to leave every ISR.
+const ISR_EXIT_TIME: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
@@ -57,6 +63,13 @@ pub struct Trial {
     /// How long a pod's name keeps resolving to its old address.
     pub dns_cache: Duration,
     pub seed: u64,
+}
+
+impl Trial {
+    fn time_allowed_for(&self, stages: &[Stage]) -> Duration {
+        let nodes: usize = stages.iter().map(|stage| stage.rolled.len().max(1)).sum();
+        (NODE_TIME + self.catch_up_time).saturating_mul(nodes as u64)
+    }
 }
 
 /// An operation, restricted to the stages that the user's platform and versions have.
@@ -168,12 +181,12 @@ impl<'a> Trials<'a> {
         section.retain_topics(|_| false);
         section.has_only_own_topics = true;
         section.left_out.extend(model.left_out.iter().cloned().map(Into::into));
-        let topics = || model.stand_ins.iter().map(|stand_in| &stand_in.topic);
-        section.topics.extend(topics().map(|topic| Topic::clone(topic).into()));
+        let topics = model.stand_ins.iter().map(|stand_in| &stand_in.topic);
+        section.topics.extend(topics.clone().map(|topic| Topic::clone(topic).into()));
         let mut scenario = Builder::from(base)
             .expect(build::known_issue(ALL_KNOWN))
             .expect(build::outage(ClientOperation::new("produce", "*")).may_begin(START..=END));
-        for (number, topic) in (1..).zip(topics()) {
+        for (number, topic) in (1..).zip(topics) {
             let load = build::produce(&topic.name).rate(1);
             scenario = scenario.client(build::client(&format!("producer-{number}")).does(load));
             for cause in
@@ -217,12 +230,7 @@ impl<'a> Trials<'a> {
         let (failure, description) =
             trial.failure.inject(&runbook, &mut stages[..=trial.stage], trial.moment);
         let stage = stages[trial.stage].clone();
-        let length_of = |stages: &[Stage]| {
-            let nodes: usize = stages.iter().map(|stage| stage.rolled.len().max(1)).sum();
-            (NODE_TIME + trial.catch_up_time).saturating_mul(nodes as u64)
-        };
-        let healed = || Condition::done(HEALED);
-        let finished = Stage::new(FINISHED, "", build::nothing()).once(healed());
+        let finished = Stage::new(FINISHED, "", build::nothing()).once(Condition::done(HEALED));
         let mut steps = self.first_steps();
         let mut survivors = Selector::Brokers;
         let mut back = Vec::new();
@@ -230,21 +238,23 @@ impl<'a> Trials<'a> {
             if stage.id == DUAL_WRITE {
                 stages.insert(
                     trial.stage + 1,
-                    Stage::new("waited", "", build::nothing()).once(healed()),
+                    Stage::new("waited", "", build::nothing()).once(Condition::done(HEALED)),
                 );
             }
             stages.push(finished);
         } else {
-            let formatted =
-                (trial.failure == Failure::Disk).then(|| &*weakest_pair(&runbook, &stage).1.name);
+            let formatted = if trial.failure == Failure::Disk {
+                Some(&*weakest_pair(&runbook, &stage).1.name)
+            } else {
+                None
+            };
             back = self.procedure.rollback(&runbook, &stage.id, formatted)?;
             stages.truncate(trial.stage + 1);
             if trial.direction == Direction::RollbackAndRetry {
-                let again = runbook.stages().into_iter();
-                back.extend(again.map(|mut stage| {
-                    stage.id += "-again";
-                    stage
-                }));
+                for mut again in runbook.stages() {
+                    again.id += "-again";
+                    back.push(again);
+                }
             } else if let Some(topic) =
                 self.cluster.topics.last().filter(|topic| topic.replication_factor > 1)
             {
@@ -254,7 +264,7 @@ impl<'a> Trials<'a> {
             }
             back.push(finished);
             // The operator starts the rollback when the stage finishes or times out.
-            let stage_timeout = length_of(&stages[trial.stage..]).max(RECOVERY_TIME);
+            let stage_timeout = trial.time_allowed_for(&stages[trial.stage..]).max(RECOVERY_TIME);
             steps.push(
                 build::nothing().id(GIVEN_UP).at(time_of(HEALED) + stage_timeout).best_effort(true),
             );
@@ -265,12 +275,15 @@ impl<'a> Trials<'a> {
         steps.extend(runbook.chain(Condition::done(BEGIN), &stages));
         steps.extend(failure);
         let starts_rollback =
-            healed().and(Condition::done(&stage.id).or(Condition::done(GIVEN_UP)));
+            Condition::done(HEALED).and(Condition::done(&stage.id).or(Condition::done(GIVEN_UP)));
         steps.extend(runbook.chain(starts_rollback, &back));
         steps.extend(runbook.standing_steps());
 
         let recovery_time = RECOVERY_TIME + trial.catch_up_time;
-        let duration = length_of(&stages) + length_of(&back) + FAILURE_TIME + recovery_time;
+        let duration = trial.time_allowed_for(&stages)
+            + trial.time_allowed_for(&back)
+            + FAILURE_TIME
+            + recovery_time;
         let mut base = Scenario { seed: Some(trial.seed), ..self.base.clone() };
         base.cluster_section.catch_up_time = Some(trial.catch_up_time);
         if self.procedure.has_pods {
@@ -290,27 +303,26 @@ impl<'a> Trials<'a> {
         Some((scenario.try_into().expect("each step has exactly one trigger"), description))
     }
 
+    fn once_running(&self, step: build::Step) -> build::Step {
+        if self.model.stand_ins.is_empty() {
+            return step.at(START_WITHOUT_PRODUCERS);
+        }
+        step.when(NumericExpr::total(ClientMetric::Acked, ["*"]).exceeds(0)).after(WARM_UP_TIME)
+    }
+
     /// Waits until the producers work, and until a node that is already down has left every ISR.
     fn first_steps(&self) -> Vec<build::Step> {
-        let is_running = NumericExpr::total(ClientMetric::Acked, ["*"]).exceeds(0);
-        let once_running = |step: build::Step| {
-            if self.model.stand_ins.is_empty() {
-                step.at(build::secs(20))
-            } else {
-                step.when(is_running.clone()).after(build::secs(3))
-            }
-        };
         let begin = build::nothing().id(BEGIN);
-        let Some(node) = self.procedure.dead_node else { return vec![once_running(begin)] };
+        let Some(node) = self.procedure.dead_node else { return vec![self.once_running(begin)] };
         vec![
-            once_running(build::stop(Selector::node(node)).id("already-down")),
-            begin.when(Selector::node(node).is(NodeState::Down)).after(build::secs(15)),
+            self.once_running(build::stop(Selector::node(node)).id("already-down")),
+            begin.when(Selector::node(node).is(NodeState::Down)).after(ISR_EXIT_TIME),
         ]
     }
 
-    /// Adds the criteria of [`Outcome::is_safe`] to the scenario as expectations, so that running
-    /// it gives the same verdict as `plan`. The outcome is safe only if that run passes.
-    pub fn with_safety_criteria(&self, outcome: Outcome) -> Outcome {
+    /// Adds the criteria of [`TrialOutcome::is_safe`] to the scenario as expectations, so that
+    /// running it gives the same verdict as `plan`. The outcome is safe only if that run passes.
+    pub fn with_safety_criteria(&self, outcome: TrialOutcome) -> TrialOutcome {
         let mut outcome = with_end_criteria(outcome);
         for outage in &mut outcome.scenario.expect.outages {
             outage.lasts.max = Some(Duration::from_micros(OUTAGE_MAX.micros()));
@@ -338,7 +350,7 @@ impl<'a> Trials<'a> {
         outcome
     }
 
-    pub fn run(&self, trial: &Trial) -> Option<Outcome> {
+    pub fn run(&self, trial: &Trial) -> Option<TrialOutcome> {
         let (scenario, description) = self.scenario(trial)?;
         let cluster = self.target.resolve(&scenario);
         let cluster = cluster.expect("the request was checked against the cluster");
@@ -347,26 +359,16 @@ impl<'a> Trials<'a> {
             runner::run_with_deployment(&plan, &cluster, &mut RunObserver::default());
         let kafka = &deployment.history.kafka;
         let (impact, partition) = worst_impact(&run.impact);
-        let time_of = |id: &str| run.steps.iter().find(|step| step.id == id).map(|step| step.at);
         let last_roll =
             scenario.steps.iter().rev().find_map(|step| deployment.unfinished_rolls.get(&*step.id));
         let phase = kafka.migration.as_ref().map(|migration| migration.phase(&kafka.metadata));
         let is_too_late =
             trial.direction == Direction::Rollback && phase == Some(MigrationPhase::Finalized);
-        let stops = is_too_late.then(|| "the migration is already finalised".to_owned());
-        let stops = stops.or_else(|| failed_tool(&scenario, &run)).or_else(|| {
-            let gate = || {
-                if time_of(FAILURE).is_some() {
-                    "a runbook gate never passes"
-                } else {
-                    "the operation stalls before the planned failure is injected"
-                }
-                .to_owned()
-            };
-            time_of(FINISHED).is_none().then(|| {
-                last_roll.map_or_else(gate, |status| format!("the rolling restart {status}"))
-            })
-        });
+        let stops = if is_too_late {
+            Some("the migration is already finalised".to_owned())
+        } else {
+            why_unfinished(&scenario, &run, last_roll)
+        };
         let mut scenario = Builder::from(scenario);
         if is_too_late {
             let is_final = Condition::Migration(MigrationPhase::Finalized);
@@ -380,7 +382,7 @@ impl<'a> Trials<'a> {
                 known.push((**issue).clone());
             }
         }
-        Some(Outcome {
+        Some(TrialOutcome {
             name: String::new(),
             seed: trial.seed,
             failure: description,
@@ -404,7 +406,7 @@ impl<'a> Trials<'a> {
 
 /// Makes the scenario fail where the plan reports a violation: on a known issue or on data loss. If
 /// the operation does not finish, the recovery phase never starts.
-pub fn with_end_criteria(mut outcome: Outcome) -> Outcome {
+pub fn with_end_criteria(mut outcome: TrialOutcome) -> TrialOutcome {
     outcome.scenario.expect.known.clear();
     outcome.scenario.expect.denies_data_loss = true;
     outcome
@@ -424,19 +426,36 @@ fn longest_producer_wait(run: &Run) -> std::time::Duration {
     outage.min(run.clients.iter().map(|client| client.longest_wait).max().unwrap_or_default())
 }
 
+/// Why the operation did not finish; `None` if it did. `last_roll` is the status of the last
+/// rolling restart that is still unfinished.
+fn why_unfinished(scenario: &Scenario, run: &Run, last_roll: Option<&String>) -> Option<String> {
+    if let Some(failure) = failed_tool(scenario, run) {
+        return Some(failure);
+    }
+    if run.steps.iter().any(|step| step.id == FINISHED) {
+        return None;
+    }
+    let is_injected = run.steps.iter().any(|step| step.id == FAILURE);
+    Some(match last_roll {
+        Some(status) => format!("the rolling restart {status}"),
+        None if is_injected => "a runbook gate never passes".to_owned(),
+        None => "the operation stalls before the planned failure is injected".to_owned(),
+    })
+}
+
 /// Describes the first tool that failed. The ZooKeeper shell is exempt, because it fails if there
 /// is nothing to delete.
 fn failed_tool(scenario: &Scenario, run: &Run) -> Option<String> {
-    let is_shell = |id: &str| {
-        let mut steps = scenario.steps.iter();
-        steps.any(|step| {
-            *step.id == *id && matches!(step.action.kind, ActionKind::ZooKeeperShell(_))
-        })
-    };
-    run.steps.iter().filter(|step| !is_shell(&step.id)).find_map(|step| match &step.effect {
-        StepEffect::Unknown(why) => Some(format!("{}: {why}", step.action)),
-        _ => None,
-    })
+    for executed in &run.steps {
+        let StepEffect::Unknown(why) = &executed.effect else { continue };
+        let is_shell = scenario.steps.iter().any(|step| {
+            *step.id == *executed.id && matches!(step.action.kind, ActionKind::ZooKeeperShell(_))
+        });
+        if !is_shell {
+            return Some(format!("{}: {why}", executed.action));
+        }
+    }
+    None
 }
 
 /// The worst impact, and the topic or partition that it affects.

@@ -11,7 +11,7 @@ use scenario::client::Acks;
 use scenario::expect::LossCause;
 use serde::Serialize;
 
-use super::experiment::{Experiment, PlannedLoss, TestTopic, is_state_reproducible};
+use super::experiment::{Experiment, TestTopic, is_state_reproducible};
 use super::measurement::{FinalState, Measurement};
 use super::outages::{self, ClientWork, Operation, OperationOutage, list_topics};
 use super::question::{FailureMode, Question};
@@ -99,6 +99,7 @@ impl CoordinatorEffect {
         let losses = tolerance.columns.iter().flat_map(|column| &column.losses);
         let impacts =
             losses.flat_map(|loss| &loss.impacts).filter(|impacts| impacts.subject == subject.name);
+        // `max_by_key` returns the last of equal elements, so `rev` makes the first one win.
         let worst = impacts
             .filter(|impacts| !impacts.reject_writes.is_empty())
             .rev()
@@ -162,6 +163,7 @@ impl Answer {
         experiment: &Experiment,
         runs: &[Measurement],
     ) -> Self {
+        assert!(!runs.is_empty(), "an answer needs at least one run");
         let acks = question.acks;
         let outages = outages::find_outages(acks, experiment, runs);
         let victims = victims(experiment, runs);
@@ -169,19 +171,15 @@ impl Answer {
         let records = RecordCounts::new(runs, acks != Acks::All && lost_broker);
         let loss_settings = loss_settings(&records, acks, experiment, cluster);
 
-        let (started, never_started): (Vec<Operation>, Vec<_>) = Operation::all(experiment)
-            .iter()
-            .partition(|operation| operation.had_started(experiment, runs));
-        let name = |topic: usize| experiment.topics[topic].topic.name.to_string();
-        let has_outage = |operation: &Operation| {
-            let is_match = |outage: &OperationOutage| {
-                outage.work == operation.work
-                    && operation.topic.is_none_or(|topic| outage.topics.contains(&name(topic)))
-            };
-            outages.iter().any(is_match)
-        };
-        let unaffected: Vec<_> =
-            started.into_iter().filter(|operation| !has_outage(operation)).collect();
+        let mut unaffected = Vec::new();
+        let mut never_started = Vec::new();
+        for operation in Operation::all(experiment) {
+            if !operation.had_started(experiment, runs) {
+                never_started.push(operation);
+            } else if !outages.iter().any(|outage| outage.affects(operation, experiment)) {
+                unaffected.push(operation);
+            }
+        }
         let mut warnings = find_warnings(acks, experiment, runs, cluster);
         if question.how == FailureMode::Wipe && lost_broker {
             warnings.push(format!("not simulated: {}", super::question::COPYING_TIME));
@@ -243,20 +241,24 @@ fn describe_operations(
     runs: &[Measurement],
 ) -> Vec<String> {
     let works: SortedSet<ClientWork> = operations.iter().map(|operation| operation.work).collect();
-    let describe = |work| {
-        let of_work = || operations.iter().filter(move |operation| operation.work == work);
-        let topics =
-            of_work().filter_map(|operation| Some(&experiment.topics[operation.topic?].topic));
-        let names: Vec<_> = topics.map(|topic| topic.name.as_str()).collect();
-        let text = work.description(acks, &names);
-        match of_work().map(|operation| operation.longest_wait_ms(experiment, runs)).max() {
-            Some(wait) if wait >= NOTICED_WAIT_MS => {
-                format!("{text}, with delays of up to {}.{} s", wait / 1_000, wait % 1_000 / 100)
+    let mut descriptions = Vec::new();
+    for work in works {
+        let mut names = Vec::new();
+        let mut wait_ms = 0;
+        for operation in operations.iter().filter(|operation| operation.work == work) {
+            if let Some(topic) = operation.topic {
+                names.push(experiment.topics[topic].topic.name.as_str());
             }
-            _ => text,
+            wait_ms = wait_ms.max(operation.longest_wait_ms(experiment, runs));
         }
-    };
-    works.into_iter().map(describe).collect()
+        let mut text = work.description(acks, &names);
+        if wait_ms >= NOTICED_WAIT_MS {
+            text +=
+                &format!(", with delays of up to {}.{} s", wait_ms / 1_000, wait_ms % 1_000 / 100);
+        }
+        descriptions.push(text);
+    }
+    descriptions
 }
 
 /// Lists the failures with the affected nodes. A rolling restart counts as one failure.
@@ -274,28 +276,30 @@ fn node_losses(
         let matches = vec![nodes.clone()];
         return vec![NodeLoss { step, selector, nodes, matches, after_seconds: 0 }];
     }
-    let loss = |loss: &PlannedLoss| {
-        let nodes = |run: &Measurement| {
-            run.steps.get(&loss.id).map(|(_, nodes)| nodes.clone()).unwrap_or_default()
-        };
-        let matches: SortedSet<_> = runs.iter().map(nodes).collect();
-        NodeLoss {
+    let mut losses = Vec::new();
+    for loss in &experiment.losses {
+        let matches: SortedSet<_> =
+            runs.iter().map(|run| run.nodes_of(&loss.id).to_vec()).collect();
+        losses.push(NodeLoss {
             step: loss.id.clone(),
             selector: loss.nodes.to_string(),
-            nodes: nodes(&runs[0]),
+            nodes: runs[0].nodes_of(&loss.id).to_vec(),
             matches: matches.into_iter().collect(),
             after_seconds: loss.after.as_micros() / 1_000_000,
-        }
-    };
-    experiment.losses.iter().map(loss).collect()
+        });
+    }
+    losses
 }
 
 /// All nodes that failed in any run.
 fn victims(experiment: &Experiment, runs: &[Measurement]) -> SortedSet<String> {
-    let steps = runs
-        .iter()
-        .flat_map(|run| experiment.losses.iter().filter_map(|loss| run.steps.get(&loss.id)));
-    steps.flat_map(|(_, nodes)| nodes.iter().cloned()).collect()
+    let mut victims = SortedSet::new();
+    for run in runs {
+        for loss in &experiment.losses {
+            victims.extend(run.nodes_of(&loss.id).iter().cloned());
+        }
+    }
+    victims
 }
 
 /// A setting under which records were lost or are at risk.
@@ -331,8 +335,9 @@ fn loss_settings(
         };
         settings.push(LossSetting { setting: setting.to_owned(), origin, effect });
     }
-    let timeout = cluster.clients.producer.get("delivery.timeout.ms");
-    if let (Some(line), 1..) = (timeout, records.given_up) {
+    if records.given_up > 0
+        && let Some(line) = cluster.clients.producer.get("delivery.timeout.ms")
+    {
         settings.push(LossSetting {
             setting: format!("{}={}", line.key, line.value),
             origin: Some(line.origin.clone()),
@@ -373,25 +378,32 @@ fn min_in_sync(topic: &TestTopic, cluster: &Cluster) -> Option<usize> {
     topic_setting(MIN_IN_SYNC, &topic.topic, cluster).0.parse().ok()
 }
 
+/// The fewest and the most records that one run lost. `is_counted` receives a topic and a rule.
+fn lost_range(runs: &[Measurement], is_counted: impl Fn(&str, &str) -> bool) -> (u64, u64) {
+    let mut totals = Vec::new();
+    for run in runs {
+        let counted = run.lost.iter().filter(|((topic, rule), _)| is_counted(topic, rule));
+        totals.push(counted.map(|(_, records)| records).sum());
+    }
+    outages::range(&totals).unwrap_or_default()
+}
+
 impl RecordCounts {
     fn new(runs: &[Measurement], is_at_risk: bool) -> Self {
-        let lost = || runs.iter().flat_map(|run| run.lost.keys());
-        let rules: SortedSet<&str> = lost().map(|(_, rule)| *rule).collect();
-        let topics: SortedSet<&String> = lost().map(|(topic, _)| topic).collect();
-        let range = |is_counted: &dyn Fn(&(String, &str)) -> bool| {
-            let lost = |run: &Measurement| {
-                run.lost.iter().filter(|(key, _)| is_counted(key)).map(|(_, records)| records).sum()
-            };
-            let lost = || runs.iter().map(lost);
-            (lost().min().unwrap_or(0), lost().max().unwrap_or(0))
-        };
-        let of_rule = |rule: &str| (rule.to_owned(), range(&|(_, other)| *other == rule));
-        let of_topic = |topic: &String| (topic.clone(), range(&|(other, _)| other == topic).1);
+        let mut lost = SortedMap::new();
+        let mut lost_by_topic = SortedMap::new();
+        for (topic, rule) in runs.iter().flat_map(|run| run.lost.keys()) {
+            lost.entry((*rule).to_owned())
+                .or_insert_with(|| lost_range(runs, |_, other| other == *rule));
+            lost_by_topic
+                .entry(topic.clone())
+                .or_insert_with(|| lost_range(runs, |other, _| other == topic).1);
+        }
         let offline = runs.iter().map(|run| run.final_state.leaderless_partitions());
         Self {
             acknowledged: runs.iter().map(|run| run.acknowledged).sum(),
-            lost: rules.into_iter().map(of_rule).collect(),
-            lost_by_topic: topics.into_iter().map(of_topic).collect(),
+            lost,
+            lost_by_topic,
             lost_if_behind: None,
             is_at_risk,
             given_up: runs.iter().map(|run| run.given_up).sum(),
@@ -410,9 +422,11 @@ impl FinalState {
 /// Returns a warning if the cluster's configuration files have errors.
 pub(super) fn file_errors(cluster: &Cluster) -> Option<String> {
     let rules: SortedSet<&str> = cluster.errors().map(|finding| finding.rule.as_str()).collect();
+    if rules.is_empty() {
+        return None;
+    }
     let rules = rules.into_iter().collect::<Vec<_>>().join(", ");
-    (!rules.is_empty())
-        .then(|| format!("the configuration files have errors ({rules}); fix them first"))
+    Some(format!("the configuration files have errors ({rules}); fix them first"))
 }
 
 fn find_warnings(
@@ -448,8 +462,7 @@ fn find_warnings(
             .push(format!("the ZooKeeper servers form {count} separate ensembles instead of one"));
     }
     let missed = runs.iter().find_map(|run| {
-        let missed = |loss: &&PlannedLoss| !run.steps.contains_key(&loss.id);
-        experiment.losses.iter().position(|loss| missed(&loss))
+        experiment.losses.iter().position(|loss| !run.steps.contains_key(&loss.id))
     });
     if let Some(missed @ 1..) = missed
         && experiment.is_restart()
@@ -468,15 +481,11 @@ fn find_warnings(
             topic.name
         ));
     }
-    let is_at_limit = |tested: &&TestTopic| {
-        let min = min_in_sync(tested, cluster);
-        let of_topic = state.isr.iter().filter(|(key, _)| *key.topic == *tested.topic.name);
-        let in_sync = || of_topic.clone().map(|(_, isr)| isr.len());
-        in_sync().min() == min
-            && in_sync().max() > Some(1)
-            && usize::try_from(tested.topic.replication_factor).ok() > min
-    };
-    let at_limit: Vec<_> = experiment.topics.iter().filter(is_at_limit).collect();
+    let at_limit: Vec<_> = experiment
+        .topics
+        .iter()
+        .filter(|tested| has_shrunk_to_min_isr(tested, state, cluster))
+        .collect();
     if let Some(first) = at_limit.first()
         && acks == Acks::All
         && state.quorum
@@ -500,6 +509,15 @@ fn find_warnings(
         warnings.push(format!("the quorum is lost if one more {server} fails"));
     }
     warnings
+}
+
+fn has_shrunk_to_min_isr(tested: &TestTopic, state: &FinalState, cluster: &Cluster) -> bool {
+    let min = min_in_sync(tested, cluster);
+    let of_topic = state.isr.iter().filter(|(key, _)| *key.topic == *tested.topic.name);
+    let isr_sizes = of_topic.map(|(_, isr)| isr.len());
+    isr_sizes.clone().min() == min
+        && isr_sizes.max() > Some(1)
+        && usize::try_from(tested.topic.replication_factor).ok() > min
 }
 
 fn count(number: usize, what: &str) -> String {
@@ -534,9 +552,10 @@ pub fn describe_topics(topics: &[TestTopic]) -> Vec<String> {
             None => groups.push((settings, vec![&topic.name])),
         }
     }
-    let text = |(settings, names): &(String, Vec<&str>)| {
+    let mut descriptions = Vec::new();
+    for (settings, names) in groups {
         let each = if names.len() > 1 { "each " } else { "" };
-        format!("{}: {each}{settings}", list_topics(names))
-    };
-    groups.iter().map(text).collect()
+        descriptions.push(format!("{}: {each}{settings}", list_topics(&names)));
+    }
+    descriptions
 }

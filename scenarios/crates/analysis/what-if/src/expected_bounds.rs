@@ -20,31 +20,33 @@ const OTHER_SEEDS_SECONDS: u64 = 20;
 
 /// The expectations that all these runs meet.
 pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measurement]) -> Expected {
-    let exits = experiment.admin_steps.iter().map(|admin| {
-        common(runs, |run| {
-            run.admins.get(&admin.id).and_then(|(_, result)| Some(result.as_ref()?.exit_code))
-        })
-        .flatten()
-    });
-    let exits = exits.collect();
+    let exits = experiment
+        .admin_steps
+        .iter()
+        .map(|admin| common(runs, |run| run.exit_code(&admin.id)).flatten())
+        .collect();
     let mut entries = expected_outages(question, experiment, runs);
     let acks_all = question.acks == Acks::All;
-    let has_lost = |topic: &str| runs.iter().any(|run| run.lost.keys().any(|(of, _)| of == topic));
+    let may_lose = !acks_all && question.followers_behind.is_some();
     for tested in &experiment.topics {
         let name = &tested.topic.name;
-        if acks_all && !has_lost(name) && runs.iter().all(|run| run.unknown_loss.is_none()) {
+        let losses = runs.iter().flat_map(|run| run.lost.keys());
+        let loss_rules: Vec<&str> =
+            losses.filter(|(topic, _)| topic == name.as_str()).map(|(_, rule)| *rule).collect();
+        if acks_all && loss_rules.is_empty() && runs.iter().all(|run| run.unknown_loss.is_none()) {
             entries.push(finally(NumericExpr::Lost(name.to_string()).equals(0)));
         }
-        let losses = LossCause::ALL.into_iter().filter(|(word, cause)| {
-            let may_lose = !acks_all && question.followers_behind.is_some();
-            let has_lost =
-                |rule| runs.iter().any(|run| run.lost.contains_key(&(name.to_string(), rule)));
-            has_lost(*word)
+        for (keyword, cause) in LossCause::ALL {
+            let is_possible = match cause {
                 // Consumers may already have read records that the last replica lost.
-                || *cause == LossCause::LostDiskData && has_lost(LossCause::LastReplica.keyword())
-                || may_lose && *cause == LossCause::AcksOne
-        });
-        entries.extend(losses.map(|(_, cause)| allowed_loss(name, cause)));
+                LossCause::LostDiskData => loss_rules.contains(&LossCause::LastReplica.keyword()),
+                LossCause::AcksOne => may_lose,
+                _ => false,
+            };
+            if is_possible || loss_rules.contains(&keyword) {
+                entries.push(allowed_loss(name, cause));
+            }
+        }
     }
     if !experiment.topics.is_empty() {
         if runs.iter().all(|run| run.given_up == 0) {
@@ -117,8 +119,8 @@ fn expected_outages(
                     open.entry(&outage.operation).or_default().insert(run.seed);
                 }
                 Some(to) => {
-                    let known = longest.entry(&outage.operation).or_default();
-                    *known = (*known).max((to - outage.from).micros().div_ceil(1_000_000));
+                    let seconds = longest.entry(&outage.operation).or_default();
+                    *seconds = (*seconds).max((to - outage.from).micros().div_ceil(1_000_000));
                 }
             }
         }
@@ -128,22 +130,23 @@ fn expected_outages(
         Some(_) => BEHIND_STEP,
         None => &experiment.losses[0].id,
     };
-    let window = || time_of(first)..=END;
     let mut entries = Vec::new();
     for (work, client) in operations {
         // The operation name as it appears in run reports.
         let name = format!("{work}({client})");
-        let outage = || outage(ClientOperation::new(work, client));
         let always = open.get(name.as_str()).is_some_and(|seeds| seeds.len() == runs.len());
         if open.contains_key(name.as_str()) {
-            let entry =
-                if always { outage().begins(window()) } else { outage().may_begin(window()) };
+            let entry = outage(ClientOperation::new(work, client));
+            let window = time_of(first)..=END;
+            let entry = if always { entry.begins(window) } else { entry.may_begin(window) };
             entries.push(entry.never_ends().into());
         }
         if !always {
             let seconds = longest.get(name.as_str()).copied().unwrap_or_default();
+            // The margin allows for seeds that were not measured.
             let limit = Duration::from_secs((seconds + seconds / 4 + 2).max(OTHER_SEEDS_SECONDS));
-            entries.push(outage().may_begin(window()).ends_by(END).lasts_at_most(limit).into());
+            let entry = outage(ClientOperation::new(work, client)).may_begin(time_of(first)..=END);
+            entries.push(entry.ends_by(END).lasts_at_most(limit).into());
         }
     }
     entries

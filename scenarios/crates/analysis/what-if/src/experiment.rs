@@ -3,10 +3,9 @@
 
 use std::fmt;
 
-use broker::config::KafkaConfig;
 use broker::mechanism::Mechanisms;
 use cluster::MIN_IN_SYNC;
-use cluster::{Broker, Cluster, Topic};
+use cluster::{Cluster, Topic};
 use kafka_wire::topic_names::partition_for;
 use machine::{Duration, SortedMap, SortedSet};
 use scenario::selector::Selector;
@@ -25,7 +24,13 @@ pub(super) const LOSS_WINDOW: Duration = Duration::from_secs(10);
 /// The maximum broker startup time. Only relevant if nodes return.
 const START_TIME_MAX: Duration = Duration::from_secs(18);
 /// The minimum and maximum default observation time.
-const OBSERVATION_SECONDS: (u64, u64) = (40, 300);
+const DEFAULT_OBSERVATION_MIN_SECONDS: u64 = 40;
+const DEFAULT_OBSERVATION_MAX_SECONDS: u64 = 300;
+/// The minimum time between two failures.
+const GAP_MIN_SECONDS: u64 = 25;
+/// How long to keep observing after a replica has left the ISR, and after a session has expired.
+const AFTER_ISR_SHRINK_SECONDS: u64 = 15;
+const AFTER_SESSION_EXPIRY_SECONDS: u64 = 20;
 /// The minimum observation time. Clients need at least this much time to notice a failure.
 const OBSERVATION_MIN: Duration = Duration::from_secs(5);
 /// The delay between each failure and its admin command. It is also the margin between the
@@ -42,7 +47,8 @@ const STOP_TIME: Duration = Duration::from_secs(20);
 /// been stopped.
 const CLIENT_START_TIME: Duration = Duration::from_secs(10);
 /// The total produce rate across all topics and the minimum per topic, in records per second.
-const RATES: (usize, usize) = (50, 3);
+const TOTAL_RATE: usize = 50;
+const TOPIC_RATE_MIN: usize = 3;
 
 /// The seed-independent part of an experiment. Times are relative to the first failure.
 #[derive(Clone, Debug)]
@@ -135,7 +141,8 @@ impl LostNodes {
     pub fn selector(&self) -> Option<Selector> {
         match self {
             Self::Written(_, parsed) => Some(parsed.selector.clone()),
-            Self::Named(names) => (!names.is_empty()).then(|| Selector::nodes(names)),
+            Self::Named(names) if names.is_empty() => None,
+            Self::Named(names) => Some(Selector::nodes(names)),
         }
     }
 
@@ -202,40 +209,22 @@ impl Experiment {
                 "the cluster has only controllers, so there is no client impact to measure";
             return Err(ScenarioError::new("", message, "pass the broker files as well"));
         }
-        let free = |name: &str, number| free_name(&numbered(name, number), cluster);
-        let topic = |(number, (topic, is_added)): (u64, (Topic, bool))| TestTopic {
-            topic,
-            is_added,
-            producer: free("producer", number),
-            consumer: free("consumer", number),
-        };
-        let topics: Vec<_> = (1..).zip(choose_topics(question, cluster)?).map(topic).collect();
+        let mut topics = Vec::new();
+        for (number, (topic, is_added)) in (1..).zip(choose_topics(question, cluster)?) {
+            let producer = free_name(&numbered("producer", number), cluster);
+            let consumer = free_name(&numbered("consumer", number), cluster);
+            topics.push(TestTopic { topic, is_added, producer, consumer });
+        }
         let (gap, needed) = observation_times(cluster);
-        let longest = Duration::from_secs(OBSERVATION_SECONDS.1);
+        let longest = Duration::from_secs(DEFAULT_OBSERVATION_MAX_SECONDS);
         let observed_for = question.observe_for.unwrap_or(needed.min(longest));
         if observed_for < OBSERVATION_MIN {
             let help = format!("set --for to at least {OBSERVATION_MIN}");
             return Err(ScenarioError::new("", "the observation period is too short", &help));
         }
-        let loss = |(number, text): (u64, &String)| {
-            Ok::<_, ScenarioError>(PlannedLoss {
-                id: free("lost", number),
-                nodes: LostNodes::parse(text, if number == 1 { "--lose" } else { "--then" })?,
-                after: gap.saturating_mul(number - 1),
-                restart_step: None,
-                is_broker: false,
-            })
-        };
-        let restart = |(number, node): (u64, &String)| PlannedLoss {
-            id: free("stopped", number),
-            nodes: LostNodes::Named(vec![node.clone()]),
-            after: RESTART_TIME.saturating_mul(number - 1),
-            restart_step: Some(free("started", number)),
-            is_broker: cluster.brokers.iter().any(|broker| broker.name == *node),
-        };
-        let losses: Vec<PlannedLoss> = match question.how {
-            FailureMode::Restart => (1..).zip(restarted).map(restart).collect(),
-            _ => (1..).zip(&question.lose).map(loss).collect::<Result<_, _>>()?,
+        let losses = match question.how {
+            FailureMode::Restart => plan_restarts(restarted, cluster),
+            _ => plan_losses(&question.lose, gap, cluster)?,
         };
         let last = losses.last().map_or(Duration::ZERO, |loss| loss.after);
         let returns_after = question.returns_after();
@@ -247,37 +236,30 @@ impl Experiment {
                 &help,
             ));
         }
-        let session = free("session", 1);
+        let session = free_name("session", cluster);
         check_no_client_lost(&question.lose, &topics, &session)?;
         let end = match question.how {
             FailureMode::Restart => last + RESTART_TIME,
             _ => returns_after.unwrap_or(last),
         };
-        let until = end + observed_for;
-        let admin_step = |(number, loss): (u64, &PlannedLoss)| AdminStep {
-            id: free("admin", number),
-            topic: numbered("rehearsal", number),
-            after: loss.after + ADMIN_DELAY,
-            timeout: until.saturating_sub(loss.after + ADMIN_DELAY + ADMIN_DELAY),
-        };
-        let admin_steps = if cluster.brokers.is_empty() {
-            Vec::new()
-        } else {
-            (1..).zip(losses.iter()).map(admin_step).collect()
-        };
-        let return_step = free("back", 1);
-        let start = if is_late { LATE_FIRST_LOSS_AT } else { FIRST_LOSS_AT };
-        let start = if question.nodes_return() { start + START_TIME_MAX } else { start };
-        let down = Some(absent_nodes(cluster))
-            .filter(|nodes| !nodes.is_empty())
-            .map(|nodes| (nodes, start));
-        let (clients_start_at, start) = match down {
-            Some(_) => (start + STOP_TIME, start + STOP_TIME + CLIENT_START_TIME),
-            None => (Duration::ZERO, start),
-        };
+        let admin_steps = plan_admin_steps(&losses, end + observed_for, cluster);
+        let return_step = free_name("back", cluster);
+        let mut start = if is_late { LATE_FIRST_LOSS_AT } else { FIRST_LOSS_AT };
+        if question.nodes_return() {
+            start = start + START_TIME_MAX;
+        }
+        let mut down = None;
+        let mut clients_start_at = Duration::ZERO;
+        let absent = absent_nodes(cluster);
+        if !absent.is_empty() {
+            // Clients start after these nodes have stopped, so that they see only the new failure.
+            down = Some((absent, start));
+            clients_start_at = start + STOP_TIME;
+            start = clients_start_at + CLIENT_START_TIME;
+        }
         let first_loss_at = start + question.followers_behind.unwrap_or(Duration::ZERO);
         Ok(Self {
-            rate: (RATES.0 / topics.len().max(1)).max(RATES.1),
+            rate: (TOTAL_RATE / topics.len().max(1)).max(TOPIC_RATE_MIN),
             down,
             clients_start_at,
             coordinated: Vec::new(),
@@ -291,7 +273,7 @@ impl Experiment {
             observed_for,
             outlasts_timeouts: observed_for >= needed,
             duration: first_loss_at + LOSS_WINDOW + end + observed_for,
-            session: (!cluster.is_kraft()).then_some(session),
+            session: if cluster.is_kraft() { None } else { Some(session) },
         })
     }
 
@@ -317,6 +299,57 @@ impl Experiment {
     }
 }
 
+/// One failure for each selector, `gap` apart.
+fn plan_losses(
+    selectors: &[String],
+    gap: Duration,
+    cluster: &Cluster,
+) -> Result<Vec<PlannedLoss>, ScenarioError> {
+    let mut losses = Vec::new();
+    for (number, text) in (1..).zip(selectors) {
+        losses.push(PlannedLoss {
+            id: free_name(&numbered("lost", number), cluster),
+            nodes: LostNodes::parse(text, if number == 1 { "--lose" } else { "--then" })?,
+            after: gap.saturating_mul(number - 1),
+            restart_step: None,
+            is_broker: false,
+        });
+    }
+    Ok(losses)
+}
+
+fn plan_restarts(nodes: &[String], cluster: &Cluster) -> Vec<PlannedLoss> {
+    let mut losses = Vec::new();
+    for (number, node) in (1..).zip(nodes) {
+        losses.push(PlannedLoss {
+            id: free_name(&numbered("stopped", number), cluster),
+            nodes: LostNodes::Named(vec![node.clone()]),
+            after: RESTART_TIME.saturating_mul(number - 1),
+            restart_step: Some(free_name(&numbered("started", number), cluster)),
+            is_broker: cluster.brokers.iter().any(|broker| broker.name == *node),
+        });
+    }
+    losses
+}
+
+/// One admin command after each failure. All of them time out shortly before `until`.
+fn plan_admin_steps(losses: &[PlannedLoss], until: Duration, cluster: &Cluster) -> Vec<AdminStep> {
+    if cluster.brokers.is_empty() {
+        return Vec::new();
+    }
+    let mut steps = Vec::new();
+    for (number, loss) in (1..).zip(losses) {
+        let after = loss.after + ADMIN_DELAY;
+        steps.push(AdminStep {
+            id: free_name(&numbered("admin", number), cluster),
+            topic: numbered("rehearsal", number),
+            after,
+            timeout: until.saturating_sub(after + ADMIN_DELAY),
+        });
+    }
+    steps
+}
+
 /// The nodes that are down, plus the brokers that have no in-sync replica.
 pub fn absent_nodes(cluster: &Cluster) -> Vec<String> {
     let mut assigned = SortedSet::new();
@@ -329,13 +362,13 @@ pub fn absent_nodes(cluster: &Cluster) -> Vec<String> {
             in_sync.extend(state.map_or(replicas, |state| &state.isr).iter().copied());
         }
     }
-    // A voter may be up even if all its replicas lag.
-    let is_behind = |broker: &&Broker| {
-        !broker.is_controller()
-            && broker.id().is_some_and(|id| assigned.contains(&id) && !in_sync.contains(&id))
-    };
     let mut nodes = cluster.state.down.clone();
-    nodes.extend(cluster.brokers.iter().filter(is_behind).map(|broker| broker.name.clone()));
+    // A voter may be up even if all its replicas lag.
+    for broker in cluster.brokers.iter().filter(|broker| !broker.is_controller()) {
+        if broker.id().is_some_and(|id| assigned.contains(&id) && !in_sync.contains(&id)) {
+            nodes.insert(broker.name.clone());
+        }
+    }
     nodes.into_iter().collect()
 }
 
@@ -345,17 +378,25 @@ pub fn is_state_reproducible(cluster: &Cluster) -> bool {
     let absent = absent_nodes(cluster);
     let brokers = cluster.brokers.iter().filter(|broker| absent.contains(&broker.name));
     let absent: Vec<i32> = brokers.filter_map(|broker| broker.id()).collect();
-    cluster.topics.iter().all(|topic| {
+    for topic in &cluster.topics {
         // Replica counts differ within a topic only during a reassignment.
         let sizes: SortedSet<usize> = topic.assignment.values().map(Vec::len).collect();
-        let mut states = cluster.state.partitions.get(topic.name.as_str()).into_iter().flatten();
-        sizes.len() <= 1
-            && states.all(|(number, state)| {
-                let mut running = topic.assignment[number].iter().filter(|id| !absent.contains(id));
-                running.clone().next().copied() == state.leader
-                    && running.all(|id| state.isr.contains(id))
-            })
-    })
+        if sizes.len() > 1 {
+            return false;
+        }
+        let Some(states) = cluster.state.partitions.get(topic.name.as_str()) else { continue };
+        for (number, state) in states {
+            // Stopping nodes makes the first running replica the leader, and leaves all running
+            // replicas in sync.
+            let mut running = topic.assignment[number].iter().filter(|id| !absent.contains(id));
+            if running.clone().next().copied() != state.leader
+                || running.any(|id| !state.isr.contains(id))
+            {
+                return false;
+            }
+        }
+    }
+    true
 }
 
 /// Rejects selectors that name a client, because the clients are needed to measure the impact.
@@ -364,16 +405,21 @@ fn check_no_client_lost(
     topics: &[TestTopic],
     session: &String,
 ) -> Result<(), ScenarioError> {
-    let is_name = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
-    let mut words = lose.iter().flat_map(|selector| selector.split(|letter| !is_name(letter)));
-    let is_client = |word: &&str| {
-        let mut names = topics.iter().flat_map(|topic| [&topic.producer, &topic.consumer]);
-        *word == "clients" || word == session || names.any(|name| name == word)
-    };
-    words.find(is_client).map_or(Ok(()), |word| {
-        let message = format!("`{word}` is a client, and only cluster nodes can fail");
-        Err(ScenarioError::new("", message, "select brokers, controllers or ZooKeeper servers"))
-    })
+    for word in lose.iter().flat_map(|selector| selector.split(is_name_separator)) {
+        let is_client = word == "clients"
+            || word == session
+            || topics.iter().any(|topic| topic.producer == word || topic.consumer == word);
+        if is_client {
+            let message = format!("`{word}` is a client, and only cluster nodes can fail");
+            let help = "select brokers, controllers or ZooKeeper servers";
+            return Err(ScenarioError::new("", message, help));
+        }
+    }
+    Ok(())
+}
+
+fn is_name_separator(letter: char) -> bool {
+    !letter.is_ascii_alphanumeric() && !"-_.".contains(letter)
 }
 
 fn numbered(name: &str, number: u64) -> String {
@@ -382,34 +428,37 @@ fn numbered(name: &str, number: u64) -> String {
 
 /// Returns a name based on `name` that no node, host or topic uses.
 pub fn free_name(name: &str, cluster: &Cluster) -> String {
-    let is_taken = |name: &str| {
-        cluster.zookeepers.iter().any(|server| server.name == name)
-            || cluster.kafka_nodes().any(|node| node.name == name)
-            || cluster.hosts.iter().any(|host| host.name == name)
-            || cluster.topics.iter().any(|topic| topic.name == name)
-    };
-    if is_taken(name) { free_name(&format!("the-{name}"), cluster) } else { name.to_owned() }
+    let is_taken = cluster.zookeepers.iter().any(|server| server.name == name)
+        || cluster.kafka_nodes().any(|node| node.name == name)
+        || cluster.hosts.iter().any(|host| host.name == name)
+        || cluster.topics.iter().any(|topic| topic.name == name);
+    if is_taken { free_name(&format!("the-{name}"), cluster) } else { name.to_owned() }
 }
 
 /// The time between two failures, and the observation time. Both are long enough for sessions to
 /// expire and for unresponsive replicas to leave the ISR, given the settings of the brokers that
 /// start.
 fn observation_times(cluster: &Cluster) -> (Duration, Duration) {
-    let brokers = cluster.kafka_nodes().filter(|broker| broker.startup_failure.is_none());
-    let config = |broker: &Broker| broker.config(Mechanisms::of(broker.release)).ok();
-    let configs: Vec<_> = brokers.filter_map(config).collect();
-    let seconds = |of: fn(&KafkaConfig) -> Duration| {
-        configs.iter().map(|(config, _)| of(config).as_micros() / 1_000_000).max().unwrap_or(0)
-    };
-    let session = seconds(|config| match config.roles {
-        Some(_) => config.broker_session_timeout + config.quorum.fetch_timeout,
-        None => config.zookeeper_session_timeout,
-    });
-    let lag = seconds(|config| config.replica_lag_max);
-    let (min, max) = OBSERVATION_SECONDS;
-    let gap = (session + session / 2).max(25).next_multiple_of(5).min(max);
-    let observed = (lag + lag / 2 + 15).max(session + session / 2 + 20);
-    (Duration::from_secs(gap), Duration::from_secs(observed.max(min).next_multiple_of(10)))
+    let mut session_seconds = 0;
+    let mut lag_seconds = 0;
+    for node in cluster.kafka_nodes().filter(|node| node.startup_failure.is_none()) {
+        let Ok((config, _)) = node.config(Mechanisms::of(node.release)) else { continue };
+        let session = match config.roles {
+            Some(_) => config.broker_session_timeout + config.quorum.fetch_timeout,
+            None => config.zookeeper_session_timeout,
+        };
+        session_seconds = session_seconds.max(session.as_millis() / 1_000);
+        lag_seconds = lag_seconds.max(config.replica_lag_max.as_millis() / 1_000);
+    }
+    // Timeouts are checked only periodically, so allow half as much again.
+    let session_expiry = session_seconds + session_seconds / 2;
+    let isr_shrink = lag_seconds + lag_seconds / 2;
+    let gap =
+        session_expiry.next_multiple_of(5).clamp(GAP_MIN_SECONDS, DEFAULT_OBSERVATION_MAX_SECONDS);
+    let observed = (isr_shrink + AFTER_ISR_SHRINK_SECONDS)
+        .max(session_expiry + AFTER_SESSION_EXPIRY_SECONDS)
+        .max(DEFAULT_OBSERVATION_MIN_SECONDS);
+    (Duration::from_secs(gap), Duration::from_secs(observed.next_multiple_of(10)))
 }
 
 /// Chooses the topics to test: the requested topic, the cluster's topics, or an assumed topic. The
@@ -456,17 +505,17 @@ pub fn choose_topics(
     } else {
         default_partitions.max(brokers)
     };
-    let min_in_sync = spec.min_in_sync;
+    let mut config = SortedMap::new();
+    if let Some(min) = spec.min_in_sync {
+        config.insert(MIN_IN_SYNC.to_owned(), min.to_string());
+    }
     let topic = Topic {
         name: spec.name,
         partitions: spec.partitions.unwrap_or(partitions.min(PARTITIONS_MAX)),
         replication_factor,
         assignment: SortedMap::new(),
         sizes: SortedMap::new(),
-        config: min_in_sync
-            .map(|min| (MIN_IN_SYNC.to_owned(), min.to_string()))
-            .into_iter()
-            .collect(),
+        config,
     };
     Ok(vec![(topic, true)])
 }

@@ -12,7 +12,7 @@ use scenario::build::{
 };
 use scenario::client::{ConsumerWorkload, ProducerWorkload};
 use scenario::client_properties::ClientProperties;
-use scenario::condition::NumericExpr;
+use scenario::condition::{Condition, NumericExpr};
 use scenario::expect::LossCause;
 use scenario::selector::{NodeState, Selector};
 use scenario::time::DurationRange;
@@ -118,6 +118,8 @@ const MEMBER_KEYS: [&str; 3] = ["group.protocol", "heartbeat.interval.ms", "sess
 /// Above this number of topics, producers send small records to save memory. Record size does not
 /// affect the result.
 const MANY_TOPICS: usize = 100;
+/// The time between two writes of the ZooKeeper client.
+const SESSION_WRITE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The commit interval of the group members that test whether offset commits work.
 pub const COMMIT_INTERVAL: Duration = Duration::from_millis(500);
@@ -133,6 +135,13 @@ fn select(keys: &[&str], settings: &SortedMap<String, Property>) -> ClientProper
     properties
 }
 
+fn add_group(properties: &mut ClientProperties, group: &str, settings: &ClientSettings) {
+    for (name, value) in select(&MEMBER_KEYS, &settings.consumer).iter() {
+        properties.set(name, value);
+    }
+    properties.set("group.id", group);
+}
+
 fn add_clients(
     mut scenario: Builder,
     question: &Question,
@@ -140,27 +149,21 @@ fn add_clients(
     settings: &ClientSettings,
 ) -> Result<Builder, ScenarioError> {
     let rate = experiment.rate as u64;
-    let consumer_with = |topic: &str, mut lines: ClientProperties, group: Option<&String>| {
-        if let Some(group) = group {
-            for (name, value) in select(&MEMBER_KEYS, &settings.consumer).iter() {
-                lines.set(name, value);
-            }
-            lines.set("group.id", group);
-        }
-        ConsumerWorkload::with_properties(topic, &lines).map(Consumer::from)
-    };
     for (index, TestTopic { topic, producer, consumer, .. }) in experiment.topics.iter().enumerate()
     {
         let lines = select(&PRODUCER_KEYS, &settings.producer);
         let writes = Producer::from(ProducerWorkload::with_properties(&topic.name, &lines)?);
         let writes = writes.rate(rate).acks(question.acks);
         let writes = if experiment.topics.len() > MANY_TOPICS { writes.bytes(10) } else { writes };
+        let mut properties = select(&CONSUMER_KEYS, &settings.consumer);
         // A simulated group can read only one topic, so only the first topic's consumer joins the
         // group.
-        let group =
-            settings.consumer.get("group.id").filter(|_| index == 0).map(|id| id.value.to_string());
-        let reads =
-            consumer_with(&topic.name, select(&CONSUMER_KEYS, &settings.consumer), group.as_ref())?;
+        if index == 0
+            && let Some(group) = settings.consumer.get("group.id")
+        {
+            add_group(&mut properties, &group.value.to_string(), settings);
+        }
+        let reads = Consumer::from(ConsumerWorkload::with_properties(&topic.name, &properties)?);
         scenario = scenario
             .client(client(producer).start(experiment.clients_start_at).does(writes))
             .client(client(consumer).start(experiment.clients_start_at).does(reads));
@@ -171,13 +174,30 @@ fn add_clients(
         scenario = scenario.client(if coordinated.is_transactional {
             entry.does(produce(topic).rate(rate).transactional())
         } else {
-            let member =
-                consumer_with(topic, ClientProperties::default(), Some(&coordinated.name))?;
+            let mut properties = ClientProperties::default();
+            add_group(&mut properties, &coordinated.name, settings);
+            let member = Consumer::from(ConsumerWorkload::with_properties(topic, &properties)?);
             entry.does(member.commit_interval(COMMIT_INTERVAL))
         });
     }
     let Some(session) = &experiment.session else { return Ok(scenario) };
-    Ok(scenario.client(client(session).does(write("/rehearsal").every(Duration::from_millis(200)))))
+    Ok(scenario.client(client(session).does(write("/rehearsal").every(SESSION_WRITE_INTERVAL))))
+}
+
+/// Each seed picks a different time in the window.
+fn loss_window(from: Duration) -> Window {
+    Window::from(from..=from + LOSS_WINDOW)
+}
+
+/// The condition under which a rolling restart moves on from a restarted node.
+fn has_rejoined(node: Selector, is_broker: bool, is_kraft: bool) -> Condition {
+    if is_broker {
+        node.is(NodeState::Registered).and(NumericExpr::UnderReplicatedPartitions.equals(0))
+    } else if is_kraft {
+        node.clone().is(NodeState::Following).or(node.is(NodeState::Leading))
+    } else {
+        node.is(NodeState::Serving)
+    }
 }
 
 fn add_steps(
@@ -187,15 +207,13 @@ fn add_steps(
     expected: &Expected,
 ) -> Builder {
     let how = question.how;
-    let since = |after: Duration| time_of(&experiment.losses[0].id) + after;
+    let first_loss = &experiment.losses[0].id;
     if let Some((nodes, at)) = &experiment.down {
         scenario = scenario.step(stop(Selector::nodes(nodes)).id("already-down").at(*at));
     }
-    // Each seed picks a different time in the window.
-    let around = |at: Duration| Window::from(at..=at + LOSS_WINDOW);
-    let mut first_at = around(experiment.first_loss_at);
+    let mut first_at = loss_window(experiment.first_loss_at);
     if let Some(behind) = question.followers_behind {
-        let at = around(experiment.first_loss_at.saturating_sub(behind));
+        let at = loss_window(experiment.first_loss_at.saturating_sub(behind));
         // Best effort, because a single broker has no followers.
         let lag = partition(Selector::Brokers, Selector::Brokers).id(BEHIND_STEP).best_effort(true);
         scenario = scenario.step(lag.at(at).lasting(behind + Duration::from_secs(1)));
@@ -208,20 +226,18 @@ fn add_steps(
         let step = step.unwrap_or_else(|| heal_all().best_effort(true)).id(&loss.id);
         scenario = scenario.step(match previous {
             None => step.at(first_at.clone()),
-            Some(PlannedLoss { restart_step: None, .. }) => step.at(since(loss.after)),
+            Some(PlannedLoss { restart_step: None, .. }) => {
+                step.at(time_of(first_loss) + loss.after)
+            }
             Some(PlannedLoss { restart_step: Some(started), is_broker, .. }) => {
-                let is = |state| Selector::victims(started).is(state);
-                let is_back = if *is_broker {
-                    is(NodeState::Registered).and(NumericExpr::UnderReplicatedPartitions.equals(0))
-                } else if experiment.is_kraft() {
-                    is(NodeState::Following).or(is(NodeState::Leading))
-                } else {
-                    is(NodeState::Serving)
-                };
+                let is_back =
+                    has_rejoined(Selector::victims(started), *is_broker, experiment.is_kraft());
                 step.when(is_back).after(Duration::from_secs(2))
             }
         });
-        if let Some((id, nodes)) = loss.restart_step.as_ref().zip(loss.nodes.selector()) {
+        if let Some(id) = &loss.restart_step
+            && let Some(nodes) = loss.nodes.selector()
+        {
             let is_down = Selector::victims(&loss.id).is(NodeState::Down);
             let start = how.undo(nodes).id(id).when(is_down).after(Duration::from_secs(1));
             scenario = scenario.step(start);
@@ -237,12 +253,13 @@ fn add_steps(
         } else {
             Selector::union(experiment.losses.iter().map(|loss| Selector::victims(&loss.id)))
         };
-        scenario = scenario.step(how.undo(nodes).id(&experiment.return_step).at(since(back)));
+        scenario = scenario
+            .step(how.undo(nodes).id(&experiment.return_step).at(time_of(first_loss) + back));
     }
     for (number, admin) in experiment.admin_steps.iter().enumerate() {
         let at = match experiment.losses.get(number).filter(|loss| loss.restart_step.is_some()) {
             Some(loss) => time_of(&loss.id) + ADMIN_DELAY,
-            None => since(admin.after),
+            None => time_of(first_loss) + admin.after,
         };
         let step = create_topic(build::topic(&admin.topic)).id(&admin.id).timeout(admin.timeout);
         let exit = expected.exits.get(number).copied().flatten();

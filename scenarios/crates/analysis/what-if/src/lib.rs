@@ -64,7 +64,7 @@ pub use tolerance::{
 };
 pub use whole_runs::{WholeRun, run_whole, run_worst_cases};
 
-use experiment::{Experiment, LostNodes, TestTopic};
+use experiment::{Experiment, LostNodes};
 use generator::Expected;
 use measurement::Measurement;
 
@@ -100,7 +100,7 @@ pub fn answer(
     let mut expected = expected_bounds::expected(question, &experiment, &runs);
     expected.description = answer.question_text();
     let (mut scenario, cluster) = runner.scenario(question, &experiment, &expected)?;
-    scenario.seed = Some(first).filter(|seed| *seed != 1);
+    scenario.seed = if first == 1 { None } else { Some(first) };
     answer.parsed = scenario.clone();
     let partitions: i32 = experiment.topics.iter().map(|tested| tested.topic.partitions).sum();
     if partitions > tolerance::FULL_PARTITIONS_MAX {
@@ -128,8 +128,10 @@ pub fn answer(
         answer.quorum = Some("it has no voter to spare, so one more failure loses it".to_owned());
     }
     if let Some(main) = run.diagnoses.first() {
-        let describe = |experiment| diagnosis_rows::experiment_text(experiment, main, &run);
-        answer.mitigations = main.mitigations().map(describe).collect();
+        answer.mitigations = main
+            .mitigations()
+            .map(|experiment| diagnosis_rows::experiment_text(experiment, main, &run))
+            .collect();
     }
     // The fingerprint lets a replay detect that the files now describe a different cluster.
     let scenario = Scenario { seed: Some(first), fingerprint: Some(run.fingerprint), ..scenario };
@@ -155,8 +157,9 @@ impl QuestionRunner<'_> {
         let first = seeds.next().unwrap_or_default();
         let mut experiment = self.experiment(question, false)?;
         let mut runs = vec![self.measure(question, &experiment, first)?];
-        let has_started = |topic: &TestTopic| runs[0].started_clients.contains(&topic.producer);
-        if !experiment.topics.is_empty() && !experiment.topics.iter().any(has_started) {
+        let has_started =
+            experiment.topics.iter().any(|topic| runs[0].started_clients.contains(&topic.producer));
+        if !experiment.topics.is_empty() && !has_started {
             // Some brokers did not start, and the setup waited for them. Retry with a later first
             // failure.
             experiment = self.experiment(question, true)?;
@@ -175,11 +178,11 @@ impl QuestionRunner<'_> {
         question: &Question,
         answer: &mut Answer,
     ) -> Result<(), ScenarioError> {
-        let all_lost = answer.losses.iter().flat_map(|loss| &loss.nodes);
-        let mut choices = vec![all_lost.cloned().collect::<Vec<_>>()];
-        if let [only] = &answer.losses[..] {
-            choices.clone_from(&only.matches);
-        }
+        let mut choices = match &answer.losses[..] {
+            // A selector may match different nodes with each seed.
+            [only] => only.matches.clone(),
+            losses => vec![losses.iter().flat_map(|loss| &loss.nodes).cloned().collect()],
+        };
         choices.retain(|nodes| !nodes.is_empty());
         let cluster = &self.source.cluster;
         if choices.is_empty() || cluster.brokers.is_empty() || cluster.is_migrating() {
@@ -207,13 +210,12 @@ impl QuestionRunner<'_> {
         let [loss] = &answer.losses[..] else { return Ok(()) };
         let pods: Option<Vec<_>> =
             loss.nodes.iter().map(|node| cluster.container_of(node)?.pod).collect();
+        let Some(pods) = pods else { return Ok(()) };
         let is_of_processes = question.how == FailureMode::Kill
             && !experiment.losses[0].nodes.selector().is_some_and(|nodes| nodes.names_hosts());
-        let Some(pods) =
-            pods.filter(|pods| !pods.is_empty() && is_of_processes && !question.nodes_return())
-        else {
+        if pods.is_empty() || !is_of_processes || question.nodes_return() {
             return Ok(());
-        };
+        }
         let keep_data = pods.iter().all(|pod| pod.keeps_data);
         let how = if keep_data { FailureMode::Kill } else { FailureMode::Wipe };
         let question =

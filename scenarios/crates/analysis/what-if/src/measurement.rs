@@ -2,7 +2,7 @@
 
 use history::{MetadataOwner, Service, waits};
 use kafka_client::event::AdminCommandResult;
-use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use report::impact;
 use report::not_simulated::NotSimulated;
@@ -40,6 +40,14 @@ pub struct MeasuredWait {
     pub cannot_read: bool,
 }
 
+impl MeasuredWait {
+    /// Whether the wait is an outage that is worth reporting. A ZooKeeper client that switches
+    /// servers, for example, loses one operation but continues immediately.
+    pub fn is_long_outage(&self) -> bool {
+        self.is_outage && self.to.is_none_or(|to| to.duration_since(self.from) > waits::OUTAGE_MIN)
+    }
+}
+
 /// The measurements of one run. Per-partition data covers only the tested topics.
 #[derive(Clone, Debug, Default)]
 pub struct Measurement {
@@ -70,7 +78,7 @@ pub struct Measurement {
     pub acknowledged: u64,
     /// The number of records that the producers failed to deliver.
     pub given_up: u64,
-    /// The producers that failed to deliver at least one record, as `produce(NAME)`.
+    /// The producers that failed to deliver at least one record.
     pub giving_up: SortedSet<String>,
     /// Commit times, keyed by group member or transactional producer.
     pub commits: SortedMap<String, Vec<Instant>>,
@@ -124,7 +132,7 @@ impl Measurement {
         let failed = run.violations.iter().filter(|violation| {
             !violation.is_about_outages() && violation.invariant != EXPECT.name
         });
-        let producers = || run.clients.iter().filter(|client| client.counts_records);
+        let producers: Vec<_> = run.clients.iter().filter(|client| client.counts_records).collect();
         let mut measurement = Self {
             seed: run.seed,
             violations: failed.cloned().collect(),
@@ -134,9 +142,10 @@ impl Measurement {
                 .brokers
                 .iter()
                 .any(|broker| kafka.is_id_registered(broker.id) || kafka.is_fenced(broker.id)),
-            acknowledged: producers().map(|client| client.acknowledged).sum(),
-            given_up: producers().map(|client| client.given_up + client.rejected).sum(),
-            giving_up: producers()
+            acknowledged: producers.iter().map(|client| client.acknowledged).sum(),
+            given_up: producers.iter().map(|client| client.given_up + client.rejected).sum(),
+            giving_up: producers
+                .iter()
                 .filter(|client| client.given_up > 0)
                 .map(|client| client.id.clone())
                 .collect(),
@@ -157,9 +166,11 @@ impl Measurement {
         };
         measurement.add_waits(experiment, &WaitReader { deployment, since: first_loss_at });
         for loss in &run.impact.lost {
-            let allowed = LossCause::ALL.into_iter().find(|(word, _)| *word == loss.cause);
-            let other = if loss.cause == impact::NO_COPY_LEFT { NO_COPY_LEFT } else { "" };
-            let rule = allowed.map_or(other, |(word, _)| word);
+            let rule = match LossCause::ALL.into_iter().find(|(word, _)| *word == loss.cause) {
+                Some((word, _)) => word,
+                None if loss.cause == impact::NO_COPY_LEFT => NO_COPY_LEFT,
+                None => "",
+            };
             measurement.lost.insert((loss.topic.clone(), rule), loss.records);
         }
         for (topic, records) in &run.impact.never_stored {
@@ -167,10 +178,11 @@ impl Measurement {
         }
         let servers =
             history.servers.values().map(|server| (&server.name, &server.startup_failure));
-        for (name, why) in servers
-            .chain(kafka.brokers.iter().map(|broker| (&broker.name, &broker.startup_failure)))
-        {
-            measurement.refused_starts.extend(why.clone().map(|why| (name.clone(), why)));
+        let brokers = kafka.brokers.iter().map(|broker| (&broker.name, &broker.startup_failure));
+        for (name, failure) in servers.chain(brokers) {
+            if let Some(why) = failure {
+                measurement.refused_starts.push((name.clone(), why.clone()));
+            }
         }
         if experiment.returns_after.is_none() && !experiment.is_restart() {
             // Paused and isolated servers are still running, but must not count as up.
@@ -180,6 +192,17 @@ impl Measurement {
             measurement.final_state.servers_up.retain(|name| !victims.contains(name));
         }
         measurement
+    }
+
+    /// The nodes to which a step was applied; empty if it did not fire.
+    pub fn nodes_of(&self, step: &str) -> &[String] {
+        self.steps.get(step).map_or(&[], |(_, nodes)| nodes)
+    }
+
+    /// The exit code of an admin step, if its command finished.
+    pub fn exit_code(&self, step: &str) -> Option<i32> {
+        let (_, result) = self.admins.get(step)?;
+        Some(result.as_ref()?.exit_code)
     }
 
     fn add_waits(&mut self, experiment: &Experiment, reader: &WaitReader<'_>) {
@@ -231,10 +254,10 @@ impl WaitReader<'_> {
                 by_partition.entry(partition).or_default().push(wait);
             }
         }
-        let named = |(index, all): (usize, _)| {
-            (history.kafka.partitions[index].name.clone(), self.waits(all))
-        };
-        by_partition.into_iter().map(named).collect()
+        by_partition
+            .into_iter()
+            .map(|(index, waits)| (history.kafka.partitions[index].name.clone(), self.waits(waits)))
+            .collect()
     }
 
     /// Merges the waits into outages, and also returns the waits too short to count as outages.
@@ -260,11 +283,14 @@ impl WaitReader<'_> {
     }
 }
 
+fn name_if_up(node: NodeId, Deployment { world, .. }: &Deployment) -> Option<String> {
+    if world.is_up(node) { Some(world.name_of(node).to_owned()) } else { None }
+}
+
 impl FinalState {
-    fn of(Deployment { history, world, .. }: &Deployment, experiment: &Experiment) -> Self {
+    fn of(deployment: &Deployment, experiment: &Experiment) -> Self {
+        let Deployment { history, world, .. } = deployment;
         let kafka = &history.kafka;
-        let name = |node: NodeId| world.name_of(node).to_owned();
-        let is_up = |node: &NodeId| world.is_up(*node);
         let (leader, voters, servers) = if kafka.metadata_owner() == MetadataOwner::KRaft {
             let voters = history.raft.voters();
             (history.raft.leader(&SimWorldQuery(world)), voters.len(), voters)
@@ -274,17 +300,17 @@ impl FinalState {
             (leader, history.voters(kafka.ensemble).len(), members.collect())
         };
         let serving =
-            kafka.brokers.iter().filter(|broker| is_up(&broker.node) && broker.is_serving);
+            kafka.brokers.iter().filter(|broker| world.is_up(broker.node) && broker.is_serving);
         let names: SortedMap<_, _> =
             kafka.brokers.iter().map(|broker| (broker.id, broker.name.clone())).collect();
-        let names_of = |ids: &[BrokerId]| -> Vec<String> {
-            ids.iter().filter_map(|id| names.get(id).cloned()).collect()
-        };
         let mut state = Self {
             at: world.now(),
             quorum: leader.is_some(),
             voters,
-            servers_up: servers.into_iter().filter(is_up).map(name).collect(),
+            servers_up: servers
+                .into_iter()
+                .filter_map(|node| name_if_up(node, deployment))
+                .collect(),
             ensembles: history.ensembles.len(),
             brokers_up: serving.map(|broker| broker.name.clone()).collect(),
             lists_dead_broker: kafka
@@ -303,14 +329,17 @@ impl FinalState {
             for partition in &described.partitions {
                 let node = kafka.node_of(partition.leader);
                 let is_registered = kafka.is_id_registered(partition.leader);
-                state.offline_partitions += usize::from(node.is_none() || !is_registered);
+                if node.is_none() || !is_registered {
+                    state.offline_partitions += 1;
+                }
                 if !is_tested {
                     continue;
                 }
-                let leader = node.filter(is_up).map(name);
+                let leader = node.and_then(|node| name_if_up(node, deployment));
+                let isr = partition.isr.iter().filter_map(|id| names.get(id).cloned());
                 let key = TopicPartition::new(described.name.as_str(), partition.number);
                 state.leaders.insert(key.clone(), leader);
-                state.isr.insert(key, names_of(&partition.isr));
+                state.isr.insert(key, isr.collect());
             }
         }
         state

@@ -1,8 +1,9 @@
 //! Groups the outages of all runs by operation, by topics that behave alike, and by the step that
 //! preceded them.
 
+use std::collections::BTreeSet;
+
 use history::waits::OUTAGE_MIN;
-use kafka_client::event::AdminCommandResult;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::client::Acks;
@@ -49,6 +50,14 @@ impl OperationOutage {
     /// Whether the outage starts noticeably later than its step.
     pub fn is_late(&self) -> bool {
         self.begins_ms.0 > IMMEDIATE_MAX.as_millis()
+    }
+
+    pub(super) fn affects(&self, operation: Operation, experiment: &Experiment) -> bool {
+        if self.work != operation.work {
+            return false;
+        }
+        let Some(topic) = operation.topic else { return true };
+        self.topics.iter().any(|name| experiment.topics[topic].topic.name == *name)
     }
 }
 
@@ -117,14 +126,16 @@ pub struct Operation {
 impl Operation {
     /// All operations that are possible on this cluster.
     pub fn all(experiment: &Experiment) -> Vec<Self> {
-        let topics = || (0..experiment.topics.len()).map(Some);
-        let on_topics = |work| topics().map(move |topic| Self { work, topic });
-        let mut all: Vec<_> =
-            on_topics(ClientWork::Produce).chain(on_topics(ClientWork::Consume)).collect();
-        all.extend(topics().next().map(|_| Self { work: ClientWork::Admin, topic: None }));
-        all.extend(
-            experiment.session.iter().map(|_| Self { work: ClientWork::Session, topic: None }),
-        );
+        let mut all = Vec::new();
+        for work in [ClientWork::Produce, ClientWork::Consume] {
+            all.extend((0..experiment.topics.len()).map(|topic| Self { work, topic: Some(topic) }));
+        }
+        if !experiment.topics.is_empty() {
+            all.push(Self { work: ClientWork::Admin, topic: None });
+        }
+        if experiment.session.is_some() {
+            all.push(Self { work: ClientWork::Session, topic: None });
+        }
         all
     }
 
@@ -192,38 +203,29 @@ pub fn find_outages(
 ) -> Vec<OperationOutage> {
     let all: Vec<_> =
         (0..runs.len()).flat_map(|run| outages_of_run(experiment, runs, run)).collect();
-    // Topics with the same settings and the same kinds of outages are reported together. A rolling
-    // restart affects all partitions in turn.
-    let kinds_of = |topic| {
-        let of_topic = all.iter().filter(|outage| outage.operation.topic == Some(topic));
-        let kinds: SortedSet<_> = if experiment.is_restart() {
-            SortedSet::new()
-        } else {
-            of_topic.map(|outage| outage.kind).collect()
-        };
-        (experiment.topics[topic].replication(), kinds)
-    };
-    let kinds: Vec<_> = (0..experiment.topics.len()).map(kinds_of).collect();
-    let alike = |topic: usize| kinds.iter().position(|other| *other == kinds[topic]);
+    let representatives = representative_topics(experiment, &all);
     let mut groups: SortedMap<(OutageKind, Option<usize>), OutageGroup> = SortedMap::new();
     for outage in all {
         let run = &runs[outage.run];
-        let group =
-            groups.entry((outage.kind, outage.operation.topic.and_then(alike))).or_default();
+        let representative = outage.operation.topic.map(|topic| representatives[topic]);
+        let group = groups.entry((outage.kind, representative)).or_default();
         group.partitions.entry(outage.run).or_default().extend(outage.partition);
         let (_, since) = step_before(experiment, run, outage.from);
         group.begins_ms.push(outage.from.duration_since(since).as_millis());
-        group.lengths_ms.extend(outage.to.map(|to| to.duration_since(outage.from).as_millis()));
+        if let Some(to) = outage.to {
+            group.lengths_ms.push(to.duration_since(outage.from).as_millis());
+        }
         group.error = group.error.take().or(outage.error);
     }
     let steps: Vec<_> = experiment.anchor_steps().collect();
-    let outage = |((kind, group), found): ((_, Option<usize>), OutageGroup)| {
-        let OutageKind { step, work, is_open, .. } = kind;
-        let of_group = (0..kinds.len()).filter(|topic| group.is_some() && alike(*topic) == group);
+    let mut outages = Vec::new();
+    for ((OutageKind { step, work, is_open, .. }, representative), found) in groups {
+        let of_group = (0..representatives.len())
+            .filter(|topic| Some(representatives[*topic]) == representative);
         let topics: Vec<_> = of_group.map(|topic| &experiment.topics[topic].topic).collect();
         let names: Vec<_> = topics.iter().map(|topic| topic.name.as_str()).collect();
         let total = topics.iter().map(|topic| topic.partitions as usize).sum();
-        OperationOutage {
+        outages.push(OperationOutage {
             work,
             operation: work.description(acks, &names),
             topics: names.iter().map(|name| (*name).to_owned()).collect(),
@@ -234,22 +236,40 @@ pub fn find_outages(
             runs: found.partitions.len(),
             total_runs: runs.len(),
             error: found.error,
-        }
-    };
-    let mut found: Vec<OperationOutage> = groups.into_iter().map(outage).collect();
+        });
+    }
     // Omit a short, late outage caused by a leader change if the operation also has an outage right
     // after the failure.
-    let longer: Vec<_> = found.iter().filter(|outage| !outage.is_late()).cloned().collect();
-    found.retain(|outage| {
-        let is_same =
-            |other: &OperationOutage| other.work == outage.work && other.topics == outage.topics;
+    let immediate: Vec<_> = outages.iter().filter(|outage| !outage.is_late()).cloned().collect();
+    outages.retain(|outage| {
+        let has_immediate = immediate
+            .iter()
+            .any(|other| other.work == outage.work && other.topics == outage.topics);
         let is_short = outage.duration_ms.is_some_and(|(_, longest)| longest < SHORT_PAUSE_MS);
-        !(outage.is_late() && is_short && longer.iter().any(is_same))
+        !(outage.is_late() && is_short && has_immediate)
     });
-    found
+    outages
 }
 
-fn range(values: &[u64]) -> Option<(u64, u64)> {
+/// For each topic, the index of the first topic with the same settings and the same kinds of
+/// outages. Such topics are reported together.
+fn representative_topics(experiment: &Experiment, outages: &[RunOutage]) -> Vec<usize> {
+    let mut first_topics = SortedMap::new();
+    let mut representatives = Vec::new();
+    for (index, topic) in experiment.topics.iter().enumerate() {
+        let mut kinds = BTreeSet::new();
+        // A rolling restart affects all partitions in turn, so only the settings count.
+        if !experiment.is_restart() {
+            let of_topic = outages.iter().filter(|outage| outage.operation.topic == Some(index));
+            kinds.extend(of_topic.map(|outage| outage.kind));
+        }
+        representatives.push(*first_topics.entry((topic.replication(), kinds)).or_insert(index));
+    }
+    representatives
+}
+
+/// The minimum and the maximum.
+pub fn range(values: &[u64]) -> Option<(u64, u64)> {
     values.iter().min().copied().zip(values.iter().max().copied())
 }
 
@@ -275,14 +295,15 @@ fn affected_partitions(group: &OutageGroup, total: usize) -> Option<AffectedPart
 /// The index and time of the last step before `at`. In a rolling restart, the index is always that
 /// of the first step.
 fn step_before(experiment: &Experiment, run: &Measurement, at: Instant) -> (usize, Instant) {
-    let times = experiment.anchor_steps().enumerate().filter_map(|(index, id)| {
-        let (when, _) = run.steps.get(id)?;
-        (*when <= at + OUTAGE_MIN).then_some((index, *when))
-    });
-    match times.last() {
-        Some((_, when)) if experiment.is_restart() => (0, when),
-        found => found.unwrap_or((0, run.first_loss_at)),
+    let mut last = (0, run.first_loss_at);
+    for (index, id) in experiment.anchor_steps().enumerate() {
+        if let Some((fired_at, _)) = run.steps.get(id)
+            && *fired_at <= at + OUTAGE_MIN
+        {
+            last = (if experiment.is_restart() { 0 } else { index }, *fired_at);
+        }
     }
+    last
 }
 
 /// The waits for the partitions of a topic.
@@ -313,26 +334,22 @@ fn outages_of_run(experiment: &Experiment, runs: &[Measurement], index: usize) -
         let run = index;
         all.push(RunOutage { run, operation, partition, from, to, error, kind });
     };
-    // A ZooKeeper client that switches servers loses one operation but continues immediately.
-    let is_long = |wait: &MeasuredWait| {
-        wait.is_outage && wait.to.is_none_or(|to| to.duration_since(wait.from) > OUTAGE_MIN)
-    };
-    let operations = Operation::all(experiment);
-    for operation in
-        operations.into_iter().filter(|operation| operation.had_started(experiment, runs))
-    {
+    for operation in Operation::all(experiment) {
+        if !operation.had_started(experiment, runs) {
+            continue;
+        }
         if let Some(topic) = operation.topic {
             let waits = waits_for(operation.work, topic, experiment, run);
             for (partition, wait) in waits.filter(|(_, wait)| wait.is_outage) {
                 add(operation, Some(partition.clone()), wait, None);
             }
         } else if operation.work == ClientWork::Session {
-            for wait in run.session_waits.iter().filter(|wait| is_long(wait)) {
+            for wait in run.session_waits.iter().filter(|wait| wait.is_long_outage()) {
                 add(operation, None, wait, None);
             }
         } else {
             for (wait, error) in waits_of_admin_commands(experiment, run) {
-                if is_long(&wait) {
+                if wait.is_long_outage() {
                     add(operation, None, &wait, error);
                 }
             }
@@ -354,8 +371,11 @@ pub fn waits_of_admin_commands(
         let Some((wait, result)) = run.admins.get(&admin.id) else { continue };
         let has_succeeded = result.as_ref().is_some_and(|result| result.exit_code == 0);
         let to = if works_at_end || has_succeeded { wait.to } else { None };
-        let error = (!has_succeeded)
-            .then(|| result.as_ref().map_or("no response", AdminCommandResult::error).to_owned());
+        let error = match result {
+            _ if has_succeeded => None,
+            Some(result) => Some(result.error().to_owned()),
+            None => Some("no response".to_owned()),
+        };
         waits.push((MeasuredWait { to, ..wait.clone() }, error));
         if to.is_none() {
             break;

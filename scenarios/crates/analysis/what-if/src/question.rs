@@ -12,6 +12,8 @@ use serde::Serialize;
 
 /// The maximum partition count. More partitions would only slow the simulation down.
 const PARTITIONS_MAX: i32 = 1_000;
+const REPLICAS_MAX: i32 = 99;
+const DURATION_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// The default delay before a node that lost its disk is restarted.
 const NEW_DISK_AFTER: Duration = Duration::from_secs(30);
@@ -51,7 +53,10 @@ impl Question {
     /// When the nodes return. Nodes that lose their disks always return, because the empty disk has
     /// no effect until they do.
     pub(super) fn returns_after(&self) -> Option<Duration> {
-        self.return_after.or((self.how == FailureMode::Wipe).then_some(NEW_DISK_AFTER))
+        match self.return_after {
+            None if self.how == FailureMode::Wipe => Some(NEW_DISK_AFTER),
+            stated => stated,
+        }
     }
 }
 
@@ -130,22 +135,17 @@ impl FailureMode {
         Self::Wipe,
     ];
 
-    /// The name on the command line, and the past participle used in messages.
-    const fn words(self) -> [&'static str; 2] {
-        match self {
-            Self::Kill => ["kill", "killed"],
-            Self::Stop => ["stop", "stopped"],
-            Self::Restart => ["restart", "restarted one at a time"],
-            Self::PowerLoss => ["power-loss", "hit by a power failure"],
-            Self::Pause => ["pause", "paused"],
-            Self::Isolate => ["isolate", "isolated from the network"],
-            Self::Wipe => ["wipe", "hit by a disk failure"],
-        }
-    }
-
     /// The name on the command line.
     pub const fn name(self) -> &'static str {
-        self.words()[0]
+        match self {
+            Self::Kill => "kill",
+            Self::Stop => "stop",
+            Self::Restart => "restart",
+            Self::PowerLoss => "power-loss",
+            Self::Pause => "pause",
+            Self::Isolate => "isolate",
+            Self::Wipe => "wipe",
+        }
     }
 
     /// The step that makes these nodes fail.
@@ -170,7 +170,15 @@ impl FailureMode {
     }
 
     pub(super) const fn participle(self) -> &'static str {
-        self.words()[1]
+        match self {
+            Self::Kill => "killed",
+            Self::Stop => "stopped",
+            Self::Restart => "restarted one at a time",
+            Self::PowerLoss => "hit by a power failure",
+            Self::Pause => "paused",
+            Self::Isolate => "isolated from the network",
+            Self::Wipe => "hit by a disk failure",
+        }
     }
 }
 
@@ -196,16 +204,11 @@ impl std::str::FromStr for TopicSpec {
         let mut parts = text.split(':');
         let name = parts.next().unwrap_or_default().trim();
         let name = name.parse().map_err(|_| format!("`{name}` is not a valid topic name"))?;
-        let mut number = |what: &str, max: i32| match parts.next() {
-            None => Ok(None),
-            Some(part) => match part.trim().parse::<i32>() {
-                Ok(number) if (1..=max).contains(&number) => Ok(Some(number)),
-                _ => Err(format!("`{part}`: {what} must be a number from 1 to {max}")),
-            },
-        };
-        let partitions = number("the number of partitions", PARTITIONS_MAX)?;
-        let replication_factor = number("the replication factor", 99)?.map(|number| number as i16);
-        let min_in_sync = number("min.insync.replicas", 99)?.map(|number| number as i16);
+        let partitions = parse_count(parts.next(), "the number of partitions", PARTITIONS_MAX)?;
+        let replication_factor = parse_count(parts.next(), "the replication factor", REPLICAS_MAX)?
+            .map(|count| count as i16);
+        let min_in_sync = parse_count(parts.next(), "min.insync.replicas", REPLICAS_MAX)?
+            .map(|count| count as i16);
         match parts.next() {
             Some(_) => {
                 Err(format!("`{text}`: expected NAME:PARTITIONS:REPLICATION-FACTOR:MIN-ISR"))
@@ -215,13 +218,24 @@ impl std::str::FromStr for TopicSpec {
     }
 }
 
+/// Parses an optional part of a [`TopicSpec`].
+fn parse_count(part: Option<&str>, what: &str, max: i32) -> Result<Option<i32>, String> {
+    let Some(part) = part else { return Ok(None) };
+    match part.trim().parse() {
+        Ok(count) if (1..=max).contains(&count) => Ok(Some(count)),
+        _ => Err(format!("`{part}`: {what} must be a number from 1 to {max}")),
+    }
+}
+
 /// Parses a duration such as `40s`, `1500ms` or `2m`, as in scenarios. The maximum is one day.
 ///
 /// # Errors
 /// A description of the valid syntax.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let span = time::parse_duration(text.trim());
-    span.filter(|span| *span > Duration::ZERO && *span <= Duration::from_secs(86_400)).ok_or_else(
-        || format!("`{text}` is not a duration; use a value such as `40s`, `1500ms` or `2m`"),
-    )
+    match time::parse_duration(text.trim()) {
+        Some(span) if span > Duration::ZERO && span <= DURATION_MAX => Ok(span),
+        _ => {
+            Err(format!("`{text}` is not a duration; use a value such as `40s`, `1500ms` or `2m`"))
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! Loads the cluster to analyse from the user's files or from the `[cluster]` table of a TOML file.
 //! Also determines how the generated scenario refers to that cluster.
 
+use std::ffi::{OsStr, OsString};
 use std::path::{Component, Path, PathBuf, absolute};
 
 use cluster::diagnostic::Diagnostic;
@@ -41,9 +42,8 @@ pub fn read_source(
     files: &[PathBuf],
     options: &ImportOptions,
 ) -> Result<SourceCluster, ScenarioError> {
-    let is_toml = |file: &&PathBuf| file.extension().is_some_and(|extension| extension == "toml");
-    let names = files.iter().map(|file| file.display().to_string());
-    let Some(toml) = files.iter().find(is_toml) else {
+    let Some(toml) = files.iter().find(|file| file.extension() == Some(OsStr::new("toml"))) else {
+        let names = files.iter().map(|file| file.display().to_string());
         return source_with(importing(names), options, &import_files_with);
     };
     let name = toml.display().to_string();
@@ -67,10 +67,10 @@ pub fn read_source(
 /// As for [`read_source`].
 pub fn source_of_files(files: &[Source]) -> Result<SourceCluster, ScenarioError> {
     let options = ImportOptions::default();
-    let (own, imported): (Vec<_>, Vec<_>) =
+    let (toml_files, imported): (Vec<_>, Vec<_>) =
         files.iter().cloned().partition(|file| file.name.ends_with(".toml"));
     let import = |_: &[PathBuf], options: &ImportOptions| import_sources_with(&imported, options);
-    if let Some(Source { name, text }) = own.first() {
+    if let Some(Source { name, text }) = toml_files.first() {
         return source_with(scenario::read_cluster(text, name)?, &options, &import);
     }
     let names = imported.iter().map(|file| file.name.clone());
@@ -150,11 +150,12 @@ impl SourceCluster {
 
     /// The machines declared in the `[hosts]` table, each with its nodes.
     pub(super) fn declared_hosts(&self) -> Vec<(String, Vec<String>)> {
-        let host = |(name, patterns): (&String, &Vec<Located<String>>)| {
+        let mut hosts = Vec::new();
+        for (name, patterns) in &self.base.hosts {
             let patterns = patterns.iter().map(|pattern| pattern.as_str());
-            (name.clone(), nodes_matching(&self.cluster, patterns))
-        };
-        self.base.hosts.iter().map(host).collect()
+            hosts.push((name.clone(), nodes_matching(&self.cluster, patterns)));
+        }
+        hosts
     }
 
     /// Declares that nodes share a machine. `nodes` is a comma-separated list of names or patterns.
@@ -211,17 +212,17 @@ impl SourceCluster {
     /// Returns a source for a different cluster that keeps this source's mechanism overrides and
     /// hardware timings.
     pub(super) fn with_cluster(&self, cluster: Cluster) -> Self {
-        let own = &self.base.cluster_section;
+        let section = &self.base.cluster_section;
         // The other `[cluster]` keys are dropped, because they are only used to build the cluster.
         let cluster_section = ClusterSection {
-            zookeeper_mechanisms: own.zookeeper_mechanisms.clone(),
-            kraft_mechanisms: own.kraft_mechanisms.clone(),
-            kafka_mechanisms: own.kafka_mechanisms.clone(),
-            zookeeper_start_time: own.zookeeper_start_time,
-            broker_start_time: own.broker_start_time,
-            controller_start_time: own.controller_start_time,
-            work_time: own.work_time,
-            catch_up_time: own.catch_up_time,
+            zookeeper_mechanisms: section.zookeeper_mechanisms.clone(),
+            kraft_mechanisms: section.kraft_mechanisms.clone(),
+            kafka_mechanisms: section.kafka_mechanisms.clone(),
+            zookeeper_start_time: section.zookeeper_start_time,
+            broker_start_time: section.broker_start_time,
+            controller_start_time: section.controller_start_time,
+            work_time: section.work_time,
+            catch_up_time: section.catch_up_time,
             ..ClusterSection::default()
         };
         let base = Scenario { cluster_section, ..Scenario::default() };
@@ -259,18 +260,21 @@ fn mask_secrets(section: &mut ClusterSection) {
     }
 }
 
+fn absolute_parts(path: &Path) -> Vec<OsString> {
+    let path = absolute(path).unwrap_or_else(|_| path.to_path_buf());
+    path.components().map(|part| part.as_os_str().to_owned()).collect()
+}
+
 /// The path of `file` relative to `directory`. Returns an absolute path if `file` is absolute or
 /// `directory` contains `..` or a symbolic link.
 pub(super) fn relative_path(directory: &Path, file: &Path) -> String {
-    let parts = |path: &Path| -> Vec<_> {
-        let path = absolute(path).unwrap_or_else(|_| path.to_path_buf());
-        path.components().map(|part| part.as_os_str().to_owned()).collect()
-    };
     let goes_up = directory.components().any(|part| part == Component::ParentDir);
     let directory = Path::new(".").join(directory);
-    let has_link = directory.canonicalize().is_ok_and(|real| parts(&real) != parts(&directory));
-    let directory = parts(&directory);
-    let whole = parts(file);
+    let has_link = directory
+        .canonicalize()
+        .is_ok_and(|real| absolute_parts(&real) != absolute_parts(&directory));
+    let directory = absolute_parts(&directory);
+    let whole = absolute_parts(file);
     if file.is_absolute() || goes_up || has_link {
         return whole.iter().collect::<PathBuf>().display().to_string();
     }

@@ -17,8 +17,16 @@ const LABEL_WIDTH: usize = 13;
 /// header.
 const TOPIC_KINDS_MAX: usize = 2;
 
-/// The label of a line, its colour, and its text.
-type Line = (&'static str, Paint, String);
+/// A labelled line of the answer. Only the label is painted.
+struct AnswerLine {
+    label: &'static str,
+    paint: Paint,
+    text: String,
+}
+
+fn line(label: &'static str, paint: Paint, text: impl ToString) -> AnswerLine {
+    AnswerLine { label, paint, text: text.to_string() }
+}
 
 impl Answer {
     /// Formats the answer for the terminal.
@@ -29,12 +37,12 @@ impl Answer {
         if self.topics.len() <= TOPIC_KINDS_MAX {
             cluster.extend(self.topics.iter().map(|topics| format!("; {topics}")));
         } else {
-            lines.extend(self.topics.iter().map(|topics| ("topics", Paint::Dim, topics.clone())));
+            lines.extend(self.topics.iter().map(|topics| line("topics", Paint::Dim, topics)));
         }
         let summary = style.wrap_after("", &self.summary());
         let cluster = style.wrap_after("", &cluster);
         let mut output = format!("{question}\n{summary}{cluster}\n");
-        for (label, paint, text) in lines {
+        for AnswerLine { label, paint, text } in lines {
             output += &style.wrap_labelled("  ", paint, label, LABEL_WIDTH, &text);
         }
         output
@@ -118,27 +126,27 @@ impl Answer {
         text + "?"
     }
 
-    fn lines(&self) -> Vec<Line> {
-        let mut lines: Vec<Line> = Vec::new();
+    fn lines(&self) -> Vec<AnswerLine> {
+        let mut lines = Vec::new();
         if !self.already_down.is_empty() {
             let text = format!(
                 "{} (down or not in any ISR, according to the input files)",
                 self.already_down.join(", ")
             );
-            lines.push(("already down", Paint::Warning, text));
+            lines.push(line("already down", Paint::Warning, text));
         }
         if !self.never_started.is_empty() {
             let text = format!("{} (even before the failure)", self.never_started.join("; "));
-            lines.push(("not working", Paint::Failure, text));
+            lines.push(line("not working", Paint::Failure, text));
         }
         let mut outages: Vec<_> = self.outages.iter().collect();
         outages.sort_by_key(|outage| outage.duration_ms.is_some());
         for outage in outages {
             let paint = if outage.duration_ms.is_none() { Paint::Failure } else { Paint::Warning };
-            lines.push(("unavailable", paint, self.outage(outage)));
+            lines.push(line("unavailable", paint, self.outage(outage)));
         }
         if !self.unaffected.is_empty() {
-            lines.push(("available", Paint::Success, self.unaffected.join("; ")));
+            lines.push(line("available", Paint::Success, self.unaffected.join("; ")));
         }
         for effect in &self.coordinators {
             let label =
@@ -151,32 +159,40 @@ impl Answer {
                 (None, 0) => (Paint::Success, "no outage".to_owned()),
                 (None, ms) => (Paint::Warning, format!("recover within {}", seconds(ms, ms))),
             };
-            lines.push((label, paint, text));
+            lines.push(line(label, paint, text));
         }
-        lines.extend(
-            self.with_restart_of_pods.iter().map(|text| ("pod restart", Paint::Bold, text.clone())),
-        );
+        if let Some(text) = &self.with_restart_of_pods {
+            lines.push(line("pod restart", Paint::Bold, text));
+        }
         if !self.topics.is_empty() && self.records.acknowledged > 0 {
             let (paint, text) = self.lost_records();
-            lines.push(("records lost", paint, text));
+            lines.push(line("records lost", paint, text));
         }
-        lines.extend(self.quorum.iter().map(|text| ("quorum", Paint::Bold, text.clone())));
-        lines
-            .extend(self.loss_settings.iter().map(|one| ("setting", Paint::Bold, one.to_string())));
-        lines
-            .extend(self.mitigations.iter().map(|one| ("mitigation", Paint::Success, one.clone())));
-        let warnings = self.warnings.iter();
-        lines.extend(warnings.map(|warning| ("warning", Paint::Warning, warning.clone())));
-        lines.extend(self.assumptions.iter().map(|text| ("assumption", Paint::Dim, text.clone())));
-        let missing = self.not_simulated.iter();
-        lines.extend(missing.map(|feature| ("not simulated", Paint::Warning, feature.to_string())));
+        if let Some(text) = &self.quorum {
+            lines.push(line("quorum", Paint::Bold, text));
+        }
+        for setting in &self.loss_settings {
+            lines.push(line("setting", Paint::Bold, setting));
+        }
+        for mitigation in &self.mitigations {
+            lines.push(line("mitigation", Paint::Success, mitigation));
+        }
+        for warning in &self.warnings {
+            lines.push(line("warning", Paint::Warning, warning));
+        }
+        for assumption in &self.assumptions {
+            lines.push(line("assumption", Paint::Dim, assumption));
+        }
+        for feature in &self.not_simulated {
+            lines.push(line("not simulated", Paint::Warning, feature));
+        }
         let seeds = match self.seeds {
             (first, last) if first == last => format!("seed {first}"),
             (first, last) => format!("seeds {first} to {last}"),
         };
         let text =
             format!("{seeds}, observed for {} s after the last event", self.observed_seconds);
-        lines.push(("runs", Paint::Dim, text));
+        lines.push(line("runs", Paint::Dim, text));
         lines
     }
 
@@ -332,15 +348,18 @@ fn loss_rule(keyword: &str) -> String {
     if keyword == NEVER_ARRIVED {
         return "never delivered, with acks=0".into();
     }
-    let cause = LossCause::ALL.into_iter().find(|(known, _)| *known == keyword);
-    cause.map_or_else(
-        || "not permitted by Kafka's guarantees".to_owned(),
-        |(_, cause)| format!("allowed by {keyword}: {}", cause.phrase()),
-    )
+    match LossCause::ALL.into_iter().find(|(word, _)| *word == keyword) {
+        Some((_, cause)) => format!("allowed by {keyword}: {}", cause.phrase()),
+        None => "not permitted by Kafka's guarantees".to_owned(),
+    }
+}
+
+/// Formats a time in seconds, rounded down to one decimal place.
+fn tenths(ms: u64) -> String {
+    format!("{}.{}", ms / 1_000, ms % 1_000 / 100)
 }
 
 fn seconds(shortest: u64, longest: u64) -> String {
-    let tenths = |ms: u64| format!("{}.{}", ms / 1_000, ms % 1_000 / 100);
     match (tenths(shortest), tenths(longest)) {
         (shortest, longest) if shortest == longest => format!("{longest} s"),
         (shortest, longest) => format!("{shortest} to {longest} s"),

@@ -43,7 +43,7 @@ pub struct WholeRun {
 
 /// What the analysis found for one failure.
 #[derive(Default)]
-struct Findings {
+struct LossFindings {
     /// The topics to which writes stop for as long as the nodes are down.
     stopped_topics: BTreeSet<String>,
     /// The outages of groups, transactions and admin commands. Each has a length, unless it lasts
@@ -51,6 +51,14 @@ struct Findings {
     services: Vec<(SubjectKind, Option<Duration>)>,
     /// Groups and transactions, if they work before the failure.
     coordinators: Vec<SubjectKind>,
+}
+
+/// A failure that was chosen from the analysis to be run.
+struct WorstCase {
+    name: String,
+    selector: String,
+    how: FailureMode,
+    findings: LossFindings,
 }
 
 /// Runs the failure of an answer, with the seed that has the worst outages.
@@ -62,7 +70,7 @@ pub fn run_whole(
     source: &SourceCluster,
     answer: &Answer,
 ) -> Result<WholeRun, ScenarioError> {
-    let mut findings = Findings::default();
+    let mut findings = LossFindings::default();
     for outage in &answer.outages {
         let length = outage.duration_ms.map(|(_, longest)| Duration::from_millis(longest));
         if outage.work == ClientWork::Produce && length.is_none() {
@@ -73,17 +81,20 @@ pub fn run_whole(
         }
     }
     for effect in &answer.coordinators {
-        findings.coordinators.extend((!effect.never_works).then_some(effect.kind));
+        if !effect.never_works {
+            findings.coordinators.push(effect.kind);
+        }
         findings.add_service(effect.kind, effect.stops.is_some(), effect.longest_outage_ms);
     }
     run_worst_seed(question, source, &findings, &question.lose.join(", then "))
 }
 
-impl Findings {
+impl LossFindings {
     fn add_service(&mut self, kind: SubjectKind, stops: bool, outage_ms: u64) {
-        if stops || outage_ms > 0 {
-            let length = (!stops).then_some(Duration::from_millis(outage_ms));
-            self.services.push((kind, length));
+        if stops {
+            self.services.push((kind, None));
+        } else if outage_ms > 0 {
+            self.services.push((kind, Some(Duration::from_millis(outage_ms))));
         }
     }
 
@@ -112,7 +123,7 @@ impl Findings {
 /// Orders runs by their lasting outages, and then by the total length of the others.
 fn severity(run: &Run) -> (usize, u64) {
     let outages = &run.impact.outages;
-    let lengths = outages.iter().filter_map(|it| Some(it.to?.micros() - it.from.micros()));
+    let lengths = outages.iter().filter_map(|outage| Some((outage.to? - outage.from).micros()));
     (outages.iter().filter(|outage| outage.to.is_none()).count(), lengths.sum())
 }
 
@@ -121,7 +132,11 @@ fn time_of_step(run: &Run, id: &str) -> Option<std::time::Duration> {
 }
 
 /// The topics that stop in the analysis, but not in the run.
-fn missing_topics<'f>(findings: &'f Findings, experiment: &Experiment, run: &Run) -> Vec<&'f str> {
+fn missing_topics<'f>(
+    findings: &'f LossFindings,
+    experiment: &Experiment,
+    run: &Run,
+) -> Vec<&'f str> {
     let returns_at = time_of_step(run, &experiment.return_step);
     let mut stopped_producers = BTreeSet::new();
     for outage in run.impact.outages.iter().filter(|outage| outage.work == Work::Produce) {
@@ -142,14 +157,15 @@ fn missing_topics<'f>(findings: &'f Findings, experiment: &Experiment, run: &Run
 
 /// The outages in the analysis that the run's clients may not have seen.
 fn inferred_outages(
-    findings: &Findings,
+    findings: &LossFindings,
     experiment: &Experiment,
     run: &Run,
 ) -> Vec<InferredOutage> {
     let last_loss = experiment.losses.iter().rev().find_map(|loss| time_of_step(run, &loss.id));
     let from = last_loss.unwrap_or(run.end());
     let returns_at = time_of_step(run, &experiment.return_step);
-    let longest = run.impact.outages.iter().filter_map(|it| Some(it.to? - it.from)).max();
+    let longest =
+        run.impact.outages.iter().filter_map(|outage| Some(outage.to? - outage.from)).max();
     let mut outages = Vec::new();
     for (kind, length) in &findings.services {
         let is_failover = length.is_some_and(|length| length <= FAILOVER_MAX);
@@ -184,7 +200,7 @@ fn inferred_outages(
 fn run_worst_seed(
     question: &Question,
     source: &SourceCluster,
-    findings: &Findings,
+    findings: &LossFindings,
     lost: &str,
 ) -> Result<WholeRun, ScenarioError> {
     let runner = QuestionRunner { source, directory: Path::new(""), name: "what-if" };
@@ -209,15 +225,20 @@ fn run_worst_seed(
         let plan = plan::make_plan(&scenario, &cluster, seed);
         runner::run_for_final_state(&plan, &cluster, &mut RunObserver::default()).0
     };
-    let missing = |run: &Run| missing_topics(findings, &experiment, run).len();
     let (first, last) = question.seeds.clone().into_inner();
     let mut run = run_seed(first);
+    let mut missing = missing_topics(findings, &experiment, &run).len();
     for seed in (first..=last.saturating_add(EXTRA_SEEDS)).skip(1) {
-        if seed > last && missing(&run) < findings.stopped_topics.len().max(1) {
+        // The extra seeds are tried only while the run stops none of the expected topics.
+        if seed > last && missing < findings.stopped_topics.len().max(1) {
             break;
         }
         let other = run_seed(seed);
-        if (Reverse(missing(&other)), severity(&other)) > (Reverse(missing(&run)), severity(&run)) {
+        let other_missing = missing_topics(findings, &experiment, &other).len();
+        if other_missing < missing
+            || (other_missing == missing && severity(&other) > severity(&run))
+        {
+            missing = other_missing;
             run = other;
         }
     }
@@ -243,8 +264,9 @@ fn worst_losses<'m>(matrix: &ToleranceMatrix, column: &'m Column) -> Vec<&'m Los
         let subjects = matrix.subjects.iter().filter(|subject| subject.kind == kind);
         let names = BTreeSet::from_iter(subjects.map(|subject| &subject.name));
         let stops = |loss: &&LossOutcome| {
-            let mut impacts = loss.impacts.iter();
-            impacts.any(|it| !it.reject_writes.is_empty() && names.contains(&it.subject))
+            loss.impacts
+                .iter()
+                .any(|impact| !impact.reject_writes.is_empty() && names.contains(&impact.subject))
         };
         if !worst.iter().any(stops) {
             worst.extend(losses.iter().copied().find(stops));
@@ -271,11 +293,20 @@ pub fn run_worst_cases(
             continue;
         }
         for worst in worst_losses(matrix, column) {
-            let stopped = worst.impacts.iter().min_by_key(|it| it.reject_writes.is_empty());
-            affected.extend(stopped.map(|impact| impact.subject.to_string()));
+            // Prefer a subject that rejects writes, because `false` sorts first.
+            if let Some(impact) =
+                worst.impacts.iter().min_by_key(|impact| impact.reject_writes.is_empty())
+            {
+                affected.insert(impact.subject.to_string());
+            }
             let how = if class.is_one(Unit::Disk) { FailureMode::Wipe } else { question.how };
-            let findings = Findings::of_loss(matrix, index, worst);
-            failures.push((worst.name.clone(), worst.nodes.join(", "), how, findings));
+            let findings = LossFindings::of_loss(matrix, index, worst);
+            failures.push(WorstCase {
+                name: worst.name.clone(),
+                selector: worst.nodes.join(", "),
+                how,
+                findings,
+            });
         }
     }
     let cluster = &source.cluster;
@@ -285,18 +316,26 @@ pub fn run_worst_cases(
         } else {
             ("all ZooKeeper servers", "zk.servers")
         };
-        let findings = Findings {
+        let findings = LossFindings {
             stopped_topics: BTreeSet::new(),
             services: vec![(SubjectKind::Metadata, None)],
-            coordinators: failures.first().map(|it| it.3.coordinators.clone()).unwrap_or_default(),
+            coordinators: failures
+                .first()
+                .map(|case| case.findings.coordinators.clone())
+                .unwrap_or_default(),
         };
-        failures.push((name.to_owned(), voters.to_owned(), question.how, findings));
+        failures.push(WorstCase {
+            name: name.to_owned(),
+            selector: voters.to_owned(),
+            how: question.how,
+            findings,
+        });
     }
     let (source, note) = with_fewer_topics(source, &affected);
     let first = *question.seeds.start();
     let mut runs = Vec::new();
-    for (name, nodes, how, findings) in failures {
-        let lose = vec![nodes];
+    for WorstCase { name, selector, how, findings } in failures {
+        let lose = vec![selector];
         let question = Question { lose, how, seeds: first..=first, ..question.clone() };
         runs.push(run_worst_seed(&question, &source, &findings, &name)?);
     }
@@ -312,11 +351,13 @@ fn with_fewer_topics(
     let all = topics.len();
     topics.sort_by_key(|topic| (!preferred.contains(topic.name.as_str()), topic.partitions));
     let mut partitions = 0;
-    let dropped = topics.iter().enumerate().filter(|(index, topic)| {
+    let mut dropped = BTreeSet::new();
+    for (index, topic) in topics.iter().enumerate() {
         partitions += topic.partitions;
-        *index > 0 && partitions > FULL_PARTITIONS_MAX
-    });
-    let dropped = BTreeSet::from_iter(dropped.map(|(_, topic)| &topic.name));
+        if index > 0 && partitions > FULL_PARTITIONS_MAX {
+            dropped.insert(&topic.name);
+        }
+    }
     if dropped.is_empty() {
         return (source.clone(), None);
     }

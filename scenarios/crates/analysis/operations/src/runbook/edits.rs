@@ -26,14 +26,10 @@ impl Edit {
         after: &Broker,
         is_written: impl Fn(&Property) -> bool,
     ) -> Self {
-        let only_in = |node: &Broker, other: &Broker| {
-            let differs = |line: &&Property| {
-                other.property(&line.key).is_none_or(|property| property.value != line.value)
-            };
-            let own = node.properties.iter().filter(differs).filter(|line| is_written(line));
-            own.map(|line| (line.key.clone(), line.value.trim().to_owned())).collect()
-        };
-        Self { removed: only_in(before, after), added: only_in(after, before) }
+        Self {
+            removed: only_in(before, after, &is_written),
+            added: only_in(after, before, &is_written),
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -72,6 +68,22 @@ impl Edit {
         let removed = self.removed.iter().map(|(key, _)| (key.clone(), Value::Null));
         removed.chain(self.added.iter().map(|(key, value)| (key.clone(), json!(value)))).collect()
     }
+}
+
+/// The written settings of `node` that `other` lacks, or has with another value.
+fn only_in(
+    node: &Broker,
+    other: &Broker,
+    is_written: impl Fn(&Property) -> bool,
+) -> Vec<(String, String)> {
+    let mut settings = Vec::new();
+    for line in &node.properties {
+        let differs = other.property(&line.key).is_none_or(|property| property.value != line.value);
+        if differs && is_written(line) {
+            settings.push((line.key.clone(), line.value.trim().to_owned()));
+        }
+    }
+    settings
 }
 
 fn as_yaml(indent: usize) -> impl Fn(&str, &str) -> String {
@@ -122,16 +134,17 @@ impl Writer<'_> {
     }
 
     pub(super) fn explain_placeholders(&self) -> Option<Instruction> {
-        self.uses_placeholders().then(|| {
-            Instruction::text(
-                "Note two settings of a running broker. Below, `<CONNECT_STRING>` is its \
-                 `zookeeper.connect`, including any chroot. `<CURRENT_ENTRIES>` is its \
-                 `listener.security.protocol.map`, which `kafka-configs --describe --all` shows \
-                 even if it is not set. The controllers connect to ZooKeeper and to the brokers, \
-                 so also give them the brokers' security settings for both, the name of the \
-                 inter-broker listener, and its entry in that map.",
-            )
-        })
+        if !self.uses_placeholders() {
+            return None;
+        }
+        Some(Instruction::text(
+            "Note two settings of a running broker. Below, `<CONNECT_STRING>` is its \
+             `zookeeper.connect`, including any chroot. `<CURRENT_ENTRIES>` is its \
+             `listener.security.protocol.map`, which `kafka-configs --describe --all` shows \
+             even if it is not set. The controllers connect to ZooKeeper and to the brokers, \
+             so also give them the brokers' security settings for both, the name of the \
+             inter-broker listener, and its entry in that map.",
+        ))
     }
 
     fn variable_prefix(&self, node: &Broker) -> Option<&'static str> {

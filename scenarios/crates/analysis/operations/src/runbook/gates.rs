@@ -57,14 +57,16 @@ impl Writer<'_> {
     }
 
     fn disk_format_checks(&self) -> String {
-        let check = |broker: &cluster::Broker| {
+        let mut checks = Vec::new();
+        for broker in &self.cluster.brokers {
             let written = broker.list("log.dirs").chain(broker.list("log.dir")).next();
             let directory = match written {
                 _ if self.cluster.platform.has_generated_addresses => "\"${LOG_DIR:?}\"".to_owned(),
                 written => quote(written.unwrap_or("/tmp/kafka-logs")),
             };
-            format!("on_node {} grep -x version=0 -- {directory}/meta.properties", broker.name)
-        };
-        self.cluster.brokers.iter().map(check).collect::<Vec<_>>().join(" &&\n  ")
+            let name = &broker.name;
+            checks.push(format!("on_node {name} grep -x version=0 -- {directory}/meta.properties"));
+        }
+        checks.join(" &&\n  ")
     }
 }

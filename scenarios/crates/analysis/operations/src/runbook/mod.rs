@@ -109,16 +109,26 @@ impl<'a> Writer<'a> {
     pub fn write(mut self, stages: &[Stage], reversible: usize, rollback: &[Stage]) -> Runbook {
         let (first, last) = stages.split_at(reversible);
         let mut steps = self.steps(first);
+        // Writing a step changes `nodes`. The rollback and the remaining steps both continue from
+        // the configuration at this point.
         let mut rollback_steps = self.clone().steps(rollback);
         let mut irreversible = self.steps(last);
-        irreversible.iter_mut().take(1).for_each(|step| step.is_irreversible = true);
+        if let Some(step) = irreversible.first_mut() {
+            step.is_irreversible = true;
+        }
         steps.extend(irreversible);
         steps.push(Self::final_check());
-        rollback_steps.extend((!rollback_steps.is_empty()).then(Self::final_check));
+        if !rollback_steps.is_empty() {
+            rollback_steps.push(Self::final_check());
+        }
         Runbook {
             tool: self.tool,
             setup_script: self.setup_script(),
-            reassignment: (!self.moves.is_empty()).then(|| reassignment_json(self.moves)),
+            reassignment: if self.moves.is_empty() {
+                None
+            } else {
+                Some(reassignment_json(self.moves))
+            },
             copy: self.throttled_copy(),
             preparation: self.preparation(),
             steps,
@@ -192,7 +202,8 @@ impl<'a> Writer<'a> {
              later on the PATH. Check the values and the functions `stop_node` and `start_node` in \
              `{SETUP_FILE}`."
         );
-        if let unknown @ [_, ..] = &self.unknown_variables()[..] {
+        let unknown = self.unknown_variables();
+        if !unknown.is_empty() {
             text += &format!(" First set what the input does not reveal: {}.", unknown.join(", "));
         }
         text += " Stop if a command fails.";
@@ -204,7 +215,9 @@ impl<'a> Writer<'a> {
                  them, so try them on a test cluster first.",
             ));
         }
-        all.extend(self.platform_preparation().map(Instruction::text));
+        if let Some(text) = self.platform_preparation() {
+            all.push(Instruction::text(text));
+        }
         match self.request {
             Request::Set(lines) if settings::needs_no_restart(lines) => {
                 all.extend(self.dynamic_alternative(lines));
@@ -277,10 +290,16 @@ impl<'a> Writer<'a> {
         if self.tool == Tool::Strimzi {
             return Vec::new();
         }
-        let pair = |(key, value): &(String, String)| {
-            if value.contains(',') { format!("{key}=[{value}]") } else { format!("{key}={value}") }
-        };
-        let pairs = quote(&lines.iter().map(pair).collect::<Vec<_>>().join(","));
+        let mut pairs = Vec::new();
+        for (key, value) in lines {
+            // `kafka-configs` splits its argument at commas, except within brackets.
+            if value.contains(',') {
+                pairs.push(format!("{key}=[{value}]"));
+            } else {
+                pairs.push(format!("{key}={value}"));
+            }
+        }
+        let pairs = quote(&pairs.join(","));
         let mut text = format!(
             "You can skip the steps below and change the running brokers instead, with `kafka \
              configs --alter --entity-type brokers --entity-default --add-config {pairs}`. Such a \
@@ -293,7 +312,10 @@ impl<'a> Writer<'a> {
     }
 
     fn gate(&self, safeguard: Safeguard) -> Vec<Instruction> {
-        let rule = Instruction::Gate(rule_of(safeguard, self.request));
-        [rule].into_iter().chain(self.gate_command(safeguard).map(Instruction::Shell)).collect()
+        let mut all = vec![Instruction::Gate(rule_of(safeguard, self.request))];
+        if let Some(command) = self.gate_command(safeguard) {
+            all.push(Instruction::Shell(command));
+        }
+        all
     }
 }

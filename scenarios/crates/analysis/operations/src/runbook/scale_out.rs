@@ -46,13 +46,17 @@ impl Writer<'_> {
         };
         let has_known_racks =
             matches!(self.platform(), PlatformKind::Machines | PlatformKind::Compose);
-        let wait = |node: &&Broker| {
-            let rack = node.rack().filter(|_| has_known_racks).map(quote).unwrap_or_default();
-            format!("wait_for has_joined {} {rack}", self.id_of(&node.name)).trim_end().to_owned()
-        };
+        let mut waits = Vec::new();
+        for node in &new {
+            let mut wait = format!("wait_for has_joined {}", self.id_of(&node.name));
+            if has_known_racks && let Some(rack) = node.rack() {
+                wait += &format!(" {}", quote(rack));
+            }
+            waits.push(wait);
+        }
         all.extend([
             Instruction::text("Wait until each has joined with the planned id and rack:"),
-            Instruction::Shell(new.iter().map(wait).collect::<Vec<_>>().join(" &&\n")),
+            Instruction::Shell(waits.join(" &&\n")),
         ]);
         all
     }
@@ -84,7 +88,9 @@ impl Writer<'_> {
             for key in ["broker.id", "node.id", "broker.rack", "process.roles"] {
                 let id = node.property("node.id").or(node.property("broker.id"));
                 let line = if key.ends_with(".id") { id } else { node.property(key) };
-                if let Some(line) = line.filter(|_| model.property(key).is_some()) {
+                if let Some(line) = line
+                    && model.property(key).is_some()
+                {
                     copy.set(cluster::Property { key: key.to_owned(), ..line.clone() });
                 }
             }

@@ -167,7 +167,8 @@ impl Writer<'_> {
         {
             return name.to_string();
         }
-        let written = controller_address(node).filter(|_| !platform.has_generated_addresses);
+        let written =
+            if platform.has_generated_addresses { None } else { controller_address(node) };
         let recorded = platform.addresses.get(&node.name).cloned();
         match recorded.or(broker_address(node, self.cluster)).or(written) {
             Some(address) => address.host.to_string(),
@@ -228,8 +229,12 @@ impl Writer<'_> {
         let cluster = self.cluster;
         let is_real = !cluster.platform.has_generated_addresses;
         let mut all = Vec::new();
-        let connect =
-            Some(cluster.connect_string.clone()).filter(|text| is_real && !text.starts_with('-'));
+        // A tool would take a value that starts with `-` for an option.
+        let connect = if is_real && !cluster.connect_string.starts_with('-') {
+            Some(cluster.connect_string.clone())
+        } else {
+            None
+        };
         let meaning = "the brokers' zookeeper.connect, including any chroot";
         let formats_controller = matches!(self.request, Request::Migrate { .. })
             || self.request.subject().is_some_and(|name| !self.node(name).is_broker());
@@ -258,10 +263,9 @@ impl Writer<'_> {
             Request::Remove(_) | Request::Add(_) => {
                 let meaning =
                     "bytes per second and broker; it must exceed the moved partitions' write rate";
-                let throttle = self.estimate.as_ref().and_then(|estimate| estimate.throttle);
-                all.extend(
-                    throttle.map(|rate| Variable::new("THROTTLE", meaning, Some(rate.to_string()))),
-                );
+                if let Some(rate) = self.estimate.as_ref().and_then(|estimate| estimate.throttle) {
+                    all.push(Variable::new("THROTTLE", meaning, Some(rate.to_string())));
+                }
                 if cluster.is_kraft() && !cluster.new_nodes.is_empty() {
                     all.push(properties);
                 }
@@ -295,15 +299,19 @@ fn controller_address(node: &Broker) -> Option<Address> {
 }
 
 fn join(addresses: impl Iterator<Item = Address>) -> Option<String> {
-    Some(addresses.map(|address| address.to_string()).collect::<Vec<_>>().join(","))
-        .filter(|list| !list.is_empty())
+    let addresses: Vec<String> = addresses.map(|address| address.to_string()).collect();
+    if addresses.is_empty() { None } else { Some(addresses.join(",")) }
 }
 
 /// The Compose file, if there is only one. The order of several files is not recorded.
 fn compose_file(cluster: &Cluster) -> Option<String> {
-    let is_yaml = |extension: &std::ffi::OsStr| extension == "yml" || extension == "yaml";
-    let mut files =
-        cluster.source_files.iter().filter(|file| file.extension().is_some_and(is_yaml));
-    let only = files.next().filter(|_| files.next().is_none())?;
+    let files: Vec<_> = cluster
+        .source_files
+        .iter()
+        .filter(|file| {
+            file.extension().is_some_and(|extension| extension == "yml" || extension == "yaml")
+        })
+        .collect();
+    let [only] = files[..] else { return None };
     Some(std::path::absolute(only).ok()?.display().to_string())
 }

@@ -12,9 +12,21 @@ use crate::request::{Request, split_pod_name};
 use crate::settings;
 use crate::tool::Tool;
 
+/// The number of node names on each line of a `roll` command.
+const NODES_PER_LINE: usize = 6;
+
 /// The origin of the settings that the runbook itself adds.
 fn origin() -> Origin {
     Origin::Derived("the runbook".to_owned())
+}
+
+fn protocol(version: KafkaVersion) -> Property {
+    Property::new(PROTOCOL_VERSION, &version.without_patch().to_string(), origin())
+}
+
+/// Whether the setting is in the user's files, as opposed to being a default.
+fn is_written(line: &Property) -> bool {
+    !matches!(line.origin, Origin::Image { .. } | Origin::Default(_))
 }
 
 impl Writer<'_> {
@@ -55,18 +67,23 @@ impl Writer<'_> {
 
     /// What a broker needs in KRaft mode, apart from the settings that the input shows.
     fn kraft_prerequisites(&self) -> Vec<Instruction> {
-        let cluster_id = (*self.platform() != PlatformKind::Machines).then_some(
-            "Also give the brokers the cluster id that `zk get /cluster/id` prints. In KRaft mode, \
-             most images need it in the variable `CLUSTER_ID`, and Bitnami's in \
-             `KAFKA_KRAFT_CLUSTER_ID`.",
-        );
-        let authorizer = self.cluster.platform.has_generated_addresses.then_some(
-            "The input may not show security settings. If `authorizer.class.name` is \
-             `AclAuthorizer`, also change it to \
-             `org.apache.kafka.metadata.authorizer.StandardAuthorizer`, which the controllers need \
-             too. Change it back in a rollback.",
-        );
-        cluster_id.into_iter().chain(authorizer).map(Instruction::text).collect()
+        let mut all = Vec::new();
+        if *self.platform() != PlatformKind::Machines {
+            all.push(Instruction::text(
+                "Also give the brokers the cluster id that `zk get /cluster/id` prints. In KRaft \
+                 mode, most images need it in the variable `CLUSTER_ID`, and Bitnami's in \
+                 `KAFKA_KRAFT_CLUSTER_ID`.",
+            ));
+        }
+        if self.cluster.platform.has_generated_addresses {
+            all.push(Instruction::text(
+                "The input may not show security settings. If `authorizer.class.name` is \
+                 `AclAuthorizer`, also change it to \
+                 `org.apache.kafka.metadata.authorizer.StandardAuthorizer`, which the controllers \
+                 need too. Change it back in a rollback.",
+            ));
+        }
+        all
     }
 
     /// The version that an upgrade installs.
@@ -84,8 +101,6 @@ impl Writer<'_> {
                 continue;
             }
             let after = self.reconfigure(before, &stage.action);
-            let is_written =
-                |line: &Property| !matches!(line.origin, Origin::Image { .. } | Origin::Default(_));
             edits.push((after.clone(), Edit::between(before, &after, is_written)));
             self.nodes[index] = after;
         }
@@ -94,9 +109,6 @@ impl Writer<'_> {
 
     fn reconfigure(&self, node: &Broker, action: &StageAction) -> Broker {
         let mut node = node.clone();
-        let protocol = |version: KafkaVersion| {
-            Property::new(PROTOCOL_VERSION, &version.without_patch().to_string(), origin())
-        };
         match (action, self.request) {
             (StageAction::Configure, Request::Set(lines)) => return settings::apply(&node, lines),
             (StageAction::Restore, _) => return self.node(&node.name).clone(),
@@ -146,7 +158,7 @@ impl Writer<'_> {
         }
         // In a migration, only the restart of the controllers depends on their quorum.
         let mode = if self.cluster.is_kraft() || are_brokers { "" } else { "USES_KRAFT=yes " };
-        let lines = stage.rolled.chunks(6).map(|nodes| nodes.join(" "));
+        let lines = stage.rolled.chunks(NODES_PER_LINE).map(|nodes| nodes.join(" "));
         all.extend([
             Instruction::text(
                 "Restart the nodes one at a time. `roll` checks the gate before each:",
@@ -215,12 +227,13 @@ impl Writer<'_> {
             Some(id) => quote(id),
             None => "$(quorum describe --status | awk '$1 == \"ClusterId:\" { print $2 }')".into(),
         };
-        let format = |node: &&Broker| {
+        let mut commands = Vec::new();
+        for node in nodes {
             let is_dynamic = node.property("controller.quorum.voters").is_none();
             let joins = if is_dynamic { " --no-initial-controllers" } else { "" };
-            format!("{}{joins}", format_command(&node.name))
-        };
-        let commands = nodes.iter().map(format).collect::<Vec<_>>().join(" &&\n");
+            commands.push(format!("{}{joins}", format_command(&node.name)));
+        }
+        let commands = commands.join(" &&\n");
         [
             Instruction::text("Format the new disk, as the user that runs Kafka:"),
             Instruction::Shell(format!("CLUSTER_ID={id}\n{commands}")),
@@ -308,29 +321,34 @@ impl Writer<'_> {
         }
     }
 
+    /// Runs a command for each controller, until one fails.
+    fn on_each_controller(&self, command: fn(&str) -> String) -> Instruction {
+        let lines: Vec<String> =
+            self.cluster.controllers.iter().map(|node| command(&node.name)).collect();
+        Instruction::Shell(lines.join(" &&\n"))
+    }
+
     /// The stages of a migration that restart no node.
     fn migration_step(&self, action: &StageAction) -> Vec<Instruction> {
         let controllers = &self.cluster.controllers;
-        let for_each = |command: &dyn Fn(&str) -> String| {
-            let lines: Vec<String> = controllers.iter().map(|node| command(&node.name)).collect();
-            lines.join(" &&\n")
-        };
         match action {
             StageAction::StartControllers => {
-                let edit = |node: &Broker| {
-                    (node.clone(), Edit::between(&Broker::new("", node.release), node, |_| true))
-                };
-                let mut all = self.describe_edits(&Vec::from_iter(controllers.iter().map(edit)));
+                let mut edits = Vec::new();
+                for node in controllers {
+                    let unconfigured = Broker::new("", node.release);
+                    edits.push((node.clone(), Edit::between(&unconfigured, node, |_| true)));
+                }
+                let mut all = self.describe_edits(&edits);
                 all.push(Instruction::shell(
                     "CLUSTER_ID=$(zk get /cluster/id | sed -nE 's/.*\"id\":\"([^\"]+)\".*/\\1/p')",
                 ));
                 all.push(match self.platform() {
-                    PlatformKind::Machines => Instruction::Shell(for_each(&format_command)),
+                    PlatformKind::Machines => self.on_each_controller(format_command),
                     _ => {
                         Instruction::text("Give the controllers this cluster id, and create them.")
                     }
                 });
-                all.push(Instruction::Shell(for_each(&|node| format!("start_node {node}"))));
+                all.push(self.on_each_controller(|node| format!("start_node {node}")));
                 all
             }
             StageAction::AwaitCopy => vec![Instruction::text(
@@ -345,7 +363,7 @@ impl Writer<'_> {
                 vec![Instruction::text("Scale the controllers' StatefulSet down to 0 pods.")]
             }
             StageAction::StopControllers => {
-                vec![Instruction::Shell(for_each(&|node| format!("stop_node {node}")))]
+                vec![self.on_each_controller(|node| format!("stop_node {node}"))]
             }
             StageAction::RaiseEpoch => vec![Instruction::shell("raise_epoch")],
             StageAction::DeleteZnode(path) => vec![Instruction::Shell(format!("zk delete {path}"))],

@@ -4,6 +4,7 @@
 
 use std::cmp::Reverse;
 
+use cluster::Volume;
 use report::style::{format_bytes, format_long_time};
 
 use super::LoadModel;
@@ -21,17 +22,29 @@ pub(crate) fn severity(finding: &CapacityFinding) -> impl Ord + use<> {
 }
 
 fn size_after(replicas: &[&PartitionLoad], seconds: u64) -> f64 {
-    let size = |partition: &&PartitionLoad| {
-        (partition.size + partition.rate * seconds as f64).min(partition.size_max)
-    };
-    replicas.iter().map(size).sum()
+    replicas
+        .iter()
+        .map(|partition| (partition.size + partition.rate * seconds as f64).min(partition.size_max))
+        .sum()
+}
+
+/// Formats `1 TB`, or `1 TB of 4 TB (25 %)` if the volume is known.
+fn format_usage(bytes: f64, volume: Option<Volume>) -> String {
+    let used = format_bytes(bytes as u64);
+    let Some(volume) = volume else { return used };
+    let percent = (100.0 * bytes / volume.size.max(1) as f64).floor();
+    format!("{used} of {} ({percent:.0} %)", format_bytes(volume.size))
 }
 
 /// The first second at which the replicas no longer fit.
 fn full_in(replicas: &[&PartitionLoad], usable: u64) -> Option<u64> {
     let is_full = |seconds| size_after(replicas, seconds) >= usable as f64;
+    if !is_full(SECONDS_MAX) {
+        return None;
+    }
+    // The size never decreases, so a binary search applies.
     let mut earliest = 0;
-    let mut latest = Some(SECONDS_MAX).filter(|seconds| is_full(*seconds))?;
+    let mut latest = SECONDS_MAX;
     while earliest < latest {
         let middle = u64::midpoint(earliest, latest);
         if is_full(middle) {
@@ -76,15 +89,6 @@ impl LoadModel {
         let now = size_after(&replicas, 0) + other_files;
         let peak = replicas.iter().map(|replica| replica.size_max).sum::<f64>() + other_files;
         let full_in = broker.volume.and_then(|volume| full_in(&replicas, volume.usable));
-        let size = |bytes: f64| match broker.volume {
-            Some(volume) => format!(
-                "{} of {} ({:.0} %)",
-                format_bytes(bytes as u64),
-                format_bytes(volume.size),
-                (100.0 * bytes / volume.size.max(1) as f64).floor()
-            ),
-            None => format_bytes(bytes as u64),
-        };
         let mut parts = Vec::new();
         if self.has_sizes {
             let verb = if broker.volume.is_some_and(|volume| now > volume.size as f64) {
@@ -92,7 +96,7 @@ impl LoadModel {
             } else {
                 "holds"
             };
-            parts.push(format!("{name} {verb} {}", size(now)));
+            parts.push(format!("{name} {verb} {}", format_usage(now, broker.volume)));
         }
         let subject = if self.has_sizes { "it" } else { name };
         if full_in == Some(0) || !self.has_rates {
@@ -100,7 +104,10 @@ impl LoadModel {
         } else if peak.is_infinite() {
             parts.push(format!("{subject} grows without limit, because a topic has no retention"));
         } else {
-            parts.push(format!("retention lets {subject} reach {}", size(peak)));
+            parts.push(format!(
+                "retention lets {subject} reach {}",
+                format_usage(peak, broker.volume)
+            ));
         }
         if let Some(seconds @ 1..) = full_in {
             let time = format_long_time(seconds);

@@ -140,38 +140,53 @@ impl LoadModel {
     fn spread(&self, replication_factor: i16) -> Vec<usize> {
         let count = self.brokers.len();
         let number = self.partitions.len();
-        let replica = |place: usize| match place {
-            0 => number % count,
-            _ => (number + 1 + (number / count + place - 1) % (count - 1)) % count,
-        };
-        (0..count.min(replication_factor as usize)).map(replica).collect()
+        let mut replicas = Vec::new();
+        for place in 0..count.min(replication_factor as usize) {
+            let distance =
+                if place == 0 { 0 } else { 1 + (number / count + place - 1) % (count - 1) };
+            replicas.push((number + distance) % count);
+        }
+        replicas
     }
 
     fn note_topics(&mut self, topics: &[Topic], configs: &[TopicConfig], inputs: &CapacityInputs) {
-        let names = |has: &dyn Fn(&Topic, &TopicConfig) -> bool| {
-            let found = topics.iter().zip(configs).filter(|(topic, config)| {
-                !is_internal(&topic.name) && topic.name != PLACEHOLDER_TOPIC && has(topic, config)
-            });
-            first_names(&Vec::from_iter(found.map(|(topic, _)| &*topic.name)), 3)
-        };
-        let has_rate = |topic: &Topic| rate_index(topic, inputs).is_some();
+        let mut unplaced = Vec::new();
+        let mut idle = Vec::new();
+        let mut compacted = Vec::new();
+        for (topic, config) in topics.iter().zip(configs) {
+            let name = topic.name.as_str();
+            if is_internal(name) || name == PLACEHOLDER_TOPIC {
+                continue;
+            }
+            if topic.assignment.is_empty() {
+                unplaced.push(name);
+            }
+            let has_rate = rate_index(topic, inputs).is_some();
+            if self.has_rates && !has_rate {
+                idle.push(name);
+            }
+            if has_rate && !config.deletes_old_records() {
+                compacted.push(name);
+            }
+        }
         for (names, assumption) in [
-            (names(&|topic, _| topic.assignment.is_empty()), "replicas are spread evenly for"),
-            (names(&|topic, _| self.has_rates && !has_rate(topic)), "nothing is written to"),
-            (
-                names(&|topic, config| has_rate(topic) && !config.deletes_old_records()),
-                "compaction prevents any growth of",
-            ),
+            (unplaced, "replicas are spread evenly for"),
+            (idle, "nothing is written to"),
+            (compacted, "compaction prevents any growth of"),
         ] {
             if !names.is_empty() {
+                let names = first_names(&names, 3);
                 self.topic_assumptions.push(format!("capacity: {assumption} {names}"));
             }
         }
     }
 
+    pub(super) fn index_of(&self, id: i32) -> Option<usize> {
+        self.brokers.iter().position(|broker| broker.id == id)
+    }
+
     pub(super) fn indices_of(&self, ids: &[i32]) -> Vec<usize> {
-        let index_of = |id: &i32| self.brokers.iter().position(|broker| broker.id == *id);
-        ids.iter().filter_map(index_of).collect()
+        ids.iter().filter_map(|id| self.index_of(*id)).collect()
     }
 
     pub(super) fn partition(&self, topic: &str, number: i32) -> Option<&PartitionLoad> {
@@ -228,10 +243,14 @@ fn default_topic(cluster: &Cluster, brokers: usize) -> Topic {
 
 /// The stated rate that covers a topic: the last that names it, or else the last general one.
 fn rate_index(topic: &Topic, inputs: &CapacityInputs) -> Option<usize> {
-    let rates = || inputs.write_rates.iter();
-    let is_named = |pattern: &String| matches_pattern(pattern, &topic.name);
-    let named = rates().rposition(|rate| rate.topics.as_ref().is_some_and(is_named));
-    named.or(rates().rposition(|rate| rate.topics.is_none() && !is_internal(&topic.name)))
+    let rates = &inputs.write_rates;
+    let named = rates.iter().rposition(|rate| {
+        rate.topics.as_ref().is_some_and(|pattern| matches_pattern(pattern, &topic.name))
+    });
+    if named.is_some() || is_internal(&topic.name) {
+        return named;
+    }
+    rates.iter().rposition(|rate| rate.topics.is_none())
 }
 
 /// The write rate of each partition of each topic. Without stated rates, they add up to 1.
@@ -242,6 +261,7 @@ fn write_rates(
 ) -> Result<Vec<Vec<f64>>, ScenarioError> {
     let mut rates: Vec<_> =
         topics.iter().map(|topic| vec![0.0; topic.partitions as usize]).collect();
+    // The topics of a group share one stated rate. Without any, all user topics form one group.
     let groups: Vec<Option<usize>> = match inputs.write_rates[..] {
         [] => topics.iter().map(|topic| (!is_internal(&topic.name)).then_some(0)).collect(),
         _ => topics.iter().map(|topic| rate_index(topic, inputs)).collect(),
@@ -249,31 +269,43 @@ fn write_rates(
     for group in 0..inputs.write_rates.len().max(1) {
         let members = Vec::from_iter((0..topics.len()).filter(|at| groups[*at] == Some(group)));
         let stated = inputs.write_rates.get(group);
-        if let (Some(stated), []) = (stated, &members[..]) {
+        if let Some(stated) = stated
+            && members.is_empty()
+        {
             return Err(unused_rate(stated.topics.as_deref(), topics));
         }
         let is_sized = members.iter().any(|at| !topics[*at].sizes.is_empty());
-        let weight = |at: usize, number: usize| {
-            let size = topics[at].sizes.get(&(number as i32)).copied().unwrap_or_default();
-            let retention = configs[at].retention.filter(|_| configs[at].deletes_old_records());
-            if is_sized { size as f64 / seconds(retention.unwrap_or(WEEK)).max(1.0) } else { 1.0 }
-        };
-        let weights = |at: usize| (0..topics[at].partitions as usize).map(move |n| weight(at, n));
-        let sum: f64 = members.iter().flat_map(|at| weights(*at)).sum();
+        let weights: Vec<Vec<f64>> =
+            members.iter().map(|at| write_weights(&topics[*at], &configs[*at], is_sized)).collect();
+        let sum: f64 = weights.iter().flatten().sum();
         let total = stated.map_or(1.0, |rate| rate.bytes_per_second as f64);
-        for at in members {
-            rates[at] = weights(at).map(|weight| total * weight / sum).collect();
+        for (at, of_topic) in members.into_iter().zip(weights) {
+            rates[at] = of_topic.iter().map(|weight| total * weight / sum).collect();
         }
     }
     Ok(rates)
 }
 
+/// The relative write rate of each partition. With `is_sized`, a partition is assumed to have
+/// received its current size within one retention period.
+fn write_weights(topic: &Topic, config: &TopicConfig, is_sized: bool) -> Vec<f64> {
+    if !is_sized {
+        return vec![1.0; topic.partitions as usize];
+    }
+    let retention = match config.retention {
+        Some(retention) if config.deletes_old_records() => retention,
+        _ => WEEK,
+    };
+    let sizes =
+        (0..topic.partitions).map(|number| topic.sizes.get(&number).copied().unwrap_or_default());
+    sizes.map(|size| size as f64 / seconds(retention).max(1.0)).collect()
+}
+
 fn unused_rate(pattern: Option<&str>, topics: &[Topic]) -> ScenarioError {
-    let names =
-        || topics.iter().map(|topic| &*topic.name).filter(|name| *name != PLACEHOLDER_TOPIC);
+    let names = topics.iter().map(|topic| &*topic.name).filter(|name| *name != PLACEHOLDER_TOPIC);
     let (message, help) = match pattern {
-        Some(pattern) if !names().any(|name| matches_pattern(pattern, name)) => {
-            (format!("there is no topic `{pattern}`"), did_you_mean(pattern, names()))
+        Some(pattern) if !names.clone().any(|name| matches_pattern(pattern, name)) => {
+            (format!("there is no topic `{pattern}`"), did_you_mean(pattern, names))
         }
         _ => (
             "a write rate applies to no topic, because other rates override it".to_owned(),

@@ -7,6 +7,9 @@ use super::LoadModel;
 use super::model::PartitionLoad;
 use crate::matrix::{CapacityFinding, Resource};
 
+/// Traffic that grows by at most this factor would be reported as "1.00 times".
+const UNCHANGED_RATIO_MAX: f64 = 1.005;
+
 /// In bytes per second, or as a multiple of the total write rate if that is unknown.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Traffic {
@@ -52,20 +55,23 @@ impl LoadModel {
     }
 
     fn peak(&self, lost: &[i32]) -> Option<Peak> {
-        let directions = self.traffic(lost).into_iter().enumerate().flat_map(|(broker, own)| {
-            [("receive", own.received), ("send", own.sent)].map(|(verb, rate)| Peak {
-                broker,
-                verb,
-                rate,
-            })
-        });
-        let peak = directions.rev().max_by(|left, right| left.rate.total_cmp(&right.rate));
+        let mut directions = Vec::new();
+        for (broker, traffic) in self.traffic(lost).into_iter().enumerate() {
+            directions.push(Peak { broker, verb: "receive", rate: traffic.received });
+            directions.push(Peak { broker, verb: "send", rate: traffic.sent });
+        }
+        // `max_by` returns the last of equal elements, so `rev` makes the first broker win.
+        let peak =
+            directions.into_iter().rev().max_by(|left, right| left.rate.total_cmp(&right.rate));
         peak.filter(|peak| peak.rate > 0.0)
     }
 
     /// The network load without a failure. `None` if there is nothing to compare it with.
     pub fn network_now(&self, situation: &str) -> Option<CapacityFinding> {
-        let peak = self.peak(&[]).filter(|_| self.has_rates || self.network.is_some())?;
+        if !self.has_rates && self.network.is_none() {
+            return None;
+        }
+        let peak = self.peak(&[])?;
         Some(self.describe_peak(peak, situation, peak.rate))
     }
 
@@ -119,7 +125,7 @@ impl LoadModel {
             None if self.has_rates => {
                 format!("{broker} {verb}s {demand} (compare with --network)")
             }
-            None if rate <= rate_now * 1.005 => {
+            None if rate <= rate_now * UNCHANGED_RATIO_MAX => {
                 "no broker has more traffic than the busiest one has now".to_owned()
             }
             None => format!(

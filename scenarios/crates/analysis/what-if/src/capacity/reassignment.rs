@@ -19,6 +19,7 @@ const SPARE_SHARE: f64 = 0.8;
 const BURST_SECONDS: f64 = 10.0;
 /// The bandwidth of an unthrottled copy if the real one is unknown: 1 Gbit/s.
 const ASSUMED_NETWORK: u64 = 125_000_000;
+const BYTES_PER_TB: f64 = 1e12;
 
 /// The prediction for copying replicas. Rates are in bytes per second and broker.
 #[derive(Clone, Debug, Serialize)]
@@ -41,6 +42,7 @@ pub struct MoveEstimate {
 /// What the copy demands from one direction of one broker's network.
 #[derive(Clone, Copy, Default)]
 struct Flow {
+    /// An index into the brokers before the copy (senders), followed by those after it (receivers).
     broker: usize,
     bytes: f64,
     /// The writes that the new replicas must also keep up with.
@@ -51,19 +53,26 @@ struct Flow {
     usual: f64,
 }
 
+impl Flow {
+    /// The highest throttle that takes no bandwidth from the clients.
+    fn throttle_max(&self, network: u64) -> f64 {
+        network as f64 - self.usual + self.throttled_writes
+    }
+}
+
 impl LoadModel {
     /// The sending and the receiving flows of copying each partition to the given brokers of
     /// `after`, which includes any new ones.
     fn flows(&self, after: &Self, copies: &[(&super::model::PartitionLoad, usize)]) -> Vec<Flow> {
         let traffic = self.traffic(&[]);
+        // Without stated rates, the model holds shares of the writes instead of bytes per second.
         let scale = if self.has_rates { 1.0 } else { 0.0 };
-        let position = |id: i32| after.indices_of(&[id]).pop();
         let mut sending = vec![Flow::default(); self.brokers.len()];
         let mut receiving = vec![Flow::default(); after.brokers.len()];
-        for (index, own) in traffic.iter().enumerate() {
-            sending[index] = Flow { broker: index, usual: own.sent * scale, ..Flow::default() };
-            if let Some(at) = position(self.brokers[index].id) {
-                receiving[at].usual = own.received * scale;
+        for (index, usual) in traffic.iter().enumerate() {
+            sending[index] = Flow { broker: index, usual: usual.sent * scale, ..Flow::default() };
+            if let Some(at) = after.index_of(self.brokers[index].id) {
+                receiving[at].usual = usual.received * scale;
             }
         }
         for &(partition, target) in copies {
@@ -94,11 +103,12 @@ impl LoadModel {
         let mut copies = Vec::new();
         for Move { topic, partition, replicas, .. } in moves {
             let Some(partition) = self.partition(topic, *partition) else { continue };
-            let is_new =
-                |id: &&i32| partition.replicas.iter().all(|index| self.brokers[*index].id != **id);
-            let targets =
-                after.indices_of(&Vec::from_iter(replicas.iter().filter(is_new).copied()));
-            copies.extend(targets.into_iter().map(|target| (partition, target)));
+            for &id in replicas {
+                let is_new = partition.replicas.iter().all(|index| self.brokers[*index].id != id);
+                if is_new && let Some(target) = after.index_of(id) {
+                    copies.push((partition, target));
+                }
+            }
         }
         let flows = self.flows(after, &copies);
         let bytes = copies.iter().map(|(partition, _)| partition.size).sum();
@@ -115,11 +125,14 @@ impl LoadModel {
     /// if it is not a broker.
     pub fn estimate_refill(&self, name: &str) -> Option<MoveEstimate> {
         let index = self.brokers.iter().position(|broker| broker.name == name)?;
-        let copies: Vec<_> = self.replicas_on(index).into_iter().map(|one| (one, index)).collect();
+        let copies: Vec<_> =
+            self.replicas_on(index).into_iter().map(|partition| (partition, index)).collect();
         let mut flows = self.flows(self, &copies);
         // The usual traffic already includes this broker's replication, unless it is down.
         if !self.brokers[index].is_down {
-            flows.iter_mut().for_each(|flow| flow.usual = (flow.usual - flow.new_writes).max(0.0));
+            for flow in &mut flows {
+                flow.usual = (flow.usual - flow.new_writes).max(0.0);
+            }
         }
         let bytes = copies.iter().map(|(partition, _)| partition.size).sum();
         Some(self.unthrottled(&flows, bytes, &format!("the replication to {name}")))
@@ -147,7 +160,7 @@ impl LoadModel {
             throttle: None,
             throttle_min: None,
             throttle_max: None,
-            duration: seconds.filter(|_| self.has_sizes),
+            duration: if self.has_sizes { seconds } else { None },
             is_exceeded: seconds.is_none() && self.network.is_some(),
             description,
         }
@@ -163,16 +176,16 @@ impl LoadModel {
     ) -> MoveEstimate {
         let needs = flows.iter().map(|flow| flow.throttled_writes + flow.new_writes);
         let lowest = needs.fold(0.0, f64::max);
-        let spare = |flow: &Flow, network: u64| network as f64 - flow.usual + flow.throttled_writes;
         let tightest = self.network.and_then(|network| {
-            let limits = flows.iter().map(|flow| (flow.broker, spare(flow, network).max(0.0)));
+            let limits =
+                flows.iter().map(|flow| (flow.broker, flow.throttle_max(network).max(0.0)));
             limits.min_by(|left, right| left.1.total_cmp(&right.1))
         });
         let highest = tightest.map(|(_, rate)| rate);
         let throttle = requested.unwrap_or_else(|| propose_throttle(lowest, highest));
         let rate = throttle as f64;
         let seconds = longest(flows, |flow| {
-            let allowed = self.network.map_or(rate, |network| rate.min(spare(flow, network)));
+            let allowed = self.network.map_or(rate, |network| rate.min(flow.throttle_max(network)));
             let left = allowed - flow.throttled_writes - flow.new_writes;
             ((flow.bytes - BURST_SECONDS * left).max(0.0), left)
         });
@@ -181,7 +194,7 @@ impl LoadModel {
             None => format!("{subject} never catches up with the writes {at_throttle}"),
             Some(_) if !self.has_sizes => format!(
                 "{subject} takes {} per TB on the busiest broker {at_throttle}",
-                format_long_time((1e12 / (rate - lowest)) as u64)
+                format_long_time((BYTES_PER_TB / (rate - lowest)) as u64)
             ),
             Some(seconds) => format!(
                 "{subject} copies {} and takes {} {} {at_throttle}",
@@ -204,7 +217,7 @@ impl LoadModel {
             throttle: Some(throttle),
             throttle_min: self.has_rates.then_some(lowest as u64),
             throttle_max: highest.map(|rate| rate as u64),
-            duration: seconds.filter(|_| self.has_sizes),
+            duration: if self.has_sizes { seconds } else { None },
             is_exceeded: seconds.is_none() || highest.is_some_and(|highest| rate > highest),
             description,
         }
@@ -214,18 +227,26 @@ impl LoadModel {
 /// The seconds that the slowest flow takes, given its bytes and the rate that is left for them.
 /// `None` if nothing is left for some flow.
 fn longest(flows: &[Flow], bytes_and_rate: impl Fn(&Flow) -> (f64, f64)) -> Option<u64> {
-    flows.iter().map(bytes_and_rate).try_fold(0, |longest: u64, (bytes, rate)| {
-        (rate > 0.0).then(|| longest.max((bytes / rate).round() as u64))
-    })
+    let mut longest = 0;
+    for (bytes, rate) in flows.iter().map(bytes_and_rate) {
+        if rate <= 0.0 || rate.is_nan() {
+            return None;
+        }
+        longest = longest.max((bytes / rate).round() as u64);
+    }
+    Some(longest)
 }
 
 /// A throttle between the two limits, rounded down to two digits if that keeps it there.
 fn propose_throttle(lowest: f64, highest: Option<f64>) -> u64 {
-    let wanted = USUAL_THROTTLE.max(2.0 * lowest);
-    let possible = highest.filter(|highest| *highest > lowest);
-    let throttle =
-        possible.map_or(wanted, |highest| wanted.min(lowest + (highest - lowest) * SPARE_SHARE));
+    let mut throttle = USUAL_THROTTLE.max(2.0 * lowest);
+    if let Some(highest) = highest
+        && highest > lowest
+    {
+        throttle = throttle.min(lowest + (highest - lowest) * SPARE_SHARE);
+    }
     let throttle = throttle.ceil() as u64;
     let step = 10_u64.pow(throttle.checked_ilog10().unwrap_or(0).saturating_sub(1));
-    Some(throttle / step * step).filter(|round| *round as f64 > lowest).unwrap_or(throttle)
+    let rounded = throttle / step * step;
+    if rounded as f64 > lowest { rounded } else { throttle }
 }

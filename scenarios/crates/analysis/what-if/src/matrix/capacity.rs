@@ -29,12 +29,12 @@ pub struct CapacityFinding {
 }
 
 /// A disk that fills within this many seconds may do so during an operation or an outage.
-const IMMINENT: u64 = 24 * 3_600;
+const IMMINENT_SECONDS: u64 = 24 * 3_600;
 
 impl CapacityFinding {
     /// Whether this is a disk that is full, or may be within a day.
     pub fn is_nearly_full(&self) -> bool {
-        self.full_in.is_some_and(|seconds| seconds < IMMINENT)
+        self.full_in.is_some_and(|seconds| seconds < IMMINENT_SECONDS)
     }
 
     pub(super) fn label(&self) -> Label {

@@ -37,11 +37,19 @@ pub struct Weakness {
 }
 
 impl Weakness {
+    fn is_same_case(&self, other: &Self) -> bool {
+        self.losses == other.losses && self.subject == other.subject
+    }
+
+    fn is_accepted_by(&self, baseline: &[Self]) -> bool {
+        baseline.iter().any(|known| self.is_within(known))
+    }
+
     fn is_within(&self, known: &Self) -> bool {
         // A partition that rejected writes in the baseline may now recover after a long outage or
         // after failed deliveries. That is an improvement, so it must not count as a new weakness.
         let fixed = known.reject_writes.saturating_sub(self.reject_writes);
-        (&self.losses, &self.subject) == (&known.losses, &known.subject)
+        self.is_same_case(known)
             && self.affected <= known.affected
             && self.reject_writes <= known.reject_writes
             && self.unreadable <= known.unreadable
@@ -80,16 +88,26 @@ impl ToleranceMatrix {
     /// Whether `__transaction_state` is known not to exist. A topic listing that includes
     /// `__consumer_offsets` would include it too.
     pub(super) fn has_no_transaction_log(&self) -> bool {
-        let of_kind = |kind| self.subjects.iter().find(|subject| subject.kind == kind);
-        of_kind(SubjectKind::Groups).is_some_and(|groups| !groups.is_assumed)
-            && of_kind(SubjectKind::Transactions).is_some_and(|log| log.is_assumed)
+        let groups = self.subjects.iter().find(|subject| subject.kind == SubjectKind::Groups);
+        let log = self.subjects.iter().find(|subject| subject.kind == SubjectKind::Transactions);
+        groups.is_some_and(|groups| !groups.is_assumed) && log.is_some_and(|log| log.is_assumed)
+    }
+
+    /// Whether the analysis covers the failure type and the subject of a weakness.
+    fn covers(&self, weakness: &Weakness) -> bool {
+        self.certain_columns().any(|(_, column)| column.class.all == weakness.losses)
+            && self.subjects.iter().any(|subject| *subject.name == weakness.subject)
     }
 
     fn weaknesses(&self, column: &Column) -> Vec<Weakness> {
         let mut all: BTreeMap<&str, Weakness> = BTreeMap::new();
         let mut affected: BTreeMap<&str, BTreeSet<Option<i32>>> = BTreeMap::new();
         for entry in column.losses.iter().flat_map(|loss| &loss.impacts) {
-            let weakness = all.entry(&entry.subject).or_default();
+            let weakness = all.entry(&entry.subject).or_insert_with(|| Weakness {
+                losses: column.class.all.clone(),
+                subject: entry.subject.to_string(),
+                ..Weakness::default()
+            });
             let partitions = affected.entry(&entry.subject).or_default();
             partitions.extend(ImpactLevel::ALL.iter().flat_map(|impact| entry.partitions(*impact)));
             weakness.affected = partitions.len();
@@ -100,12 +118,7 @@ impl ToleranceMatrix {
             weakness.lose_records += entry.lose_records.len();
         }
         all.retain(|subject, _| !self.is_unused(subject));
-        let named = |(subject, weakness): (&str, Weakness)| Weakness {
-            losses: column.class.all.clone(),
-            subject: subject.to_owned(),
-            ..weakness
-        };
-        all.into_iter().map(named).collect()
+        all.into_values().collect()
     }
 }
 
@@ -113,26 +126,26 @@ impl Gate {
     /// Evaluates the gate. It fails if any analysed failure has more impact than the baseline
     /// accepts.
     pub fn new(tolerance: &ToleranceMatrix, baseline: &[Weakness], has_file_errors: bool) -> Self {
-        let is_known = |weakness: &Weakness| baseline.iter().any(|known| weakness.is_within(known));
         let all: Vec<Weakness> = tolerance
             .certain_columns()
             .flat_map(|(_, column)| tolerance.weaknesses(column))
             .collect();
-        let is_gone = |known: &&Weakness| {
-            tolerance.certain_columns().any(|(_, column)| column.class.all == known.losses)
-                && tolerance.subjects.iter().any(|subject| *subject.name == known.subject)
-                && all.iter().all(|current| {
-                    (&current.losses, &current.subject) != (&known.losses, &known.subject)
-                })
-        };
-        let fixed = baseline.iter().filter(is_gone).cloned().collect();
-        let (known, new): (Vec<_>, Vec<_>) = all.into_iter().partition(is_known);
+        let mut fixed = Vec::new();
+        // A weakness that was not analysed this time may still exist.
+        for accepted in baseline.iter().filter(|accepted| tolerance.covers(accepted)) {
+            if !all.iter().any(|current| current.is_same_case(accepted)) {
+                fixed.push(accepted.clone());
+            }
+        }
+        let (known, new): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|weakness| weakness.is_accepted_by(baseline));
         let mut inconclusive_reasons = tolerance.inconclusive_reasons.clone();
         let mut at_worst = tolerance
             .columns
             .iter()
-            .filter(|column| column.class.prominence == Prominence::WorstCase);
-        if at_worst.any(|column| !tolerance.weaknesses(column).iter().all(is_known)) {
+            .filter(|column| column.class.prominence == Prominence::WorstCase)
+            .flat_map(|column| tolerance.weaknesses(column));
+        if at_worst.any(|weakness| !weakness.is_accepted_by(baseline)) {
             inconclusive_reasons.extend(tolerance.worst_case());
         }
         let pods: Vec<&str> = tolerance
@@ -155,12 +168,13 @@ impl Gate {
         }
         let overloads =
             Vec::from_iter(tolerance.overloads().map(|found| found.description.clone()));
-        let verdict =
-            match (new.is_empty() && overloads.is_empty(), inconclusive_reasons.is_empty()) {
-                (false, _) => Verdict::Fail,
-                (true, false) => Verdict::Inconclusive,
-                (true, true) => Verdict::Pass,
-            };
+        let verdict = if !new.is_empty() || !overloads.is_empty() {
+            Verdict::Fail
+        } else if !inconclusive_reasons.is_empty() {
+            Verdict::Inconclusive
+        } else {
+            Verdict::Pass
+        };
         Self {
             verdict,
             new,
@@ -176,13 +190,24 @@ impl Gate {
     pub fn to_baseline(&self) -> String {
         let mut all: Vec<&Weakness> = self.known.iter().chain(&self.new).collect();
         all.sort_by_key(|weakness| (&weakness.losses, &weakness.subject));
-        let line = |weakness: &&Weakness| {
-            format!(
-                "\n  {}",
-                serde_json::to_string(weakness).expect("a weakness serializes to JSON")
-            )
+        let mut lines = Vec::new();
+        for weakness in all {
+            let json = serde_json::to_string(weakness).expect("a weakness serializes to JSON");
+            lines.push(format!("\n  {json}"));
+        }
+        format!("[{}\n]\n", lines.join(","))
+    }
+
+    /// Describes a failure type that has no new weakness.
+    fn describe_survival(&self, column: &Column) -> String {
+        let pause = match column.losses.iter().map(|loss| loss.longest_outage_ms).max() {
+            Some(ms @ 1..) => format!("outages last up to {}", seconds(ms)),
+            _ => "no client sees an outage".to_owned(),
         };
-        format!("[{}\n]\n", all.iter().map(line).collect::<Vec<_>>().join(","))
+        let has_known = self.known.iter().any(|weakness| weakness.losses == column.class.all);
+        let baseline = if has_known { ", apart from baseline weaknesses" } else { "" };
+        let condition = if self.overloads.is_empty() { "" } else { "with little load, " };
+        format!("{condition}survives the loss of {}{baseline}: {pause}", column.class.all)
     }
 
     /// Formats the result for the terminal. `words` holds the labels for pass, fail and
@@ -205,17 +230,7 @@ impl Gate {
             let new: BTreeSet<&str> = new.map(|weakness| &*weakness.subject).collect();
             let counts = |name: &str| new.contains(name);
             let Some(which) = column.which(|loss| loss.impacts(&counts)) else {
-                let pause = match column.losses.iter().map(|loss| loss.longest_outage_ms).max() {
-                    Some(ms @ 1..) => format!("outages last up to {}", seconds(ms)),
-                    _ => "no client sees an outage".to_owned(),
-                };
-                let has_known =
-                    self.known.iter().any(|weakness| weakness.losses == column.class.all);
-                let baseline = if has_known { ", apart from baseline weaknesses" } else { "" };
-                let condition = if self.overloads.is_empty() { "" } else { "with little load, " };
-                let all = &column.class.all;
-                let sentence = format!("{condition}survives the loss of {all}{baseline}: {pause}");
-                text += &style.wrap_after("  ", &sentence);
+                text += &style.wrap_after("  ", &self.describe_survival(column));
                 continue;
             };
             let subjects = tolerance.describe_subjects(new.iter().copied());

@@ -394,12 +394,20 @@ pub struct Move {
 
 /// Formats moves for `kafka-reassign-partitions --reassignment-json-file`.
 pub fn reassignment_json<'m>(moves: impl IntoIterator<Item = &'m Move>) -> String {
-    let entry = |Move { topic, partition, replicas, .. }: &Move| {
+    let mut entries = Vec::new();
+    for Move { topic, partition, replicas, .. } in moves {
         let topic = serde_json::Value::from(topic.as_str());
-        format!("  {{\"topic\": {topic}, \"partition\": {partition}, \"replicas\": {replicas:?}}}")
-    };
-    let entries: Vec<String> = moves.into_iter().map(entry).collect();
+        entries.push(format!(
+            "  {{\"topic\": {topic}, \"partition\": {partition}, \"replicas\": {replicas:?}}}"
+        ));
+    }
     format!("{{\"version\": 1, \"partitions\": [\n{}\n]}}\n", entries.join(",\n"))
+}
+
+/// A partition without a number (its placement is unknown) is always kept, because it may differ
+/// from those in `existing`.
+fn subtract_partitions(partitions: &mut PartitionList, existing: &PartitionList) {
+    partitions.retain(|number| number.is_none() || !existing.contains(number));
 }
 
 impl ToleranceMatrix {
@@ -419,16 +427,12 @@ impl ToleranceMatrix {
     pub fn subtract_existing_impact(&mut self) {
         let (now, others) =
             self.columns.split_first_mut().expect("the first column is the current state");
-        // A partition without a number (its placement is unknown) always counts as new, because it
-        // may differ from those that are already unavailable.
-        let is_new =
-            |number: &Option<i32>, old: &PartitionList| number.is_none() || !old.contains(number);
         for loss in others.iter_mut().flat_map(|column| &mut column.losses) {
             for entry in &mut loss.impacts {
                 let mut all = now.losses[0].impacts.iter();
                 if let Some(present) = all.find(|present| present.subject == entry.subject) {
-                    entry.reject_writes.retain(|number| is_new(number, &present.reject_writes));
-                    entry.unreadable.retain(|number| is_new(number, &present.unreadable));
+                    subtract_partitions(&mut entry.reject_writes, &present.reject_writes);
+                    subtract_partitions(&mut entry.unreadable, &present.unreadable);
                 }
             }
             loss.impacts.retain(|entry| {
@@ -440,9 +444,12 @@ impl ToleranceMatrix {
     /// The situations in which a broker's network cannot carry the stated load, and a disk that is
     /// about to fill without any failure.
     fn overloads(&self) -> impl Iterator<Item = &CapacityFinding> {
-        let of = |resource| self.capacity.iter().filter(move |found| found.resource == resource);
-        let disk = of(Resource::Disk).next().filter(|now| now.is_nearly_full());
-        of(Resource::Network).filter(|found| found.is_exceeded).chain(disk)
+        // The first disk finding describes the current state.
+        let disk_now = self.capacity.iter().find(|found| found.resource == Resource::Disk);
+        self.capacity
+            .iter()
+            .filter(|found| found.resource == Resource::Network && found.is_exceeded)
+            .chain(disk_now.filter(|disk| disk.is_nearly_full()))
     }
 
     /// The capacity findings as labelled lines.
@@ -460,14 +467,17 @@ impl ToleranceMatrix {
     /// --reassignment-json-file`.
     pub fn reassignment(&self) -> Option<String> {
         let moves: Vec<&Move> = self.fixes.iter().flat_map(|fix| &fix.moves).collect();
-        (!moves.is_empty()).then(|| reassignment_json(moves))
+        if moves.is_empty() { None } else { Some(reassignment_json(moves)) }
     }
 
     /// The commands of all fixes, as a shell script.
     pub fn commands_script(&self) -> Option<String> {
         let commands: Vec<&str> =
             self.fixes.iter().flat_map(|fix| &fix.commands).map(String::as_str).collect();
+        if commands.is_empty() {
+            return None;
+        }
         let head = "#!/bin/sh\n# Set BOOTSTRAP to the address of a broker.\nset -eu";
-        (!commands.is_empty()).then(|| format!("{head}\n{}\n", commands.join("\n")))
+        Some(format!("{head}\n{}\n", commands.join("\n")))
     }
 }

@@ -8,7 +8,7 @@ use report::style::pluralize;
 
 use super::label::Label;
 use super::verdict::{CellStatus, CellText, seconds};
-use super::{Column, MatrixNode, Row, SubjectImpact, SubjectKind, ToleranceMatrix};
+use super::{Column, LossOutcome, MatrixNode, Row, SubjectImpact, SubjectKind, ToleranceMatrix};
 
 /// The dialog that shows a cell, and its script.
 const DIALOG: &str = include_str!("dialog.html");
@@ -60,15 +60,17 @@ impl ToleranceMatrix {
         let mut lines: BTreeMap<&str, usize> = BTreeMap::new();
         let mut pages: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for ((row, column), page) in runs {
-            let number = |line| {
+            let mut numbers = Vec::new();
+            for line in page.split('\n') {
                 let next = lines.len();
-                *lines.entry(line).or_insert(next)
-            };
-            pages.insert(format!("{row}-{column}"), page.split('\n').map(number).collect());
+                numbers.push(*lines.entry(line).or_insert(next));
+            }
+            pages.insert(format!("{row}-{column}"), numbers);
         }
         let mut lines: Vec<(&str, usize)> = lines.into_iter().collect();
         lines.sort_by_key(|(_, number)| *number);
         let lines: Vec<&str> = lines.into_iter().map(|(line, _)| line).collect();
+        // An unescaped `</script>` would end the element that holds the data.
         let data = serde_json::json!({ "lines": lines, "pages": pages })
             .to_string()
             .replace('<', "\\u003c");
@@ -96,6 +98,7 @@ impl ToleranceMatrix {
 
     /// Renders the zones and their nodes, each with the impact of its failure.
     fn picture(&self) -> String {
+        // The flag sorts the nodes without a zone last.
         let mut zones: BTreeMap<(bool, Option<&str>), Vec<&MatrixNode>> = BTreeMap::new();
         for node in &self.nodes {
             zones.entry((node.zone.is_none(), node.zone.as_deref())).or_default().push(node);
@@ -133,10 +136,11 @@ impl ToleranceMatrix {
     }
 
     fn table(&self, columns: &[usize]) -> String {
-        let heading = |index: &usize| {
-            format!("<th scope=\"col\">{}</th>", escape(&self.columns[*index].class.heading))
-        };
-        let headings: String = columns.iter().map(heading).collect();
+        let mut headings = String::new();
+        for &index in columns {
+            let heading = escape(&self.columns[index].class.heading);
+            headings += &format!("<th scope=\"col\">{heading}</th>");
+        }
         let mut html = format!(
             "<h2>Impact by topic and failure type</h2>\n<div class=\"wide\">\
              <table><tr><th colspan=\"2\">if you lose →</th>{headings}</tr>\n"
@@ -193,12 +197,18 @@ impl ToleranceMatrix {
         html
     }
 
+    fn impacts_on_row<'l>(&self, loss: &'l LossOutcome, row: &Row) -> Vec<&'l SubjectImpact> {
+        loss.impacts
+            .iter()
+            .filter(|entry| {
+                row.subjects.iter().any(|subject| self.subjects[*subject].name == entry.subject)
+            })
+            .collect()
+    }
+
     /// Renders the dialog for a cell: its failures and their impact on the row's topics.
     fn cell_details(&self, number: usize, row: &Row, index: usize) -> String {
         let column: &Column = &self.columns[index];
-        let is_of_row = |entry: &&SubjectImpact| {
-            row.subjects.iter().any(|subject| self.subjects[*subject].name == entry.subject)
-        };
         let title = escape(&format!("{}: {}", self.title(row), column.class.heading));
         let mut html = format!("<template id=\"cell-{number}-{index}\"><h2>{title}</h2>");
         let cell = &row.cells[index];
@@ -207,10 +217,7 @@ impl ToleranceMatrix {
             .max(cell.stop_reading)
             .max(cell.lose_records)
             .max(cell.give_up_records);
-        let losses = column
-            .losses
-            .iter()
-            .map(|loss| (loss, loss.impacts.iter().filter(is_of_row).collect::<Vec<_>>()));
+        let losses = column.losses.iter().map(|loss| (loss, self.impacts_on_row(loss, row)));
         for (loss, impacts) in
             losses.filter(|(_, impacts)| !impacts.is_empty()).take(failing.min(LISTED_MAX))
         {

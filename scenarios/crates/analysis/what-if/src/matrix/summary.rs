@@ -87,13 +87,12 @@ impl ToleranceMatrix {
                 all.add(entry);
             }
         }
-        let describe = |(nodes, impact): (Vec<String>, SubjectImpact)| StopImpact {
-            title: matrix.subject(&impact.subject).title().to_owned(),
-            nodes,
-            description: matrix.describe_impact(&impact),
-            impact,
-        };
-        let mut impacts: Vec<StopImpact> = merged.into_values().map(describe).collect();
+        let mut impacts = Vec::new();
+        for (nodes, impact) in merged.into_values() {
+            let title = matrix.subject(&impact.subject).title().to_owned();
+            let description = matrix.describe_impact(&impact);
+            impacts.push(StopImpact { title, nodes, impact, description });
+        }
         impacts.sort_by_key(|entry| {
             let is_topic = matrix.subject(&entry.impact.subject).kind == SubjectKind::Topic;
             (entry.impact.lose_records.is_empty(), !is_topic)
@@ -116,21 +115,22 @@ impl ToleranceMatrix {
 
     /// The types of failure that every topic and service survives, such as `any zone`.
     pub fn survived_failures(&self) -> Vec<String> {
-        let counts = |name: &str| self.is_in_use(name);
-        let has_impact = |column: &Column| column.losses.iter().any(|loss| loss.impacts(&counts));
-        // This includes the worst-case placement of nodes whose zone is unknown.
-        let survived = self.certain_columns().map(|(_, column)| column).filter(|column| {
-            !self
-                .columns
-                .iter()
-                .any(|other| other.class.all == column.class.all && has_impact(other))
-        });
-        survived.map(|column| column.class.all.clone()).collect()
+        let mut survived = Vec::new();
+        for (_, column) in self.certain_columns() {
+            // This includes the worst-case placement of nodes whose zone is unknown.
+            let same_type = self.columns.iter().filter(|other| other.class.all == column.class.all);
+            let mut losses = same_type.flat_map(|other| &other.losses);
+            if !losses.any(|loss| loss.impacts(&|name| self.is_in_use(name))) {
+                survived.push(column.class.all.clone());
+            }
+        }
+        survived
     }
 
     /// The failures that cause an impact which the same type of failure did not cause in `before`.
     pub fn tolerance_lost_since(&self, before: &Self) -> Vec<LostTolerance> {
-        let [after, before] = [self, before].map(Self::without_made_up_names);
+        let after = self.without_made_up_names();
+        let before = before.without_made_up_names();
         let mut lost: Vec<LostTolerance> = Vec::new();
         for column in &after.columns {
             let is_worst_case = column.class.prominence == Prominence::WorstCase;

@@ -13,6 +13,9 @@ const LISTED_IMPACTS_MAX: usize = 15;
 const LABEL_WIDTH_MAX: usize = 30;
 /// The width of the labels that introduce the lines above and below the matrix.
 const LINE_LABEL_WIDTH: usize = 13;
+/// The part of a truncated row label that shows a name. The rest is left for `… and 24 more`.
+const TRUNCATED_NAME_WIDTH: usize = LABEL_WIDTH_MAX - 16;
+const OPERATION_WIDTH: usize = 6;
 
 /// One line of the matrix: an operation and its cells.
 pub(super) struct MatrixLine {
@@ -39,11 +42,17 @@ fn markdown_list(items: &[(Label, String)]) -> String {
 impl ToleranceMatrix {
     /// The indices of the columns to show.
     pub(super) fn shown_columns(&self, shows_all: bool) -> Vec<usize> {
-        let is_shown = |index: &usize| match (*index, self.columns[*index].class.prominence) {
-            (0, _) => !self.broken().is_empty(),
-            (_, prominence) => shows_all || prominence != Prominence::Detail,
-        };
-        (0..self.columns.len()).filter(is_shown).collect()
+        let mut shown = Vec::new();
+        // The current state is of interest only if something is already unavailable.
+        if !self.broken().is_empty() {
+            shown.push(0);
+        }
+        for (index, column) in self.columns.iter().enumerate().skip(1) {
+            if shows_all || column.class.prominence != Prominence::Detail {
+                shown.push(index);
+            }
+        }
+        shown
     }
 
     pub(super) fn matrix_lines(&self, row: &Row, columns: &[usize]) -> Vec<MatrixLine> {
@@ -76,6 +85,18 @@ impl ToleranceMatrix {
         lines
     }
 
+    fn short_title(&self, row: &Row) -> String {
+        let title = self.title(row);
+        if title.chars().count() <= LABEL_WIDTH_MAX {
+            return title;
+        }
+        let name: String = self.names(row)[0].chars().take(TRUNCATED_NAME_WIDTH).collect();
+        match row.subjects.len() - 1 {
+            0 => format!("{name}…"),
+            more => format!("{name}… and {more} more"),
+        }
+    }
+
     /// Renders the given columns, split into several tables if they exceed the terminal width.
     fn matrix(&self, columns: &[usize], style: &Style) -> String {
         let headings = columns.iter().map(|index| CellText {
@@ -87,17 +108,7 @@ impl ToleranceMatrix {
             MatrixLine { operation: "", cells: headings.collect() },
         )];
         for row in &self.rows {
-            let mut title = self.title(row);
-            if title.chars().count() > LABEL_WIDTH_MAX {
-                let name: String = self.names(row)[0].chars().take(LABEL_WIDTH_MAX - 16).collect();
-                let more = row.subjects.len() - 1;
-                title = if more == 0 {
-                    format!("{name}…")
-                } else {
-                    format!("{name}… and {more} more")
-                };
-            }
-            let labels = [title, format!("  {}", self.replication(row))]
+            let labels = [self.short_title(row), format!("  {}", self.replication(row))]
                 .into_iter()
                 .chain(std::iter::repeat(String::new()));
             table.extend(labels.zip(self.matrix_lines(row, columns)));
@@ -110,9 +121,9 @@ impl ToleranceMatrix {
                 *width = cell.text.chars().count().max(*width);
             }
         }
-        if columns.len() > 1
-            && label_width + 8 + widths.iter().map(|width| width + 2).sum::<usize>() > style.width
-        {
+        let cells_width: usize = widths.iter().map(|width| width + 2).sum();
+        if columns.len() > 1 && label_width + 2 + OPERATION_WIDTH + cells_width > style.width {
+            // If possible, split between the single failures and the combinations.
             let pairs = columns.iter().position(|index| self.columns[*index].class.size > 1);
             let (first, second) =
                 columns.split_at(pairs.filter(|at| *at > 0).unwrap_or(columns.len() / 2));
@@ -120,7 +131,7 @@ impl ToleranceMatrix {
         }
         let mut text = String::new();
         for (number, (label, MatrixLine { operation, cells })) in table.iter().enumerate() {
-            let mut line = format!("{}  {operation:6}", pad_to(label, label_width));
+            let mut line = format!("{}  {operation:OPERATION_WIDTH$}", pad_to(label, label_width));
             for (cell, width) in cells.iter().zip(&widths) {
                 let paint = match cell.status {
                     _ if number == 0 => Paint::Bold,
@@ -156,14 +167,15 @@ impl ToleranceMatrix {
         impacts.sort_by_key(|entry| {
             (self.subject(&entry.subject).kind == SubjectKind::Topic, entry.lose_records.is_empty())
         });
-        let line = |text: &str| style.wrap_after("  - ", text);
-        let mut text: String =
-            impacts.iter().take(listed).map(|entry| line(&self.describe_impact(entry))).collect();
+        let mut text = String::new();
+        for entry in impacts.iter().take(listed) {
+            text += &style.wrap_after("  - ", &self.describe_impact(entry));
+        }
         if impacts.len() > listed {
-            text += &line(&format!(
-                "and {} more topics (use --all to list them)",
-                impacts.len() - listed
-            ));
+            text += &style.wrap_after(
+                "  - ",
+                &format!("and {} more topics (use --all to list them)", impacts.len() - listed),
+            );
         }
         text
     }
@@ -263,17 +275,15 @@ impl ToleranceMatrix {
         text
     }
 
+    fn render_compared_verdict(&self, title: &str, style: &Style) -> String {
+        let title = style.paint(Paint::Bold, title);
+        let mut verdict = self.verdict();
+        verdict.retain(|(label, _)| *label != Label::FixFirst);
+        format!("{title}: {}\n{}", self.inventory(), lines(&verdict, style))
+    }
+
     /// Renders the differences between two analyses, followed by both verdicts.
     pub fn render_comparison(&self, before: &Self, style: &Style) -> String {
-        let part = |title: &str, tolerance: &Self| {
-            let title = style.paint(Paint::Bold, title);
-            let verdict: Vec<_> = tolerance
-                .verdict()
-                .into_iter()
-                .filter(|(label, _)| *label != Label::FixFirst)
-                .collect();
-            format!("{title}: {}\n{}", tolerance.inventory(), lines(&verdict, style))
-        };
         let changes = match &self.changes_since(before)[..] {
             [] => "No change: each failure type has the same kinds of impact on the same topics.\n"
                 .to_owned(),
@@ -281,15 +291,18 @@ impl ToleranceMatrix {
                 format!("{}\n{}", style.paint(Paint::Bold, "Changes"), lines(changes, style))
             }
         };
-        format!("{changes}\n{}\n{}", part("Before", before), part("After", self))
+        let before = before.render_compared_verdict("Before", style);
+        let after = self.render_compared_verdict("After", style);
+        format!("{changes}\n{before}\n{after}")
     }
 
     /// Renders the report as Markdown, for a pull request or a CI job summary.
     pub fn to_markdown(&self, before: Option<&Self>) -> String {
         let mut text =
             format!("### Fault-tolerance analysis\n\n{}\n\n", markdown::text(&self.inventory()));
-        text +=
-            &markdown_list(&before.map(|before| self.changes_since(before)).unwrap_or_default());
+        if let Some(before) = before {
+            text += &markdown_list(&self.changes_since(before));
+        }
         text += &markdown_list(&self.verdict());
         let columns = self.shown_columns(false);
         let headings = columns.iter().map(|index| &*self.columns[*index].class.heading);
@@ -316,8 +329,9 @@ impl ToleranceMatrix {
             text += "\n#### Recommended fixes (simulated together)\n";
         }
         for (number, fix) in (1..).zip(&self.fixes) {
-            let [change, before, after] =
-                [&fix.describe(), &fix.before, &fix.after].map(|text| markdown::text(text));
+            let change = markdown::text(&fix.describe());
+            let before = markdown::text(&fix.before);
+            let after = markdown::text(&fix.after);
             text += &format!("\n{number}. {change}\n   - before: {before}\n   - after: {after}\n");
         }
         format!("{text}\n#### Notes\n\n{}", markdown_list(&self.notes_and_method()))

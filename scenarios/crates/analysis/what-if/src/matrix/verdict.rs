@@ -79,6 +79,26 @@ impl Column {
             .collect()
     }
 
+    /// Separates the subjects on which every failure has this impact from those on which only some
+    /// failures have it. The groups are ordered by their first subject.
+    fn group_by_extent<'n>(&self, names: Vec<&'n str>, impact: ImpactLevel) -> Vec<Vec<&'n str>> {
+        let (always, sometimes): (Vec<&str>, Vec<&str>) = names
+            .into_iter()
+            .partition(|name| self.losses.iter().all(|loss| loss.affects(name, impact)));
+        let mut groups = vec![always, sometimes];
+        groups.retain(|group| !group.is_empty());
+        groups.sort();
+        groups
+    }
+
+    /// Whether each failure has this impact either on all of the subjects or on none.
+    fn affects_together(&self, names: &[&str], impact: ImpactLevel) -> bool {
+        self.losses.iter().all(|loss| {
+            let affected = names.iter().filter(|name| loss.affects(name, impact)).count();
+            affected == 0 || affected == names.len()
+        })
+    }
+
     /// Describes the failures that match a predicate: `any zone`, `either zone(a) or zone(b)`, or
     /// `any one of 7 specific brokers (out of 30)`. Returns `None` if no failure matches.
     pub(super) fn which(&self, is_match: impl Fn(&LossOutcome) -> bool) -> Option<String> {
@@ -103,15 +123,16 @@ impl Column {
             [only] => format!("{unit}{}", only.replace(", ", " and ")),
             _ if found.len() == self.losses.len() => self.class.all.clone(),
             [first, second] => {
-                let [first, second] = [first, second].map(|name| name.replace(", ", " + "));
+                let first = first.replace(", ", " + ");
+                let second = second.replace(", ", " + ");
                 format!("{unit}either {first} or {second}")
             }
             _ if self.class.size == 1 && found.len() <= NAMED_LOSSES_MAX => {
                 format!("{unit}any one of {}", alternatives(&found))
             }
             _ => {
-                let [some, all] =
-                    [found.len(), self.losses.len()].map(|count| group_digits(count as u64));
+                let some = group_digits(found.len() as u64);
+                let all = group_digits(self.losses.len() as u64);
                 format!("any one of {some} specific {} (out of {all})", self.class.plural)
             }
         })
@@ -119,6 +140,10 @@ impl Column {
 }
 
 impl LossOutcome {
+    fn affects(&self, subject: &str, impact: ImpactLevel) -> bool {
+        self.does(impact, &|name| name == subject)
+    }
+
     pub(super) fn does(&self, impact: ImpactLevel, counts: Filter<'_>) -> bool {
         self.impacts
             .iter()
@@ -279,18 +304,23 @@ impl ToleranceMatrix {
         let subject = self.subject(&entry.subject);
         let impacts =
             ImpactLevel::ALL.into_iter().filter(|impact| !entry.partitions(*impact).is_empty());
-        let describe = |impact: ImpactLevel| match impact {
-            ImpactLevel::StopsWriting => self.describe_stop(entry),
-            ImpactLevel::StopsReading if entry.unreadable == entry.reject_writes => {
-                "reads are also unavailable".to_owned()
-            }
-            ImpactLevel::LosesRecords if subject.kind == SubjectKind::Metadata => {
-                "the cluster's metadata is lost".to_owned()
-            }
-            _ if subject.kind == SubjectKind::Metadata => impact.words().to_owned(),
-            _ => format!("{} on {}", impact.words(), subject.describe(entry.partitions(impact))),
-        };
-        format!("{}: {}", subject.title(), impacts.map(describe).collect::<Vec<_>>().join("; "))
+        let mut parts = Vec::new();
+        for impact in impacts {
+            parts.push(match impact {
+                ImpactLevel::StopsWriting => self.describe_stop(entry),
+                ImpactLevel::StopsReading if entry.unreadable == entry.reject_writes => {
+                    "reads are also unavailable".to_owned()
+                }
+                ImpactLevel::LosesRecords if subject.kind == SubjectKind::Metadata => {
+                    "the cluster's metadata is lost".to_owned()
+                }
+                _ if subject.kind == SubjectKind::Metadata => impact.words().to_owned(),
+                _ => {
+                    format!("{} on {}", impact.words(), subject.describe(entry.partitions(impact)))
+                }
+            });
+        }
+        format!("{}: {}", subject.title(), parts.join("; "))
     }
 
     /// The topics and services that are unavailable even without a failure.
@@ -301,10 +331,11 @@ impl ToleranceMatrix {
     /// Whether the subject is a transaction log that does not exist and cannot be created, so no
     /// client can be using it.
     pub(super) fn is_unused(&self, name: &str) -> bool {
-        self.broken().contains(name) && {
-            let subject = self.subject(name);
-            subject.is_assumed && subject.kind == SubjectKind::Transactions
+        if !self.broken().contains(name) {
+            return false;
         }
+        let subject = self.subject(name);
+        subject.is_assumed && subject.kind == SubjectKind::Transactions
     }
 
     /// Finds the smallest failures that have this impact. With `names_subjects`, there is one entry
@@ -315,55 +346,40 @@ impl ToleranceMatrix {
         counts: Filter<'_>,
         names_subjects: bool,
     ) -> Vec<SmallestLosses> {
-        let does_impact = |loss: &LossOutcome| loss.does(impact, counts);
         let mut columns: Vec<&Column> = self.certain_columns().map(|(_, column)| column).collect();
-        columns.retain(|column| column.losses.iter().any(does_impact));
+        columns.retain(|column| column.losses.iter().any(|loss| loss.does(impact, counts)));
         let Some(size) = columns.iter().map(|column| column.class.size).min() else {
             return Vec::new();
         };
         let mut parts: Vec<(String, Vec<String>)> = Vec::new();
         for column in columns.into_iter().filter(|column| column.class.size == size) {
-            // Separate the subjects that every failure affects from those that only some failures
-            // affect.
-            let mut alike: Vec<(bool, Vec<&str>)> = Vec::new();
-            for name in column.affected(impact).into_iter().filter(|name| counts(name)) {
-                let impacts = |loss: &LossOutcome| {
-                    !names_subjects || loss.does(impact, &|subject| subject == name)
-                };
-                let is_any = column.losses.iter().all(impacts);
-                match alike.iter_mut().find(|(known, _)| *known == is_any) {
-                    Some((_, names)) => names.push(name),
-                    None => alike.push((is_any, vec![name])),
-                }
-            }
-            for (_, names) in alike {
+            let affected: Vec<&str> =
+                column.affected(impact).into_iter().filter(|name| counts(name)).collect();
+            let groups = if names_subjects {
+                column.group_by_extent(affected, impact)
+            } else {
+                vec![affected]
+            };
+            for names in groups {
                 let losses =
                     column.which(|loss| loss.does(impact, &|subject| names.contains(&subject)));
-                let is_uniform = column.losses.iter().all(|loss| {
-                    let hit = names
-                        .iter()
-                        .filter(|name| loss.does(impact, &|subject| subject == **name))
-                        .count();
-                    hit == 0 || hit == names.len()
-                });
                 let subjects = if names_subjects {
+                    let is_uniform = column.affects_together(&names, impact);
                     let caveat = if is_uniform { "" } else { " (depending on which nodes fail)" };
                     format!("{}{caveat}: ", self.describe_subjects(names))
                 } else {
                     String::new()
                 };
-                match parts.iter_mut().find(|(known, _)| *known == subjects) {
-                    Some((_, known)) => known.extend(losses),
+                match parts.iter_mut().find(|(prefix, _)| *prefix == subjects) {
+                    Some((_, earlier_losses)) => earlier_losses.extend(losses),
                     None => parts.push((subjects, losses.into_iter().collect())),
                 }
             }
         }
-        let entry = |(prefix, losses): (String, Vec<String>)| SmallestLosses {
-            size,
-            prefix,
-            losses: join_losses(&losses),
-        };
-        parts.into_iter().map(entry).collect()
+        parts
+            .into_iter()
+            .map(|(prefix, losses)| SmallestLosses { size, prefix, losses: join_losses(&losses) })
+            .collect()
     }
 
     /// Returns a line such as `topic orders: writes are unavailable if you lose any broker` for
@@ -467,7 +483,7 @@ impl ToleranceMatrix {
         let works = |name: &str| !broken.contains(name) || self.subject(name).is_placed;
         let exclusion = if broken.is_empty() { "" } else { " (excluding what is already down)" };
         let survives = self.survived(usize::MAX, &works).map(|losses| losses + exclusion);
-        let risks = self.failures(usize::MAX, &works, true);
+        let mut risks = self.failures(usize::MAX, &works, true);
         if survives.is_none() && risks.is_empty() && !broken.is_empty() {
             let advice = "the current outage; failures cannot be evaluated until the cluster works";
             return vec![(Label::FixFirst, advice.to_owned())];
@@ -479,12 +495,15 @@ impl ToleranceMatrix {
                 "each tested failure can disrupt at least one topic or service".to_owned(),
             ),
         }];
-        let topics = |row: &&Row| self.subjects[row.subjects[0]].kind == SubjectKind::Topic;
+        let topic_rows = self
+            .rows
+            .iter()
+            .filter(|row| self.subjects[row.subjects[0]].kind == SubjectKind::Topic);
         let (weak, tolerant): (Vec<&Row>, Vec<&Row>) =
-            self.rows.iter().filter(topics).partition(|row| self.is_weak(row));
+            topic_rows.partition(|row| self.is_weak(row));
         let tolerant: BTreeSet<&str> = tolerant.iter().flat_map(|row| self.names(row)).collect();
-        if let (Some(more), false) =
-            (self.survived(1, &|name| tolerant.contains(name)), weak.is_empty())
+        if !weak.is_empty()
+            && let Some(more) = self.survived(1, &|name| tolerant.contains(name))
         {
             let all = tolerant.len() + weak.iter().map(|row| row.subjects.len()).sum::<usize>();
             let verb = if tolerant.len() == 1 { "survives" } else { "survive" };
@@ -494,37 +513,28 @@ impl ToleranceMatrix {
             ));
         }
         let shortages = self.capacity.iter().filter(|found| found.is_exceeded);
-        let risks = Vec::from_iter(
-            risks.into_iter().chain(shortages.map(|found| found.description.clone())),
-        );
+        risks.extend(shortages.map(|found| found.description.clone()));
         if risks.is_empty() {
             let text = format!("nothing; the cluster survives every tested failure{exclusion}");
             lines.push((Label::AtRisk, text));
         }
         lines.extend(risks.into_iter().map(|risk| (Label::AtRisk, risk)));
-        lines.extend(self.worst_case().map(|text| (Label::Unknown, text)));
+        if let Some(text) = self.worst_case() {
+            lines.push((Label::Unknown, text));
+        }
         if self.fixes.is_empty() && self.single_columns().next().is_none() {
             return lines;
         }
-        let is_weak = self.rows.iter().any(|row| self.is_weak(row));
-        lines.push((
-            Label::FixFirst,
-            match self.fixes.first() {
-                Some(fix) => fix.describe(),
-                None if is_weak => {
-                    "add brokers; no other fix keeps two copies of every acknowledged record"
-                        .to_owned()
-                }
-                None if self.capacity.iter().any(|found| found.is_exceeded) => {
-                    "add capacity, or reduce the load or the retention".to_owned()
-                }
-                None => {
-                    format!(
-                        "nothing; no single failure causes a lasting outage or data loss{exclusion}"
-                    )
-                }
-            },
-        ));
+        let advice = if let Some(fix) = self.fixes.first() {
+            fix.describe()
+        } else if self.rows.iter().any(|row| self.is_weak(row)) {
+            "add brokers; no other fix keeps two copies of every acknowledged record".to_owned()
+        } else if self.capacity.iter().any(|found| found.is_exceeded) {
+            "add capacity, or reduce the load or the retention".to_owned()
+        } else {
+            format!("nothing; no single failure causes a lasting outage or data loss{exclusion}")
+        };
+        lines.push((Label::FixFirst, advice));
         lines
     }
 
@@ -537,13 +547,15 @@ impl ToleranceMatrix {
         let unknown = self.nodes.iter().filter(|node| node.zone.is_none() && !node.is_down);
         let unknown = first_names(&unknown.map(|node| &node.name).collect::<Vec<_>>(), 5);
         let mut further = Vec::new();
+        // A worst-case column follows the column that it is derived from.
         for (assumed, worst) in
             self.columns[index - 1].losses.iter().zip(&self.columns[index].losses)
         {
-            let is_new = |entry: &&SubjectImpact| {
-                assumed.impacts.iter().all(|known| known.subject != entry.subject)
-            };
-            further.extend(worst.impacts.iter().filter(is_new).map(|entry| &*entry.subject));
+            for entry in &worst.impacts {
+                if assumed.impacts.iter().all(|other| other.subject != entry.subject) {
+                    further.push(&*entry.subject);
+                }
+            }
         }
         let effect = if further.is_empty() {
             "affects nothing else".to_owned()
@@ -557,6 +569,13 @@ impl ToleranceMatrix {
         ))
     }
 
+    /// Whether the failure loses the quorum without affecting any topic.
+    fn loses_only_quorum(&self, loss: &LossOutcome) -> bool {
+        let [only] = &loss.impacts[..] else { return false };
+        only.reasons == [super::Reason::NoQuorum]
+            && self.subject(&only.subject).kind == SubjectKind::Metadata
+    }
+
     /// Warnings, assumptions and limitations, as labelled lines.
     pub(super) fn notes(&self) -> Vec<(Label, String)> {
         let mut notes: Vec<_> = self
@@ -565,11 +584,9 @@ impl ToleranceMatrix {
             .map(|text| (Label::Inconclusive, text.clone()))
             .collect();
         notes.extend(self.warnings.iter().map(|text| (Label::Warning, text.clone())));
-        let only_admin_stops = |loss: &LossOutcome| {
-            matches!(&loss.impacts[..], [only] if only.reasons == [super::Reason::NoQuorum]
-                && self.subject(&only.subject).kind == SubjectKind::Metadata)
-        };
-        let found = self.certain_columns().find_map(|(_, column)| column.which(only_admin_stops));
+        let found = self
+            .certain_columns()
+            .find_map(|(_, column)| column.which(|loss| self.loses_only_quorum(loss)));
         if let Some(which) = found
             && self.subjects.len() > 1
         {
@@ -590,24 +607,26 @@ impl ToleranceMatrix {
     }
 
     pub(super) fn topic_assumptions(&self) -> Vec<String> {
-        let topics = self.subjects.iter().filter(|subject| subject.kind != SubjectKind::Metadata);
-        let names = |predicate: fn(&&MatrixSubject) -> bool| {
-            first_names(
-                &topics.clone().filter(predicate).map(|topic| &*topic.name).collect::<Vec<_>>(),
-                3,
-            )
-        };
-        let assumed = names(|topic| topic.is_assumed);
-        let unplaced = names(|topic| !topic.is_placed && !topic.is_assumed);
+        let mut assumed = Vec::new();
+        let mut unplaced = Vec::new();
+        for topic in self.subjects.iter().filter(|subject| subject.kind != SubjectKind::Metadata) {
+            if topic.is_assumed {
+                assumed.push(&*topic.name);
+            } else if !topic.is_placed {
+                unplaced.push(&*topic.name);
+            }
+        }
         let anywhere = "worst-case replica placement";
         let mut all = Vec::new();
         if !assumed.is_empty() {
+            let assumed = first_names(&assumed, 3);
             let text = "the simulation uses the cluster's default settings";
             all.push(format!(
                 "the input files do not describe {assumed}, so {text} and {anywhere}"
             ));
         }
         if !unplaced.is_empty() {
+            let unplaced = first_names(&unplaced, 3);
             all.push(format!(
                 "the replica assignment of {unplaced} is unknown, so {anywhere} is assumed"
             ));
@@ -677,7 +696,8 @@ impl ToleranceMatrix {
             };
             let mut changes: BTreeMap<(Label, String), Vec<&str>> = BTreeMap::new();
             for impact in ImpactLevel::ALL {
-                let [now, then] = [column, former].map(|column| column.affected(impact));
+                let now = column.affected(impact);
+                let then = former.affected(impact);
                 // Nodes whose zone is no longer known are only assumed to survive.
                 let is_assumed =
                     column.class.units.contains(&Unit::Zone) && self.worst_case().is_some();

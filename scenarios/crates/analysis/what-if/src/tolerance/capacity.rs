@@ -4,7 +4,7 @@ use scenario::ScenarioError;
 
 use super::drain_brokers;
 use crate::capacity::{CapacityInputs, LoadModel, disk_severity};
-use crate::matrix::{CapacityFinding, ToleranceMatrix, Unit};
+use crate::matrix::{ToleranceMatrix, Unit};
 use crate::source::SourceCluster;
 
 /// The largest number of failures of one type for which the replicas are moved.
@@ -37,6 +37,7 @@ pub(super) fn add_capacity(
         let losses = column.losses.iter().map(|loss| (&*loss.name, model.brokers_in(&loss.nodes)));
         let losses: Vec<_> = losses.filter(|(_, brokers)| !brokers.is_empty()).collect();
         let broker_sets: Vec<_> = losses.iter().map(|(_, brokers)| brokers.clone()).collect();
+        // Several columns can lose the same brokers, such as `broker` and `disk`.
         if losses.is_empty() || seen.contains(&broker_sets) {
             continue;
         }
@@ -54,16 +55,21 @@ pub(super) fn add_capacity(
         if disks.is_empty() || !is_drained || losses.len() > DRAINED_LOSSES_MAX {
             continue;
         }
-        let mut worst: Option<CapacityFinding> = None;
+        let mut after_drain = Vec::new();
         for (name, lost) in &losses {
             let (drained, _) = drain_brokers(source, lost);
             let remaining = LoadModel::new(&drained.cluster, inputs, lost)?;
-            let found = remaining
-                .disks(&format!("if the replicas of {name} move to the other brokers"))
-                .filter(|_| remaining.has_all_replicas());
-            worst = worst.into_iter().chain(found).max_by_key(disk_severity);
+            let situation = format!("if the replicas of {name} move to the other brokers");
+            // Replicas that no broker could take would make the disks look too empty.
+            if remaining.has_all_replicas()
+                && let Some(found) = remaining.disks(&situation)
+            {
+                after_drain.push(found);
+            }
         }
-        disks.extend(worst);
+        if let Some(worst) = after_drain.into_iter().max_by_key(disk_severity) {
+            disks.push(worst);
+        }
     }
     matrix.capacity = [networks, disks].concat();
     matrix.assumptions.extend(model.assumptions());

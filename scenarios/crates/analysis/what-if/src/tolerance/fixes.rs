@@ -10,7 +10,7 @@ use scenario::cluster_section::add_voters;
 use zookeeper::quorum::majority_of;
 
 use super::placement::Placer;
-use crate::matrix::{Fix, LossOutcome, Move, Row, SubjectKind, ToleranceMatrix, Unit};
+use crate::matrix::{Fix, Move, Row, SubjectKind, ToleranceMatrix, Unit};
 use crate::source::SourceCluster;
 
 /// The name of a zone that the cluster does not have yet.
@@ -46,12 +46,13 @@ fn names_of<'s>(tolerance: &ToleranceMatrix, rows: impl Iterator<Item = &'s Row>
 
 /// Brings back the nodes that are down, and puts lagging replicas back in sync.
 fn recover(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix> {
-    let is_behind = |topic: &&Topic| {
-        let mut states = cluster.state.partitions.get(topic.name.as_str()).into_iter().flatten();
-        states.any(|(number, state)| state.isr.len() < topic.assignment[number].len())
-    };
-    let mut subjects: Vec<Arc<str>> =
-        cluster.topics.iter().filter(is_behind).map(|topic| Arc::from(&*topic.name)).collect();
+    let mut subjects: Vec<Arc<str>> = Vec::new();
+    for topic in &cluster.topics {
+        let Some(states) = cluster.state.partitions.get(topic.name.as_str()) else { continue };
+        if states.iter().any(|(number, state)| state.isr.len() < topic.assignment[number].len()) {
+            subjects.push(Arc::from(&*topic.name));
+        }
+    }
     let down: Vec<&String> = cluster.state.down.iter().collect();
     let change = match (&down[..], &subjects[..]) {
         ([], []) => return None,
@@ -78,19 +79,21 @@ fn fix_quorum(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix>
             voters.iter().filter(|voter| nodes.contains(&voter.as_str())).cloned().collect(),
         ));
     }
+    // One of two zones always has at least half of the voters.
     if zones.len() == 2 {
         zones.push((NEW_ZONE.to_owned(), Vec::new()));
     }
     let has_zones = zones.len() > 2;
-    let takes_quorum = |loss: &LossOutcome| {
-        loss.nodes.iter().filter(|node| voters.contains(node)).count() > may_fail
-    };
-    let fatal: Vec<_> = tolerance
-        .single_columns()
-        .map(|(_, column)| column)
-        .filter(|column| column.losses.iter().any(takes_quorum))
-        .filter(|column| has_zones || !column.class.is_one(Unit::Zone))
-        .collect();
+    let mut fatal = Vec::new();
+    for (_, column) in tolerance.single_columns() {
+        let loses_quorum = column
+            .losses
+            .iter()
+            .any(|loss| loss.nodes.iter().filter(|node| voters.contains(node)).count() > may_fail);
+        if loses_quorum && (has_zones || !column.class.is_one(Unit::Zone)) {
+            fatal.push(column);
+        }
+    }
     // More voters do not help a cluster with a single broker.
     if fatal.is_empty() || cluster.brokers.len() < 2 {
         return None;
@@ -152,6 +155,7 @@ impl Placer {
         }
         let subjects = names_of(tolerance, std::iter::once(row));
         let factor = first.replication_factor;
+        // With two replicas, a lower minimum would acknowledge records that have only one copy.
         let lowers_minimum = factor > 2 && first.min_insync_replicas >= factor;
         let needed = if lowers_minimum { factor - 1 } else { first.min_insync_replicas };
         let wanted = self.factor_for(factor, needed);
@@ -222,7 +226,7 @@ impl Placer {
                  snapshot of the cluster"
             );
         }
-        (!changes.is_empty()).then_some(fix)
+        if changes.is_empty() { None } else { Some(fix) }
     }
 }
 

@@ -52,10 +52,42 @@ fn signature(node: &Broker) -> String {
 /// Whether every ZooKeeper server has one vote and every broker is configured with all servers.
 fn is_symmetric_ensemble(cluster: &Cluster) -> bool {
     let mut lines = cluster.zookeepers.iter().flat_map(|server| &server.properties);
-    let knows_all =
-        |broker: &Broker| broker.list("zookeeper.connect").count() == cluster.zookeepers.len();
     !lines.any(|line| line.key.starts_with("group.") || line.value.contains("observer"))
-        && cluster.brokers.iter().all(knows_all)
+        && cluster
+            .brokers
+            .iter()
+            .all(|broker| broker.list("zookeeper.connect").count() == cluster.zookeepers.len())
+}
+
+struct NodeProfile {
+    /// Equal for equivalent nodes.
+    signature: String,
+    is_voter: bool,
+    broker_id: Option<i32>,
+}
+
+/// The profile of each node, in the order of [`Cluster::nodes`].
+fn node_profiles(cluster: &Cluster) -> Vec<NodeProfile> {
+    let mut profiles = Vec::new();
+    let is_symmetric = is_symmetric_ensemble(cluster);
+    for server in &cluster.zookeepers {
+        let times: Vec<_> = server
+            .properties
+            .iter()
+            .filter(|line| line.key.ends_with("Time") || line.key.ends_with("Limit"))
+            .map(|line| &line.value)
+            .collect();
+        let signature = if is_symmetric { format!("{times:?}") } else { server.name.clone() };
+        profiles.push(NodeProfile { signature, is_voter: true, broker_id: None });
+    }
+    for node in cluster.kafka_nodes() {
+        profiles.push(NodeProfile {
+            signature: signature(node),
+            is_voter: node.is_controller(),
+            broker_id: if node.is_broker() { node.id() } else { None },
+        });
+    }
+    profiles
 }
 
 impl NodeKinds {
@@ -73,19 +105,6 @@ impl NodeKinds {
                 )
             });
         let is_distinct = is_irregular && names.len() <= DISTINCT_NODES_MAX;
-        let is_symmetric = is_symmetric_ensemble(cluster);
-        let servers = cluster.zookeepers.iter().map(|server| {
-            let times = server
-                .properties
-                .iter()
-                .filter(|line| line.key.ends_with("Time") || line.key.ends_with("Limit"));
-            let times: Vec<_> = times.map(|line| &line.value).collect();
-            (if is_symmetric { format!("{times:?}") } else { server.name.clone() }, true, None)
-        });
-        let broker_id = |node: &Broker| if node.is_broker() { node.id() } else { None };
-        let others = cluster
-            .kafka_nodes()
-            .map(|node| (signature(node), node.is_controller(), broker_id(node)));
         let mut kinds = Self {
             names,
             ids: Vec::new(),
@@ -94,17 +113,19 @@ impl NodeKinds {
             are_voters: Vec::new(),
             signatures: Vec::new(),
         };
-        let mut known: SortedMap<String, usize> = SortedMap::new();
-        for (node, (signature, is_voter, id)) in servers.chain(others).enumerate() {
-            kinds.ids.push(id);
+        let mut by_signature: SortedMap<String, usize> = SortedMap::new();
+        for (node, profile) in node_profiles(cluster).into_iter().enumerate() {
+            let NodeProfile { signature, is_voter, broker_id } = profile;
+            kinds.ids.push(broker_id);
             kinds.signatures.push(signature.clone());
             let is_down = cluster.state.down.contains(&kinds.names[node]);
             if is_down && !is_voter {
                 kinds.kind_of.push(None);
                 continue;
             }
+            // A node's index is unique, so it gives the node a kind of its own.
             let signature = if is_distinct || is_down { node.to_string() } else { signature };
-            let kind = *known.entry(signature).or_insert(kinds.members.len());
+            let kind = *by_signature.entry(signature).or_insert(kinds.members.len());
             if kind == kinds.members.len() {
                 kinds.members.push(Vec::new());
                 kinds.are_voters.push(is_voter);
@@ -117,14 +138,16 @@ impl NodeKinds {
 
     /// Classifies a failure. `width` is the largest replica count of any partition.
     pub fn kind_of_loss(&self, loss: &Loss, width: usize) -> LossKind {
-        let count = |(kind, members): (usize, &Vec<usize>)| {
+        let mut nodes = Vec::with_capacity(self.members.len());
+        for (kind, members) in self.members.iter().enumerate() {
             let lost = loss.nodes.iter().filter(|node| self.kind_of[**node] == Some(kind)).count();
+            // The quorum depends on every voter. Of the other brokers, a partition uses at most
+            // `width` that fail and `width` that survive.
             let kept =
                 if self.are_voters[kind] { members.len() } else { members.len().min(2 * width) };
             let left = (members.len() - lost).min(kept - lost.min(width).min(kept));
-            NodeCounts { lost: kept - left, left }
-        };
-        let nodes = self.members.iter().enumerate().map(count).collect();
+            nodes.push(NodeCounts { lost: kept - left, left });
+        }
         LossKind { how: loss.how, return_after: loss.return_after, nodes }
     }
 }
@@ -212,9 +235,10 @@ pub struct Partitions<'a> {
 
 impl<'a> Partitions<'a> {
     pub fn new(cluster: &Cluster, topics: &'a [Topic], nodes: &'a NodeKinds) -> Self {
-        let is_up = |node: &usize| !cluster.state.down.contains(&nodes.names[*node]);
         let first_broker = nodes.names.len() - cluster.brokers.len();
-        let running: Vec<usize> = (first_broker..nodes.names.len()).filter(is_up).collect();
+        let running: Vec<usize> = (first_broker..nodes.names.len())
+            .filter(|node| !cluster.state.down.contains(&nodes.names[*node]))
+            .collect();
         let node_of: SortedMap<i32, usize> =
             running.iter().filter_map(|node| Some((nodes.ids[*node]?, *node))).collect();
         let mut racks: SortedMap<Option<&str>, Vec<usize>> = SortedMap::new();
@@ -245,10 +269,11 @@ impl<'a> Partitions<'a> {
             let states = cluster.state.partitions.get(topic.name.as_str());
             let mut placed = Vec::new();
             for (number, replicas) in &topic.assignment {
-                let state = states.and_then(|states| states.get(number));
                 let mut ids = replicas.clone();
-                ids.retain(|id| state.is_none_or(|state| state.isr.contains(id)));
-                ids.sort_by_key(|id| state.is_some_and(|state| state.leader != Some(*id)));
+                if let Some(state) = states.and_then(|states| states.get(number)) {
+                    ids.retain(|id| state.isr.contains(id));
+                    ids.sort_by_key(|id| state.leader != Some(*id));
+                }
                 let in_sync = ids.iter().filter_map(|id| node_of.get(id).copied()).collect();
                 placed.push(partitions.placement(topic, Some(*number), in_sync, replicas.len()));
             }
@@ -265,10 +290,11 @@ impl<'a> Partitions<'a> {
         factor: usize,
     ) -> Placement {
         in_sync.truncate(REPLICAS_MAX);
-        let kind_of = |node: &usize| {
-            Replica::Left(self.nodes.kind_of[*node].expect("in-sync replicas are on running nodes"))
-        };
-        let mut replicas: Vec<Replica> = in_sync.iter().map(kind_of).collect();
+        let mut replicas = Vec::new();
+        for &node in &in_sync {
+            let kind = self.nodes.kind_of[node].expect("in-sync replicas are on running nodes");
+            replicas.push(Replica::Left(kind));
+        }
         replicas.resize(factor.min(REPLICAS_MAX), Replica::Behind);
         let kind = PartitionKind { topic: TopicKind::of(topic), replicas };
         let shape = *self.shape_ids.entry(kind.clone()).or_insert(self.shapes.len());
@@ -283,7 +309,10 @@ impl<'a> Partitions<'a> {
     /// this failure. A topic with unknown placement yields one partition for each possible kind.
     pub fn visit(&mut self, loss: &Loss, mut visit: impl FnMut(usize, &Placement, usize)) {
         let mut is_lost = vec![false; self.nodes.names.len()];
-        loss.nodes.iter().for_each(|node| is_lost[*node] = true);
+        for &node in &loss.nodes {
+            is_lost[node] = true;
+        }
+        // Taken out for the loop, which needs `&mut self` to register new kinds.
         let placed = std::mem::take(&mut self.placed);
         for (index, (topic, known)) in self.topics.iter().zip(&placed).enumerate() {
             let possible = if known.is_empty() {
@@ -299,23 +328,30 @@ impl<'a> Partitions<'a> {
     }
 
     fn kind_of(&mut self, partition: &Placement, is_lost: &[bool]) -> usize {
-        let bit = |(place, node): (usize, &usize)| u64::from(is_lost[*node]) << place;
-        let lost: u64 = partition.in_sync.iter().enumerate().map(bit).sum();
-        let known = &mut self.kind_ids[partition.shape];
-        if let Some((_, kind)) = known.iter().find(|(bits, _)| *bits == lost) {
+        assert!(partition.in_sync.len() <= REPLICAS_MAX, "each replica needs a bit in the mask");
+        let mut lost = 0_u64;
+        for (place, &node) in partition.in_sync.iter().enumerate() {
+            if is_lost[node] {
+                lost |= 1 << place;
+            }
+        }
+        let cached = &mut self.kind_ids[partition.shape];
+        if let Some((_, kind)) = cached.iter().find(|(bits, _)| *bits == lost) {
             return *kind;
         }
         let mut kind = self.shapes[partition.shape].clone();
         for (replica, node) in kind.replicas.iter_mut().zip(&partition.in_sync) {
-            if let (Replica::Left(of), true) = (*replica, is_lost[*node]) {
-                *replica = Replica::Lost(of);
+            if is_lost[*node]
+                && let Replica::Left(node_kind) = *replica
+            {
+                *replica = Replica::Lost(node_kind);
             }
         }
         // Keep the surviving replicas in order, because the order determines the next leader.
         kind.replicas[1..].sort_by_key(|state| {
             if let Replica::Left(_) = state { Replica::Left(0) } else { *state }
         });
-        known.push((lost, self.kinds.len()));
+        cached.push((lost, self.kinds.len()));
         self.kinds.push(kind);
         self.kinds.len() - 1
     }
@@ -354,12 +390,15 @@ impl<'a> Partitions<'a> {
     /// of different sizes, only the first round is guaranteed
     /// (`AdminUtils.assignReplicasToBrokersRackAware`).
     fn most_replicas_on(&self, brokers: &[usize], factor: usize) -> usize {
-        let among = |rack: &Vec<usize>| rack.iter().filter(|node| brokers.contains(node)).count();
         let mut placed = 0;
         let mut found = 0;
         for round in 1.. {
             let racks = self.racks.iter().filter(|rack| rack.len() >= round).count();
-            let hits = self.racks.iter().filter(|rack| among(rack) >= round).count();
+            let hits = self
+                .racks
+                .iter()
+                .filter(|rack| rack.iter().filter(|node| brokers.contains(node)).count() >= round)
+                .count();
             if round > 1 && !self.spreads_evenly {
                 return found + (factor - placed).min(brokers.len() - found);
             }

@@ -49,15 +49,14 @@ impl<'a> Units<'a> {
     pub fn loss(&self, name: &str, nodes: &[impl AsRef<str>]) -> Loss {
         let mut nodes: Vec<String> = nodes.iter().map(|node| node.as_ref().to_owned()).collect();
         if self.question.how == FailureMode::PowerLoss {
+            // A power loss affects every node on the same machine.
             let shared = self
                 .machines()
                 .into_values()
                 .filter(|on| on.iter().any(|node| nodes.contains(node)));
             nodes = shared.flatten().chain(nodes.clone()).collect();
         }
-        let is_lost = |node: &&str| {
-            nodes.iter().any(|lost| lost == node) && !self.cluster.state.down.contains(*node)
-        };
+        nodes.retain(|node| !self.cluster.state.down.contains(node));
         // A rolling restart stops one node at a time, for an unknown duration.
         let how = match self.question.how {
             FailureMode::Restart => FailureMode::Stop,
@@ -65,10 +64,16 @@ impl<'a> Units<'a> {
         };
         Loss {
             name: name.to_owned(),
-            nodes: (0..self.names.len()).filter(|index| is_lost(&self.names[*index])).collect(),
+            nodes: (0..self.names.len())
+                .filter(|index| nodes.iter().any(|node| node == self.names[*index]))
+                .collect(),
             how,
             return_after: self.question.return_after,
         }
+    }
+
+    pub fn loss_of_node(&self, name: &str) -> Loss {
+        self.loss(name, &[name])
     }
 
     fn machines(&self) -> SortedMap<String, Vec<String>> {
@@ -85,17 +90,16 @@ impl<'a> Units<'a> {
     }
 
     fn each(&self, unit: Unit) -> Vec<Loss> {
-        let alone = |name: &str| self.loss(name, &[name]);
-        let brokers = self.cluster.brokers.iter().map(|broker| alone(&broker.name));
+        let brokers = self.cluster.brokers.iter().map(|broker| self.loss_of_node(&broker.name));
         let dedicated = &self.names[..self.names.len() - self.cluster.brokers.len()];
         let mut all: Vec<Loss> = match unit {
             Unit::Broker => brokers.collect(),
             Unit::Disk => brokers.map(|loss| Loss { how: FailureMode::Wipe, ..loss }).collect(),
             Unit::Voter if dedicated.is_empty() => {
-                self.cluster.voters().into_iter().map(alone).collect()
+                self.cluster.voters().into_iter().map(|name| self.loss_of_node(name)).collect()
             }
-            Unit::Voter => dedicated.iter().map(|name| alone(name)).collect(),
-            Unit::Node => self.names.iter().map(|name| alone(name)).collect(),
+            Unit::Voter => dedicated.iter().map(|name| self.loss_of_node(name)).collect(),
+            Unit::Node => self.names.iter().map(|name| self.loss_of_node(name)).collect(),
             Unit::Pod => self
                 .each(Unit::Node)
                 .into_iter()
@@ -257,7 +261,10 @@ impl<'a> Units<'a> {
     fn broker_and_voter(&self) -> LossSet {
         let noun = self.noun(Unit::Voter);
         let voters = self.each(Unit::Voter);
-        let with_each = |broker: Loss| voters.iter().map(move |voter| together(&broker, voter));
+        let mut losses = Vec::new();
+        for broker in self.each(Unit::Broker) {
+            losses.extend(voters.iter().map(|voter| together(&broker, voter)));
+        }
         let class = LossClass {
             heading: format!("broker + {}", self.short_noun(Unit::Voter)),
             all: format!("one broker and one {noun} at the same time"),
@@ -266,7 +273,7 @@ impl<'a> Units<'a> {
             size: 2,
             prominence: Prominence::Detail,
         };
-        LossSet { class, losses: self.each(Unit::Broker).into_iter().flat_map(with_each).collect() }
+        LossSet { class, losses }
     }
 
     /// Parses `any zone`, `any two brokers` or `any 2 of brokers`. Returns `None` for other text.
@@ -309,8 +316,13 @@ impl<'a> Units<'a> {
             };
             return Err(ScenarioError::new("", message, help));
         }
-        let at_worst = if unit == Unit::Zone { self.zones_at_worst(count) } else { None };
-        Ok(Some([set].into_iter().chain(at_worst).collect()))
+        let mut sets = vec![set];
+        if unit == Unit::Zone
+            && let Some(at_worst) = self.zones_at_worst(count)
+        {
+            sets.push(at_worst);
+        }
+        Ok(Some(sets))
     }
 }
 

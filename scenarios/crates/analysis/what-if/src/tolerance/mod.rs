@@ -36,11 +36,13 @@ use super::experiment::{choose_topics, is_state_reproducible};
 use super::question::{COPYING_TIME, FailureMode, Question, acks_name};
 use super::source::SourceCluster;
 use crate::capacity::{CapacityInputs, LoadModel};
-use crate::matrix::{Column, MatrixNode, SubjectKind, ToleranceMatrix, Unit};
+use crate::matrix::{
+    Column, Example, MatrixNode, MatrixSubject, SubjectKind, ToleranceMatrix, Unit,
+};
 use kinds::{LossKind, NodeKinds, PartitionKind, Partitions};
 use losses::{Loss, LossSet, Units};
-use reduced::{ChosenNodes, Outcome, Outcomes, ReducedRun};
-use tally::Tally;
+use reduced::{ChosenNodes, Outcomes, PartitionOutcome, ReducedRun};
+use tally::ImpactTally;
 
 pub use placement::{drain_brokers, fill_brokers};
 pub use scale_model::{ScaleModel, StandIn};
@@ -80,10 +82,30 @@ pub struct ToleranceAnalyzer<'a> {
 /// The cached results for one kind of failure.
 #[derive(Default)]
 struct KnownOutcomes {
-    partitions: SortedMap<PartitionKind, Outcome>,
-    metadata: Option<Outcome>,
+    partitions: SortedMap<PartitionKind, PartitionOutcome>,
+    metadata: Option<PartitionOutcome>,
     inconclusive_reasons: SortedSet<String>,
     not_simulated: SortedSet<String>,
+}
+
+/// A run that measures the outcome of a failure for some kinds of partitions.
+struct MeasurementJob<'a> {
+    loss: &'a LossKind,
+    kinds: Vec<PartitionKind>,
+    seed: u64,
+    loses_leaders: bool,
+}
+
+/// A run that illustrates one cell of the HTML report.
+struct ExampleJob<'a> {
+    row: usize,
+    column: usize,
+    loss: &'a Loss,
+    subject: &'a MatrixSubject,
+    /// `None` if the subject has no partitions.
+    kind: Option<PartitionKind>,
+    /// The nodes that host the partition's in-sync replicas.
+    replicas: Vec<usize>,
 }
 
 pub(super) fn partition_count(cluster: &Cluster) -> i32 {
@@ -129,69 +151,73 @@ fn sets_of_selector(
     source: &SourceCluster,
 ) -> Result<Option<Vec<LossSet>>, ScenarioError> {
     let units = Units::new(source, question);
-    let each =
-        |nodes: Vec<String>| nodes.iter().map(|node| units.loss(node, &[node])).collect::<Vec<_>>();
-    let choose = |count: u64, unit, losses: &[Loss]| {
-        let mut set =
-            units.choose(count as usize, unit, losses).ok_or_else(|| losses::too_many(text))?;
-        // Keep the selector in the description, because it may cover only some nodes.
-        let text = text.trim();
-        set.class.all =
-            if text.starts_with("any") { text.to_owned() } else { format!("any 1 of {text}") };
-        Ok(Some(vec![set]))
-    };
-    match selector {
+    let (count, unit, candidates): (u64, Unit, Vec<Loss>) = match selector {
         Selector::Any { count, selector, .. } => {
-            match nodes_now(selector, names, &source.cluster) {
-                Some(nodes) => choose(*count, Unit::Node, &each(nodes)),
-                None => Ok(None),
-            }
+            let Some(nodes) = nodes_now(selector, names, &source.cluster) else { return Ok(None) };
+            (*count, Unit::Node, nodes.iter().map(|node| units.loss_of_node(node)).collect())
         }
         Selector::AnyHosts { count, pattern } => {
-            let host =
-                |name: &String| units.loss(name, &names.on_hosts(std::slice::from_ref(name)));
-            choose(
-                *count,
-                losses::unit_of_host(pattern),
-                &names.hosts(pattern).iter().map(host).collect::<Vec<_>>(),
-            )
+            let hosts = names.hosts(pattern);
+            let of_hosts = hosts
+                .iter()
+                .map(|name| units.loss(name, &names.on_hosts(std::slice::from_ref(name))));
+            (*count, losses::unit_of_host(pattern), of_hosts.collect())
         }
-        selector => match nodes_now(selector, names, &source.cluster) {
-            Some(nodes) if question.how == FailureMode::Restart && nodes.len() > 1 => {
-                choose(1, Unit::Node, &each(nodes))
+        selector => {
+            let Some(nodes) = nodes_now(selector, names, &source.cluster) else { return Ok(None) };
+            if question.how != FailureMode::Restart || nodes.len() <= 1 {
+                return Ok(Some(units.named(text.trim(), selector, &nodes)));
             }
-            Some(nodes) => Ok(Some(units.named(text.trim(), selector, &nodes))),
-            None => Ok(None),
-        },
+            // A rolling restart stops one node at a time.
+            (1, Unit::Node, nodes.iter().map(|node| units.loss_of_node(node)).collect())
+        }
+    };
+    let mut set =
+        units.choose(count as usize, unit, &candidates).ok_or_else(|| losses::too_many(text))?;
+    // Keep the selector in the description, because it may cover only some nodes.
+    let text = text.trim();
+    set.class.all =
+        if text.starts_with("any") { text.to_owned() } else { format!("any 1 of {text}") };
+    Ok(Some(vec![set]))
+}
+
+fn replicas_of(partition: &TopicPartition, cluster: &Cluster) -> Option<Vec<i32>> {
+    let topic = cluster.topics.iter().find(|topic| *topic.name == *partition.topic)?;
+    topic.assignment.get(&partition.partition).cloned()
+}
+
+/// A partition without a recorded state is fully in sync and has its preferred leader.
+fn state_of(partition: &TopicPartition, cluster: &Cluster) -> Option<PartitionState> {
+    let replicas = replicas_of(partition, cluster)?;
+    if let Some(states) = cluster.state.partitions.get(&*partition.topic)
+        && let Some(state) = states.get(&partition.partition)
+    {
+        return Some(state.clone());
     }
+    Some(PartitionState { leader: replicas.first().copied(), isr: replicas })
 }
 
 /// Resolves a selector against the state in the input files. Returns `None` if the files lack the
 /// information.
 fn nodes_now(selector: &Selector, names: &ScenarioNames, cluster: &Cluster) -> Option<Vec<String>> {
-    let now = |selector| nodes_now(selector, names, cluster);
-    let replicas = |partition: &TopicPartition| {
-        let topic = cluster.topics.iter().find(|topic| *topic.name == *partition.topic)?;
-        topic.assignment.get(&partition.partition).cloned()
-    };
-    let state = |partition: &TopicPartition| {
-        let known = cluster.state.partitions.get(&*partition.topic);
-        let isr = replicas(partition)?;
-        let usual = PartitionState { leader: isr.first().copied(), isr };
-        Some(known.and_then(|all| all.get(&partition.partition)).cloned().unwrap_or(usual))
-    };
     let ids: Vec<i32> = match selector {
         Selector::Union(parts) => {
-            return Some(parts.iter().map(now).collect::<Option<Vec<_>>>()?.concat());
+            let mut nodes = Vec::new();
+            for part in parts {
+                nodes.extend(nodes_now(part, names, cluster)?);
+            }
+            return Some(nodes);
         }
         Selector::Role { role: Role::Controller, seen_by: None } => {
             return Some(vec![cluster.state.active_controller.clone()?]);
         }
         Selector::Role { role: Role::PartitionLeader(partition), seen_by: None } => {
-            vec![state(partition)?.leader?]
+            vec![state_of(partition, cluster)?.leader?]
         }
-        Selector::Role { role: Role::Isr(partition), seen_by: None } => state(partition)?.isr,
-        Selector::Replicas { partition } => replicas(partition)?,
+        Selector::Role { role: Role::Isr(partition), seen_by: None } => {
+            state_of(partition, cluster)?.isr
+        }
+        Selector::Replicas { partition } => replicas_of(partition, cluster)?,
         _ => return names.static_nodes(selector),
     };
     let brokers =
@@ -247,7 +273,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         how: FailureMode,
     ) -> Result<ToleranceMatrix, ScenarioError> {
         let units = Units::new(source, self.question);
-        let losses = nodes.iter().map(|node| Loss { how, ..units.loss(node, &[node]) });
+        let losses = nodes.iter().map(|node| Loss { how, ..units.loss_of_node(node) });
         let losses: Vec<Loss> = losses.filter(|loss| !loss.nodes.is_empty()).collect();
         self.tolerance_of(source, units.choose(1, Unit::Node, &losses).into_iter().collect())
     }
@@ -310,17 +336,17 @@ impl<'a> ToleranceAnalyzer<'a> {
     fn topics(&self, cluster: &Cluster) -> Result<(Vec<Topic>, Vec<String>), ScenarioError> {
         let mut chosen = choose_topics(self.question, cluster)?;
         for name in [CONSUMER_OFFSETS, TRANSACTION_STATE] {
-            match cluster.topics.iter().find(|topic| topic.name == name) {
-                Some(topic) => chosen.push((topic.clone(), false)),
-                None => chosen
-                    .extend(cluster.internal_topic_by_settings(name).map(|topic| (topic, true))),
+            if let Some(topic) = cluster.topics.iter().find(|topic| topic.name == name) {
+                chosen.push((topic.clone(), false));
+            } else if let Some(topic) = cluster.internal_topic_by_settings(name) {
+                chosen.push((topic, true));
             }
         }
         let patterns = &self.options.topics;
-        let is_unused = |pattern: &&String| {
-            chosen.iter().all(|(topic, _)| !matches_pattern(pattern, &topic.name))
-        };
-        if let Some(pattern) = patterns.iter().find(is_unused) {
+        let unused = patterns
+            .iter()
+            .find(|pattern| chosen.iter().all(|(topic, _)| !matches_pattern(pattern, &topic.name)));
+        if let Some(pattern) = unused {
             let help = cluster::did_you_mean(pattern, chosen.iter().map(|(topic, _)| &*topic.name));
             return Err(ScenarioError::new(
                 "",
@@ -355,7 +381,8 @@ impl<'a> ToleranceAnalyzer<'a> {
         }
         let (topics, assumed) = self.topics(cluster)?;
         let nodes = NodeKinds::new(cluster);
-        if self.nodes.replace(nodes.clone()).as_ref() != Some(&nodes) {
+        if self.nodes.as_ref() != Some(&nodes) {
+            self.nodes = Some(nodes.clone());
             self.outcomes.clear();
         }
         sets.insert(0, Units::new(source, self.question).nothing());
@@ -365,6 +392,7 @@ impl<'a> ToleranceAnalyzer<'a> {
             let kinds = needed.entry(nodes.kind_of_loss(loss, width(&topics))).or_default();
             let mut last = None;
             partitions.visit(loss, |_, _, kind| {
+                // Saves a set lookup if consecutive partitions are of the same kind.
                 if last.replace(kind) != Some(kind) {
                     kinds.insert(kind);
                 }
@@ -372,7 +400,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         }
         self.simulate(source, &nodes, &needed, &partitions.kinds)?;
 
-        let mut tally = Tally::new(cluster, &topics, &assumed, self.options);
+        let mut tally = ImpactTally::new(cluster, &topics, &assumed, self.options);
         let mut columns = Vec::new();
         let has_zones = sets.iter().any(|set| set.class.units.contains(&Unit::Zone));
         let guesses = cluster.findings.iter();
@@ -390,11 +418,11 @@ impl<'a> ToleranceAnalyzer<'a> {
             let mut results = Vec::new();
             for loss in &set.losses {
                 let kind = nodes.kind_of_loss(loss, width(&topics));
-                let known = &self.outcomes[&kind];
+                let cached = &self.outcomes[&kind];
                 let mut by_kind = vec![None; partitions.kinds.len()];
-                needed[&kind]
-                    .iter()
-                    .for_each(|id| by_kind[*id] = Some(known.partitions[&partitions.kinds[*id]]));
+                for &id in needed[&kind].iter() {
+                    by_kind[id] = Some(cached.partitions[&partitions.kinds[id]]);
+                }
                 partitions.visit(loss, |topic, partition, id| {
                     tally.add(
                         topic,
@@ -405,17 +433,17 @@ impl<'a> ToleranceAnalyzer<'a> {
                 results.push(tally.end_loss(
                     loss,
                     &nodes,
-                    known.metadata.expect("every run measures the metadata outcome"),
+                    cached.metadata.expect("every run measures the metadata outcome"),
                 ));
                 if seen.insert(kind) {
-                    inconclusive_reasons.extend(known.inconclusive_reasons.first().map(|reason| {
-                        format!(
+                    if let Some(reason) = cached.inconclusive_reasons.first() {
+                        inconclusive_reasons.push(format!(
                             "the result for losing {} is uncertain. In a scaled-down simulation \
                              with placeholder topics and clients: {reason}",
                             loss.name
-                        )
-                    }));
-                    not_simulated.extend(known.not_simulated.iter().cloned());
+                        ));
+                    }
+                    not_simulated.extend(cached.not_simulated.iter().cloned());
                 }
             }
             columns.push(Column { class: set.class, losses: results });
@@ -466,13 +494,13 @@ impl<'a> ToleranceAnalyzer<'a> {
     ) -> Result<(), ScenarioError> {
         let mut jobs = Vec::new();
         for (loss, ids) in needed {
-            let known = self.outcomes.entry(loss.clone()).or_default();
+            let cached = self.outcomes.entry(loss.clone()).or_default();
             let missing = ids
                 .iter()
                 .map(|id| &kinds[*id])
-                .filter(|kind| !known.partitions.contains_key(*kind));
+                .filter(|kind| !cached.partitions.contains_key(*kind));
             let mut batches = batches(missing.collect());
-            if batches.is_empty() && known.metadata.is_none() {
+            if batches.is_empty() && cached.metadata.is_none() {
                 batches.push(Vec::new());
             }
             // Without a failure, the outcome does not depend on the seed.
@@ -480,20 +508,21 @@ impl<'a> ToleranceAnalyzer<'a> {
             let seeds =
                 self.question.seeds.clone().enumerate().take(if is_loss { usize::MAX } else { 1 });
             for (number, seed) in seeds {
-                jobs.extend(
-                    batches
-                        .iter()
-                        .map(|batch| (loss, batch.clone(), seed, number.is_multiple_of(2))),
-                );
+                // Every other seed has the leaders among the failed nodes.
+                let loses_leaders = number.is_multiple_of(2);
+                for batch in &batches {
+                    jobs.push(MeasurementJob { loss, kinds: batch.clone(), seed, loses_leaders });
+                }
             }
         }
         let question = self.question;
-        let results = in_parallel(&jobs, self.on_progress, |(loss, kinds, seed, loses_leaders)| {
+        let results = in_parallel(&jobs, self.on_progress, |job| {
+            let MeasurementJob { loss, kinds, seed, loses_leaders } = job;
             ReducedRun { source, question, nodes, loss, kinds, topic_name: None }
                 .measure(*seed, *loses_leaders)
         });
         self.runs += jobs.len();
-        for ((loss, kinds, ..), result) in jobs.into_iter().zip(results) {
+        for (MeasurementJob { loss, kinds, .. }, result) in jobs.into_iter().zip(results) {
             self.outcomes.get_mut(loss).expect("the entry was added above").add(kinds, result?);
         }
         Ok(())
@@ -581,55 +610,63 @@ impl<'a> ToleranceAnalyzer<'a> {
             for (column, cell) in cells.cells.iter().enumerate() {
                 let Some(example) = &cell.example else { continue };
                 let loss = &sets[column].losses[example.loss];
-                let mut worst: Option<(usize, Vec<usize>, usize)> = None;
-                partitions.visit(loss, |topic, partition, kind| {
-                    let lost =
-                        partition.in_sync.iter().filter(|node| loss.nodes.contains(node)).count();
-                    if topic == example.subject
-                        && partition.number == example.partition
-                        && worst.as_ref().is_none_or(|(most, ..)| lost > *most)
-                    {
-                        worst = Some((lost, partition.in_sync.clone(), kind));
-                    }
-                });
-                let replicas =
-                    worst.as_ref().map(|(_, replicas, _)| replicas.clone()).unwrap_or_default();
-                let kinds: Vec<PartitionKind> =
-                    worst.iter().map(|(.., kind)| partitions.kinds[*kind].clone()).collect();
-                jobs.push((
-                    (row, column),
-                    loss,
-                    kinds,
-                    replicas,
-                    &tolerance.subjects[example.subject],
-                ));
+                let subject = &tolerance.subjects[example.subject];
+                let (kind, replicas) = worst_placement(&mut partitions, loss, example);
+                jobs.push(ExampleJob { row, column, loss, subject, kind, replicas });
             }
         }
         let question = self.question;
-        let pages =
-            in_parallel(&jobs, self.on_progress, |(cell, loss, kinds, replicas, subject)| {
-                let kind = nodes.kind_of_loss(loss, width(&topics));
-                let topic_name = (subject.kind != SubjectKind::Metadata).then_some(&*subject.name);
-                let run =
-                    ReducedRun { source, question, nodes: &nodes, loss: &kind, kinds, topic_name };
-                let description =
-                    format!("One partition of {} after the loss of {}", subject.name, loss.name);
-                let run = run.record(
-                    &ChosenNodes::exactly(&nodes, &kind, &loss.nodes, replicas),
-                    *question.seeds.start(),
-                    &description,
-                )?;
-                Ok((*cell, html::page(&run).expect("the run has a recording")))
-            });
+        let pages = in_parallel(&jobs, self.on_progress, |job| {
+            let ExampleJob { loss, subject, replicas, .. } = job;
+            let kinds = job.kind.as_slice();
+            let kind = nodes.kind_of_loss(loss, width(&topics));
+            let topic_name =
+                if subject.kind == SubjectKind::Metadata { None } else { Some(&*subject.name) };
+            let run =
+                ReducedRun { source, question, nodes: &nodes, loss: &kind, kinds, topic_name };
+            let description =
+                format!("One partition of {} after the loss of {}", subject.name, loss.name);
+            let run = run.record(
+                &ChosenNodes::exactly(&nodes, &kind, &loss.nodes, replicas),
+                *question.seeds.start(),
+                &description,
+            )?;
+            Ok(((job.row, job.column), html::page(&run).expect("the run has a recording")))
+        });
         Ok(tolerance.to_page(&pages.into_iter().collect::<Result<Vec<_>, ScenarioError>>()?))
     }
 }
 
+/// The kind and the in-sync replicas of an example's partition. If its placement is unknown, this
+/// is the placement that loses the most replicas.
+fn worst_placement(
+    partitions: &mut Partitions<'_>,
+    loss: &Loss,
+    example: &Example,
+) -> (Option<PartitionKind>, Vec<usize>) {
+    let mut worst_kind = None;
+    let mut replicas = Vec::new();
+    let mut most_lost = 0;
+    partitions.visit(loss, |topic, partition, kind| {
+        if topic != example.subject || partition.number != example.partition {
+            return;
+        }
+        let lost = partition.in_sync.iter().filter(|node| loss.nodes.contains(node)).count();
+        if worst_kind.is_none() || lost > most_lost {
+            worst_kind = Some(kind);
+            replicas.clone_from(&partition.in_sync);
+            most_lost = lost;
+        }
+    });
+    (worst_kind.map(|kind| partitions.kinds[kind].clone()), replicas)
+}
+
 impl KnownOutcomes {
     fn add(&mut self, kinds: Vec<PartitionKind>, run: Outcomes) {
+        assert_eq!(kinds.len(), run.partitions.len(), "a run has one outcome per partition kind");
         for (kind, outcome) in kinds.into_iter().zip(run.partitions) {
-            let known = self.partitions.entry(kind).or_insert(outcome);
-            *known = known.worse(outcome);
+            let cached = self.partitions.entry(kind).or_insert(outcome);
+            *cached = cached.worse(outcome);
         }
         self.metadata = Some(self.metadata.unwrap_or(run.metadata).worse(run.metadata));
         self.inconclusive_reasons.extend(run.inconclusive_reasons);
@@ -651,20 +688,21 @@ fn width(topics: &[Topic]) -> usize {
     topics.iter().map(|topic| topic.replication_factor as usize).max().unwrap_or_default().max(3)
 }
 
-/// Distributes partition kinds across runs. Each run can have only one configuration of each
-/// internal topic.
+/// A run can have only one configuration of each internal topic.
+fn can_share_run(kind: &PartitionKind, other: &PartitionKind) -> bool {
+    kind.topic.subject == SubjectKind::Topic
+        || other.topic.subject != kind.topic.subject
+        || (other.topic == kind.topic && other.replicas.len() == kind.replicas.len())
+}
+
+/// Distributes partition kinds across runs.
 fn batches(kinds: SortedSet<&PartitionKind>) -> Vec<Vec<PartitionKind>> {
     let mut batches: Vec<Vec<PartitionKind>> = Vec::new();
     for kind in kinds {
-        let clashes = |other: &PartitionKind| {
-            kind.topic.subject != SubjectKind::Topic
-                && other.topic.subject == kind.topic.subject
-                && (other.topic != kind.topic || other.replicas.len() != kind.replicas.len())
-        };
-        match batches
-            .iter_mut()
-            .find(|batch| batch.len() < KINDS_PER_RUN_MAX && !batch.iter().any(clashes))
-        {
+        let suitable = batches.iter_mut().find(|batch| {
+            batch.len() < KINDS_PER_RUN_MAX && batch.iter().all(|other| can_share_run(kind, other))
+        });
+        match suitable {
             Some(batch) => batch.push(kind.clone()),
             None => batches.push(vec![kind.clone()]),
         }
@@ -675,19 +713,18 @@ fn batches(kinds: SortedSet<&PartitionKind>) -> Vec<Vec<PartitionKind>> {
 fn tolerance_nodes(cluster: &Cluster) -> Vec<MatrixNode> {
     let zones = cluster.nodes_by_zone();
     let voters = cluster.voters();
-    let node = |(name, _): (&str, &str)| MatrixNode {
-        name: name.to_owned(),
-        is_broker: cluster.brokers.iter().any(|broker| broker.name == name),
-        is_voter: voters.contains(&name),
-        zone: zones
-            .iter()
-            .find(|(_, nodes)| nodes.contains(&name))
-            .map(|(zone, _)| (*zone).to_owned()),
-        is_down: cluster.state.down.contains(name),
-        may_share_machine: cluster
-            .container_of(name)
-            .and_then(|container| container.pod)
-            .is_some_and(|pod| pod.may_share_machine),
-    };
-    cluster.nodes().map(node).collect()
+    let mut nodes = Vec::new();
+    for (name, _) in cluster.nodes() {
+        let zone = zones.iter().find(|(_, members)| members.contains(&name));
+        let pod = cluster.container_of(name).and_then(|container| container.pod);
+        nodes.push(MatrixNode {
+            name: name.to_owned(),
+            is_broker: cluster.brokers.iter().any(|broker| broker.name == name),
+            is_voter: voters.contains(&name),
+            zone: zone.map(|(zone, _)| (*zone).to_owned()),
+            is_down: cluster.state.down.contains(name),
+            may_share_machine: pod.is_some_and(|pod| pod.may_share_machine),
+        });
+    }
+    nodes
 }

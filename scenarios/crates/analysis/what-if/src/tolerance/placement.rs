@@ -46,7 +46,10 @@ pub fn drain_brokers(source: &SourceCluster, ids: &[i32]) -> (SourceCluster, Vec
     let cluster = &source.cluster;
     let down = cluster.brokers.iter().filter(|broker| cluster.state.down.contains(&broker.name));
     let unavailable: Vec<i32> = down.filter_map(Broker::id).chain(ids.iter().copied()).collect();
-    for replica in replicas_by_size(cluster).into_iter().filter(|one| ids.contains(&one.broker)) {
+    for replica in replicas_by_size(cluster) {
+        if !ids.contains(&replica.broker) {
+            continue;
+        }
         let others = mover.others(replica);
         if let Some(successor) = mover.placer.best_broker(&others, &unavailable, replica.size) {
             mover.relocate(replica, successor);
@@ -62,16 +65,19 @@ pub fn fill_brokers(source: &SourceCluster, receivers: &[i32]) -> (SourceCluster
     let mut mover = Mover::new(source);
     let mut replicas = replicas_by_size(&source.cluster);
     replicas.retain(|replica| !receivers.contains(&replica.broker));
-    let bytes = |placer: &Placer, id: i32| placer.bytes.get(&id).copied().unwrap_or_default();
-    let count = |placer: &Placer, id: i32| placer.load.get(&id).copied().unwrap_or_default() as u64;
-    mover.level(&replicas, receivers, &bytes, &|replica, _, _| Some(replica.size));
+    mover.level(&replicas, receivers, Balance::Bytes);
+    // The smallest replicas disturb the balance of the bytes least.
     replicas.sort_by_key(|replica| replica.size);
-    mover.level(&replicas, receivers, &count, &|replica, placer, receiver| {
-        let keeps_balance = bytes(placer, receiver) + replica.size <= bytes(placer, replica.broker);
-        (replica.size == 0 || keeps_balance).then_some(1)
-    });
+    mover.level(&replicas, receivers, Balance::Replicas);
     mover.balance_leaders();
     mover.finish(source)
+}
+
+/// The quantity to even out between brokers.
+#[derive(Clone, Copy)]
+enum Balance {
+    Bytes,
+    Replicas,
 }
 
 /// Applies moves to a copy of a cluster.
@@ -107,38 +113,47 @@ impl Mover {
         *self.moved.entry((topic, partition)).or_default() += 1;
     }
 
+    /// Whether moving the replica narrows the `gap` between its broker and the receiver without
+    /// reversing it, and follows the rules of [`fill_brokers`].
+    fn is_useful_move(&self, replica: Replica, receiver: i32, balance: Balance, gap: u64) -> bool {
+        let placer = &self.placer;
+        let narrows_gap = match balance {
+            Balance::Bytes => replica.size > 0 && 2 * replica.size <= gap,
+            Balance::Replicas => {
+                let keeps_balance =
+                    placer.bytes_on(receiver) + replica.size <= placer.bytes_on(replica.broker);
+                gap >= 2 && (replica.size == 0 || keeps_balance)
+            }
+        };
+        if !narrows_gap || self.moved.contains_key(&(replica.topic, replica.partition)) {
+            return false;
+        }
+        let others = self.others(replica);
+        let is_same_domain = placer.count_beside(&[replica.broker], receiver) == 1;
+        !others.contains(&receiver)
+            && (is_same_domain || placer.count_beside(&others, receiver) == 0)
+    }
+
     /// Repeatedly moves a replica from the most loaded broker to the least loaded receiver, unless
-    /// the receiver would overtake it. `weight` is what a replica adds to a receiver's load, or
-    /// `None` if it must not move there.
-    fn level(
-        &mut self,
-        replicas: &[Replica],
-        receivers: &[i32],
-        load: &dyn Fn(&Placer, i32) -> u64,
-        weight: &dyn Fn(Replica, &Placer, i32) -> Option<u64>,
-    ) {
+    /// the receiver would overtake it.
+    fn level(&mut self, replicas: &[Replica], receivers: &[i32], balance: Balance) {
         // The gap between two brokers only narrows, so a rejected replica is not tried again.
         let donors: SortedSet<i32> = replicas.iter().map(|replica| replica.broker).collect();
         let mut untried = SortedMap::new();
         for &donor in donors.iter() {
-            let own = Vec::from_iter(replicas.iter().filter(|replica| replica.broker == donor));
-            untried.extend(receivers.iter().map(|id| ((*id, donor), own.clone().into_iter())));
+            let offered = Vec::from_iter(replicas.iter().filter(|replica| replica.broker == donor));
+            untried.extend(receivers.iter().map(|id| ((*id, donor), offered.clone().into_iter())));
         }
-        while let Some(&(receiver, donor)) = untried
-            .keys()
-            .min_by_key(|(to, from)| (load(&self.placer, *to), Reverse(load(&self.placer, *from))))
-        {
-            let gap = load(&self.placer, donor).saturating_sub(load(&self.placer, receiver));
-            let is_suitable = |replica: &&Replica| {
-                let others = self.others(**replica);
-                let is_same_domain = self.placer.count_beside(&[donor], receiver) == 1;
-                weight(**replica, &self.placer, receiver).is_some_and(|w| w > 0 && 2 * w <= gap)
-                    && !self.moved.contains_key(&(replica.topic, replica.partition))
-                    && !others.contains(&receiver)
-                    && (is_same_domain || self.placer.count_beside(&others, receiver) == 0)
-            };
+        while let Some(&(receiver, donor)) = untried.keys().min_by_key(|(to, from)| {
+            (self.placer.load_of(*to, balance), Reverse(self.placer.load_of(*from, balance)))
+        }) {
+            let gap = self
+                .placer
+                .load_of(donor, balance)
+                .saturating_sub(self.placer.load_of(receiver, balance));
             let candidates = untried.get_mut(&(receiver, donor)).expect("it is one of the keys");
-            match candidates.find(is_suitable) {
+            match candidates.find(|replica| self.is_useful_move(**replica, receiver, balance, gap))
+            {
                 Some(replica) => self.relocate(*replica, receiver),
                 None => _ = untried.remove(&(receiver, donor)),
             }
@@ -154,14 +169,15 @@ impl Mover {
             for (&partition, replicas) in &topic.assignment {
                 let weight = topic.sizes.get(&partition).copied().unwrap_or_default().max(1);
                 if self.moved.contains_key(&(index, partition)) {
-                    moved.push((Reverse(weight), index, partition, replicas.clone()));
+                    moved.push((Reverse(weight), (index, partition)));
                 } else if let Some(leader) = replicas.first() {
                     *led.entry(*leader).or_default() += weight;
                 }
             }
         }
         moved.sort();
-        for (Reverse(weight), topic, partition, mut replicas) in moved {
+        for (Reverse(weight), (topic, partition)) in moved {
+            let mut replicas = self.cluster.topics[topic].assignment[&partition].clone();
             let least = (0..replicas.len()).min_by_key(|place| led.get(&replicas[*place]).copied());
             replicas.swap(0, least.unwrap_or_default());
             *led.entry(replicas[0]).or_default() += weight;
@@ -170,12 +186,12 @@ impl Mover {
     }
 
     fn finish(self, source: &SourceCluster) -> (SourceCluster, Vec<Move>) {
-        let describe = |(&(index, partition), &copies): (&(usize, i32), &usize)| {
+        let mut moves = Vec::new();
+        for (&(index, partition), &copies) in &self.moved {
             let topic = &self.cluster.topics[index];
             let replicas = topic.assignment[&partition].clone();
-            Move { topic: topic.name.to_string(), partition, replicas, copies }
-        };
-        let moves = self.moved.iter().map(describe).collect();
+            moves.push(Move { topic: topic.name.to_string(), partition, replicas, copies });
+        }
         (source.in_state(self.cluster), moves)
     }
 }
@@ -208,7 +224,9 @@ impl Placer {
             let machine = machine.map_or(cluster.machine_of(&broker.host), |(name, _)| name);
             let domain =
                 zone.map_or(format!("host({machine})"), |(zone, _)| format!("zone({zone})"));
-            domain_of.extend(broker.id().map(|id| (id, domain)));
+            if let Some(id) = broker.id() {
+                domain_of.insert(id, domain);
+            }
         }
         let mut load: SortedMap<i32, usize> = domain_of.keys().map(|id| (*id, 0)).collect();
         let mut bytes: SortedMap<i32, u64> = SortedMap::new();
@@ -216,10 +234,10 @@ impl Placer {
             *load.entry(replica.broker).or_default() += 1;
             *bytes.entry(replica.broker).or_default() += replica.size;
         }
-        let disk = |broker: &Broker| Some((broker.id()?, cluster.volume_of(broker)?.usable));
         let running =
             cluster.brokers.iter().filter(|node| !cluster.state.down.contains(&node.name));
-        let disk_sizes = running.map(disk).collect::<Option<_>>().unwrap_or_default();
+        let disks = running.map(|broker| Some((broker.id()?, cluster.volume_of(broker)?.usable)));
+        let disk_sizes = disks.collect::<Option<_>>().unwrap_or_default();
         Self { domain_of, load, bytes, disk_sizes, has_zones }
     }
 
@@ -227,11 +245,30 @@ impl Placer {
     /// the loss of any one failure domain.
     pub fn factor_for(&self, factor: usize, needed: usize) -> Option<usize> {
         let mut sizes: SortedMap<&String, usize> = SortedMap::new();
-        self.domain_of.values().for_each(|domain| *sizes.entry(domain).or_default() += 1);
-        let fits = |count: &usize| {
-            sizes.values().map(|size| (*size).min(count - needed)).sum::<usize>() >= *count
-        };
-        (factor.max(needed + 1)..=self.domain_of.len()).find(fits)
+        for domain in self.domain_of.values() {
+            *sizes.entry(domain).or_default() += 1;
+        }
+        (factor.max(needed + 1)..=self.domain_of.len()).find(|&count| {
+            let per_domain_max = count - needed;
+            sizes.values().map(|&size| size.min(per_domain_max)).sum::<usize>() >= count
+        })
+    }
+
+    fn bytes_on(&self, broker: i32) -> u64 {
+        self.bytes.get(&broker).copied().unwrap_or_default()
+    }
+
+    fn load_of(&self, broker: i32, balance: Balance) -> u64 {
+        match balance {
+            Balance::Bytes => self.bytes_on(broker),
+            Balance::Replicas => self.load.get(&broker).copied().unwrap_or_default() as u64,
+        }
+    }
+
+    /// The used share of the broker's disk after adding `size` bytes, as a fixed-point number.
+    fn fullness_with(&self, broker: i32, size: u64) -> u128 {
+        let disk_size = self.disk_sizes.get(&broker).copied().unwrap_or(1).max(1);
+        (u128::from(self.bytes_on(broker) + size) << 32) / u128::from(disk_size)
     }
 
     /// The number of `replicas` in the same failure domain as the broker.
@@ -245,12 +282,9 @@ impl Placer {
     fn best_broker(&self, replicas: &[i32], excluded: &[i32], size: u64) -> Option<i32> {
         let brokers = self.domain_of.keys().copied();
         let free = brokers.filter(|id| !replicas.contains(id) && !excluded.contains(id));
-        let fullness = |id: &i32| {
-            let bytes = u128::from(self.bytes.get(id).copied().unwrap_or_default() + size);
-            (bytes << 32) / u128::from(self.disk_sizes.get(id).copied().unwrap_or(1).max(1))
-        };
         free.min_by_key(|id| {
-            (self.count_beside(replicas, *id), (size > 0).then(|| fullness(id)), self.load[id])
+            let fullness = if size > 0 { self.fullness_with(*id, size) } else { 0 };
+            (self.count_beside(replicas, *id), fullness, self.load[id])
         })
     }
 
@@ -267,8 +301,12 @@ impl Placer {
         while placed.len() < factor {
             placed.push(self.best_broker(&placed, &[], size)?);
         }
-        placed.iter().for_each(|id| self.add(*id, size));
-        replicas.iter().for_each(|id| self.remove(*id, size));
+        for &id in &placed {
+            self.add(id, size);
+        }
+        for &id in replicas {
+            self.remove(id, size);
+        }
         Some(placed)
     }
 

@@ -37,6 +37,8 @@ const RATE: usize = 3;
 const LONG_PAUSE_MS: u64 = 39_000;
 /// A client that commits nothing in this final period of the run counts as unable to commit.
 const LAST_COMMIT_WITHIN: Duration = Duration::from_secs(5);
+/// The first id to try for a broker that stands in for out-of-sync replicas.
+const FIRST_STOPPED_BROKER_ID: i32 = 900;
 
 /// The impact of a failure on one operation. Greater values are worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,9 +48,19 @@ pub enum Effect {
     Stops,
 }
 
+impl Effect {
+    /// The length of the outage if the operation recovers, and otherwise 0.
+    pub fn pause_ms(self) -> u64 {
+        match self {
+            Self::Pauses(ms) => ms,
+            Self::Stops => 0,
+        }
+    }
+}
+
 /// The worst-case impact of a failure on one kind of partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub struct PartitionOutcome {
     pub write: Effect,
     pub read: Effect,
     pub loses_records: bool,
@@ -58,9 +70,19 @@ pub struct Outcome {
     pub reason: Reason,
 }
 
-impl Outcome {
+impl PartitionOutcome {
     fn of_writes(write: Effect, reason: Reason) -> Self {
         Self { write, read: Effect::Pauses(0), loses_records: false, gives_up: false, reason }
+    }
+
+    /// Whether a client is blocked for long although the partition's state does not explain it.
+    fn is_unexplained(&self) -> bool {
+        let unexplained = match self.reason {
+            Reason::Other => self.write.max(self.read),
+            Reason::TooFewInSync => self.read,
+            _ => return false,
+        };
+        unexplained > Effect::Pauses(LONG_PAUSE_MS)
     }
 
     pub fn worse(self, other: Self) -> Self {
@@ -77,9 +99,9 @@ impl Outcome {
 /// The results of one run.
 pub struct Outcomes {
     /// One outcome per partition kind, in the same order.
-    pub partitions: Vec<Outcome>,
+    pub partitions: Vec<PartitionOutcome>,
     /// The outcome for admin commands, or for ZooKeeper clients if there are no brokers.
-    pub metadata: Outcome,
+    pub metadata: PartitionOutcome,
     /// Invariant violations and other reasons to doubt the run.
     pub inconclusive_reasons: Vec<String>,
     pub not_simulated: Vec<String>,
@@ -156,21 +178,18 @@ impl ReducedRun<'_> {
     /// are among the failed nodes where possible; otherwise they are spared.
     pub fn measure(&self, seed: u64, loses_leaders: bool) -> Result<Outcomes, ScenarioError> {
         let leaders = self.find_leaders(seed)?;
-        let rank = |node: usize| leaders.contains(&self.nodes.names[node]) != loses_leaders;
-        let mut setup = self.setup(&ChosenNodes::new(self.nodes, self.loss, rank))?;
+        // `false` sorts first, and the first nodes fail.
+        let chosen = ChosenNodes::new(self.nodes, self.loss, |node| {
+            leaders.contains(&self.nodes.names[node]) != loses_leaders
+        });
+        let mut setup = self.setup(&chosen)?;
         let mut outcomes = self.outcomes(&setup, seed)?;
-        if outcomes.metadata == Outcome::of_writes(Effect::Stops, Reason::Other) {
+        if outcomes.metadata == PartitionOutcome::of_writes(Effect::Stops, Reason::Other) {
             outcomes.metadata.write = self.later_admin_command(setup.clone(), seed)?;
         }
-        let is_open = |outcome: &Outcome| {
-            let unexplained = match outcome.reason {
-                Reason::Other => outcome.write.max(outcome.read),
-                Reason::TooFewInSync => outcome.read,
-                _ => return false,
-            };
-            unexplained > Effect::Pauses(LONG_PAUSE_MS)
-        };
-        if self.question.observe_for.is_some() || !outcomes.partitions.iter().any(is_open) {
+        if self.question.observe_for.is_some()
+            || !outcomes.partitions.iter().any(PartitionOutcome::is_unexplained)
+        {
             return Ok(outcomes);
         }
         // A client is blocked for no apparent reason. Recovery may take several timeouts, so
@@ -185,7 +204,9 @@ impl ReducedRun<'_> {
     fn later_admin_command(&self, mut setup: Setup, seed: u64) -> Result<Effect, ScenarioError> {
         let delay = setup.experiment.observed_for;
         setup.experiment.observe_longer(delay);
-        setup.experiment.admin_steps.iter_mut().for_each(|admin| admin.after = admin.after + delay);
+        for admin in &mut setup.experiment.admin_steps {
+            admin.after = admin.after + delay;
+        }
         Ok(match self.outcomes(&setup, seed)?.metadata.write {
             Effect::Pauses(ms) => Effect::Pauses(delay.as_millis() + ms),
             Effect::Stops => Effect::Stops,
@@ -194,7 +215,6 @@ impl ReducedRun<'_> {
 
     fn outcomes(&self, setup: &Setup, seed: u64) -> Result<Outcomes, ScenarioError> {
         let run = setup.runner().measure(&setup.question, &setup.experiment, seed)?;
-        let outcome = |(kind, partition)| outcome_of(kind, partition, setup, &run);
         // The client impact of a known Kafka issue is measured like any other impact.
         let failed = run.violations.iter().filter(|violation| violation.kind.known().is_none());
         let mut inconclusive_reasons: Vec<String> = failed
@@ -204,7 +224,12 @@ impl ReducedRun<'_> {
             inconclusive_reasons.extend(run.inconclusive_reasons.iter().cloned());
         }
         let mut outcomes = Outcomes {
-            partitions: self.kinds.iter().zip(&setup.partitions).map(outcome).collect(),
+            partitions: self
+                .kinds
+                .iter()
+                .zip(&setup.partitions)
+                .map(|(kind, partition)| outcome_of(kind, partition, setup, &run))
+                .collect(),
             metadata: outcome_for_metadata(&setup.experiment, &run),
             inconclusive_reasons,
             not_simulated: run.not_simulated.iter().map(ToString::to_string).collect(),
@@ -217,7 +242,9 @@ impl ReducedRun<'_> {
         if self.loss.how == FailureMode::Wipe && wiped >= majority_of(voters.len()) {
             outcomes.inconclusive_reasons.clear();
             outcomes.metadata.loses_records = true;
-            outcomes.partitions.iter_mut().for_each(|outcome| outcome.loses_records = true);
+            for outcome in &mut outcomes.partitions {
+                outcome.loses_records = true;
+            }
         }
         Ok(outcomes)
     }
@@ -296,9 +323,7 @@ impl ReducedRun<'_> {
             brokers.filter(|node| !cluster.state.down.contains(&self.nodes.names[**node]));
         let needs_other_topic = self.kinds.is_empty()
             || self.kinds.iter().any(|kind| kind.topic.subject != SubjectKind::Topic);
-        if let Some(id) =
-            running.find_map(|node| self.nodes.ids[*node]).filter(|_| needs_other_topic)
-        {
+        if needs_other_topic && let Some(id) = running.find_map(|node| self.nodes.ids[*node]) {
             add_partition(
                 &mut cluster,
                 OTHER_TOPIC,
@@ -306,18 +331,18 @@ impl ReducedRun<'_> {
                 vec![id],
             );
         }
-        let count_of = |topic: &str| {
-            partitions.iter().filter(|partition| *partition.topic == *topic).count() as i32
-        };
         for (key, topic) in [
             ("offsets.topic.num.partitions", CONSUMER_OFFSETS),
             ("transaction.state.log.num.partitions", TRANSACTION_STATE),
         ] {
-            let count = Property::new(key, &count_of(topic).max(1).to_string(), origin());
-            cluster.brokers.iter_mut().for_each(|broker| broker.set(count.clone()));
+            let count = partition_count(&partitions, topic).max(1);
+            for broker in &mut cluster.brokers {
+                broker.set(Property::new(key, &count.to_string(), origin()));
+            }
         }
         let lost = chosen.lost.iter().flatten().map(|node| self.nodes.names[*node].clone());
         let question = Question {
+            // Only a placeholder: the experiment's nodes are replaced below.
             lose: vec!["brokers".to_owned()],
             how: self.loss.how,
             return_after: self.loss.return_after,
@@ -331,18 +356,16 @@ impl ReducedRun<'_> {
         experiment.topics.retain(|tested| {
             tested.topic.name != OTHER_TOPIC || self.kinds.is_empty() || self.topic_name.is_some()
         });
-        for (kind, partition) in self
-            .kinds
-            .iter()
-            .zip(&partitions)
-            .filter(|(kind, _)| kind.topic.subject != SubjectKind::Topic)
-        {
+        for (kind, partition) in self.kinds.iter().zip(&partitions) {
+            if kind.topic.subject == SubjectKind::Topic {
+                continue;
+            }
             let is_transactional = kind.topic.subject == SubjectKind::Transactions;
             experiment.coordinated.push(CoordinatedClient {
                 name: CoordinatedClient::name_for(
                     is_transactional,
                     partition.partition,
-                    count_of(&partition.topic),
+                    partition_count(&partitions, &partition.topic),
                 ),
                 is_transactional,
                 topic: OTHER_TOPIC.to_owned(),
@@ -384,19 +407,23 @@ impl ReducedRun<'_> {
             ..Cluster::default()
         };
         // The failure already includes every node that shares a machine.
-        cluster.hosts.iter_mut().for_each(|host| host.machine = None);
+        for host in &mut cluster.hosts {
+            host.machine = None;
+        }
         cluster
     }
 
     /// Adds stopped brokers to stand in for out-of-sync replicas, and returns their ids.
     fn add_stopped_brokers(&self, cluster: &mut Cluster) -> Vec<i32> {
-        let behind = |kind: &PartitionKind| {
+        let behind = self.kinds.iter().map(|kind| {
             kind.replicas.iter().filter(|replica| **replica == Replica::Behind).count()
-        };
-        let count = self.kinds.iter().map(behind).max().unwrap_or_default();
+        });
+        let count = behind.max().unwrap_or_default();
         let whole = &self.source.cluster;
-        let is_free = |id: &i32| whole.kafka_nodes().all(|node| node.id() != Some(*id));
-        let ids: Vec<i32> = (900..).filter(is_free).take(count).collect();
+        let ids: Vec<i32> = (FIRST_STOPPED_BROKER_ID..)
+            .filter(|id| whole.kafka_nodes().all(|node| node.id() != Some(*id)))
+            .take(count)
+            .collect();
         for (number, id) in (1..).zip(&ids) {
             let name = free_name(&format!("behind-{number}"), cluster);
             let model = &whole.brokers[0];
@@ -408,16 +435,22 @@ impl ReducedRun<'_> {
     }
 
     fn broker_ids(&self, kind: &PartitionKind, chosen: &ChosenNodes, stopped: &[i32]) -> Vec<i32> {
-        let id = |(place, replica): (usize, &Replica)| {
+        let mut ids = Vec::new();
+        for (place, replica) in kind.replicas.iter().enumerate() {
+            // Replicas in the same state need different brokers.
             let before = kind.replicas[..place].iter().filter(|other| *other == replica).count();
-            match *replica {
+            ids.push(match *replica {
                 Replica::Lost(of) => self.nodes.ids[chosen.lost[of][before]].unwrap_or(-1),
                 Replica::Left(of) => self.nodes.ids[chosen.left[of][before]].unwrap_or(-1),
                 Replica::Behind => stopped[before],
-            }
-        };
-        kind.replicas.iter().enumerate().map(id).collect()
+            });
+        }
+        ids
     }
+}
+
+fn partition_count(partitions: &[TopicPartition], topic: &str) -> i32 {
+    partitions.iter().filter(|partition| *partition.topic == *topic).count() as i32
 }
 
 fn origin() -> Origin {
@@ -450,18 +483,12 @@ fn add_partition(
 
 /// The worst effect among the waits. A wait that outlasts the observation counts as permanent.
 fn effect_of<'w>(waits: impl Iterator<Item = &'w MeasuredWait>) -> Effect {
-    let effect = |wait: &MeasuredWait| match wait.to {
-        None => Effect::Stops,
-        Some(to) => Effect::Pauses(to.duration_since(wait.from).as_millis()),
-    };
-    let is_long =
-        |wait: &&MeasuredWait| wait.to.is_none_or(|to| to.duration_since(wait.from) > OUTAGE_MIN);
-    waits
-        .filter(|wait| wait.is_outage)
-        .filter(is_long)
-        .map(effect)
-        .max()
-        .unwrap_or(Effect::Pauses(0))
+    let mut longest_ms = 0;
+    for wait in waits.filter(|wait| wait.is_long_outage()) {
+        let Some(to) = wait.to else { return Effect::Stops };
+        longest_ms = longest_ms.max(to.duration_since(wait.from).as_millis());
+    }
+    Effect::Pauses(longest_ms)
 }
 
 fn effect_on_commits(commits: &[Instant], run: &Measurement) -> Effect {
@@ -470,9 +497,10 @@ fn effect_on_commits(commits: &[Instant], run: &Measurement) -> Effect {
     }
     let gaps = commits.windows(2).filter(|pair| pair[1] > run.first_loss_at);
     let longest = gaps.map(|pair| pair[1].duration_since(pair[0].max(run.first_loss_at))).max();
-    Effect::Pauses(
-        longest.filter(|gap| *gap > COMMIT_INTERVAL + OUTAGE_MIN).unwrap_or_default().as_millis(),
-    )
+    match longest {
+        Some(gap) if gap > COMMIT_INTERVAL + OUTAGE_MIN => Effect::Pauses(gap.as_millis()),
+        _ => Effect::Pauses(0),
+    }
 }
 
 fn outcome_of(
@@ -480,10 +508,9 @@ fn outcome_of(
     partition: &TopicPartition,
     setup: &Setup,
     run: &Measurement,
-) -> Outcome {
-    let count = |predicate: fn(&&Replica) -> bool| kind.replicas.iter().filter(predicate).count();
-    let left = count(|replica| matches!(replica, Replica::Left(_)));
-    let lost = count(|replica| matches!(replica, Replica::Lost(_)));
+) -> PartitionOutcome {
+    let left = kind.replicas.iter().filter(|replica| matches!(replica, Replica::Left(_))).count();
+    let lost = kind.replicas.iter().filter(|replica| matches!(replica, Replica::Lost(_))).count();
     let cluster = &setup.source.cluster;
     let topic = cluster
         .topics
@@ -527,24 +554,26 @@ fn outcome_of(
     let Some(tested) =
         setup.experiment.topics.iter().find(|tested| tested.topic.name == topic.name)
     else {
+        // An internal topic has no producer of its own, so commits show whether it works.
         let is_transactional = kind.topic.subject == SubjectKind::Transactions;
         let name =
             CoordinatedClient::name_for(is_transactional, partition.partition, topic.partitions);
         let write = effect_on_commits(run.commits.get(&name).map_or(&[], Vec::as_slice), run);
         let write = if waits_for_copy || blocks_handlers { Effect::Stops } else { write };
         let loses_records = elects_uncleanly || ((has_lost || is_wiped) && left == 0);
-        return Outcome { loses_records, ..Outcome::of_writes(write, reason) };
+        return PartitionOutcome { loses_records, ..PartitionOutcome::of_writes(write, reason) };
     };
     let write = if run.started_clients.contains(&tested.producer) {
         effect_of(run.produce_waits.get(partition).into_iter().flatten())
     } else {
         Effect::Stops
     };
-    // If writes are unavailable, a consumer that sees no new records is not missing any.
-    let misses_records =
-        |wait: &&MeasuredWait| wait.to.is_some() || wait.cannot_read || write != Effect::Stops;
     let read = if run.started_clients.contains(&tested.consumer) {
-        effect_of(run.consume_waits.get(partition).into_iter().flatten().filter(misses_records))
+        let waits = run.consume_waits.get(partition).into_iter().flatten();
+        // If writes are unavailable, a consumer that sees no new records is not missing any.
+        effect_of(
+            waits.filter(|wait| wait.to.is_some() || wait.cannot_read || write != Effect::Stops),
+        )
     } else {
         Effect::Stops
     };
@@ -558,19 +587,19 @@ fn outcome_of(
     let write = if stops { Effect::Stops } else { write };
     let loses_records = has_lost || elects_uncleanly || (is_wiped && left == 0);
     let read = if blocks_handlers { Effect::Stops } else { read };
-    Outcome { write, read, loses_records, gives_up, reason }
+    PartitionOutcome { write, read, loses_records, gives_up, reason }
 }
 
-fn outcome_for_metadata(experiment: &Experiment, run: &Measurement) -> Outcome {
+fn outcome_for_metadata(experiment: &Experiment, run: &Measurement) -> PartitionOutcome {
     let (admins, errors): (Vec<MeasuredWait>, Vec<Option<String>>) =
         waits_of_admin_commands(experiment, run).into_iter().unzip();
     let waits = if experiment.admin_steps.is_empty() { &run.session_waits } else { &admins };
     let state = &run.final_state;
     if !state.quorum {
-        return Outcome::of_writes(Effect::Stops, Reason::NoQuorum);
+        return PartitionOutcome::of_writes(Effect::Stops, Reason::NoQuorum);
     }
     if errors.iter().flatten().any(|error| error == "TimeoutException") {
-        return Outcome::of_writes(Effect::Stops, Reason::Other);
+        return PartitionOutcome::of_writes(Effect::Stops, Reason::Other);
     }
-    Outcome::of_writes(effect_of(waits.iter()), Reason::Other)
+    PartitionOutcome::of_writes(effect_of(waits.iter()), Reason::Other)
 }

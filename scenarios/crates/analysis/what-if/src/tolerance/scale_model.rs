@@ -67,7 +67,8 @@ impl ScaleModel {
     ) -> Self {
         let subject = cluster.brokers.iter().find(|broker| Some(&*broker.name) == subject);
         let subject_id = subject.and_then(cluster::Broker::id);
-        let count = width(topics) + usize::from(subject.is_some());
+        // Partitions that avoid the subject need a full set of other brokers.
+        let count = if subject.is_some() { width(topics) + 1 } else { width(topics) };
         let kept = kept_brokers(cluster, count, subject.map(|broker| &*broker.name));
         let (kept, left_out): (Vec<_>, Vec<_>) =
             cluster.brokers.iter().partition(|broker| kept.contains(&broker.name));
@@ -76,21 +77,11 @@ impl ScaleModel {
         let mut kinds: SortedMap<StandInKind, StandIn> = SortedMap::new();
         for topic in topics.iter().filter(|topic| tolerance.is_in_use(&topic.name)) {
             let label = tolerance.subject(&topic.name).label();
-            let mut partitions: Vec<(Option<i32>, usize, bool)> = Vec::new();
-            for (number, replicas) in &topic.assignment {
-                let is_on_subject = subject_id.is_none_or(|id| replicas.contains(&id));
-                partitions.push((Some(*number), replicas.len(), is_on_subject));
-            }
-            if partitions.is_empty() {
-                partitions.push((None, topic.replication_factor as usize, true));
-            }
-            for (number, replicas, is_on_subject) in partitions {
-                let config = TopicKind::of(topic).config;
-                let kind = StandInKind { config, replicas, is_on_subject };
-                if let Some(known) = kinds.get_mut(&kind) {
-                    known.only_partition = None;
-                    if known.topics.last().is_none_or(|last| last != label) {
-                        known.topics.push(label.to_owned());
+            for (number, kind) in StandInKind::of_partitions(topic, subject_id) {
+                if let Some(stand_in) = kinds.get_mut(&kind) {
+                    stand_in.only_partition = None;
+                    if stand_in.topics.last().is_none_or(|last| last != label) {
+                        stand_in.topics.push(label.to_owned());
                     }
                     continue;
                 }
@@ -137,6 +128,23 @@ impl ScaleModel {
 }
 
 impl StandInKind {
+    /// The number and kind of each partition. A topic with unknown placement has a single entry,
+    /// without a number.
+    fn of_partitions(topic: &Topic, subject: Option<i32>) -> Vec<(Option<i32>, Self)> {
+        let config = TopicKind::of(topic).config;
+        if topic.assignment.is_empty() {
+            let replicas = topic.replication_factor as usize;
+            return vec![(None, Self { config, replicas, is_on_subject: true })];
+        }
+        let mut kinds = Vec::new();
+        for (number, replicas) in &topic.assignment {
+            let is_on_subject = subject.is_none_or(|id| replicas.contains(&id));
+            let kind = Self { config: config.clone(), replicas: replicas.len(), is_on_subject };
+            kinds.push((Some(*number), kind));
+        }
+        kinds
+    }
+
     /// Builds a topic in which each of the brokers leads one partition.
     fn topic(&self, name: String, brokers: &[i32], subject: Option<i32>) -> Topic {
         let mut ring = brokers.to_vec();
@@ -190,6 +198,7 @@ fn kept_brokers(cluster: &Cluster, count: usize, subject: Option<&str>) -> Vec<S
         let brokers = members.iter().filter(|node| nodes.ids[**node].is_some());
         others.extend(brokers.copied().enumerate());
     }
+    // Sorting by the position within a kind interleaves the kinds.
     others.sort_unstable();
     let running = others.into_iter().map(|(_, node)| &nodes.names[node]);
     for name in running.chain(cluster.brokers.iter().map(|broker| &broker.name)) {

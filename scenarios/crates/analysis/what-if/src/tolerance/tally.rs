@@ -10,10 +10,31 @@ use machine::{SortedMap, SortedSet};
 use super::ToleranceOptions;
 use super::kinds::{NodeKinds, TopicKind};
 use super::losses::Loss;
-use super::reduced::{Effect, Outcome};
+use super::reduced::{Effect, PartitionOutcome};
 use crate::matrix::{
     Cell, Column, Example, LossOutcome, MatrixSubject, Row, SubjectImpact, SubjectKind,
 };
+
+/// Orders outcomes. Greater values are worse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct OutcomeRank {
+    loses_records: bool,
+    write: Effect,
+    read: Effect,
+}
+
+/// What the subjects of a row have in common. Rows are sorted by these fields.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RowKey {
+    kind: SubjectKind,
+    /// The number of true values in `survived`.
+    strength: usize,
+    /// For each column up to the smallest failures: whether records, reads and writes survive.
+    survived: Vec<bool>,
+    replication_factor: usize,
+    min_insync_replicas: usize,
+    is_placed: bool,
+}
 
 /// The impact of one column's failures on one topic or service.
 #[derive(Clone, Debug, Default)]
@@ -24,14 +45,14 @@ struct ColumnImpact {
     write_pause_ms: u64,
     read_pause_ms: u64,
     /// The severity of the worst case so far, and the case itself.
-    example: Option<((bool, Effect, Effect), Example)>,
+    example: Option<(OutcomeRank, Example)>,
 }
 
-pub struct Tally {
+pub struct ImpactTally {
     subjects: Vec<MatrixSubject>,
     /// The known consumer groups, keyed by `__consumer_offsets` partition.
     groups: SortedMap<i32, Vec<String>>,
-    longest_outage_ms: u64,
+    tolerated_outage_ms: u64,
     /// The impact so far, indexed by column and then subject.
     effects: Vec<Vec<ColumnImpact>>,
     /// The impact of the current failure, whose index in its column is `loss`.
@@ -40,7 +61,7 @@ pub struct Tally {
     loss: usize,
 }
 
-impl Tally {
+impl ImpactTally {
     /// The subjects are the topics, plus the metadata unless the analysis is limited to some
     /// topics.
     pub fn new(
@@ -49,20 +70,23 @@ impl Tally {
         assumed: &[String],
         options: &ToleranceOptions,
     ) -> Self {
-        let subject = |topic: &Topic| MatrixSubject {
-            name: Arc::from(&*topic.name),
-            kind: TopicKind::of(topic).subject,
-            partitions: topic.partitions,
-            replication_factor: topic.replication_factor as usize,
-            min_insync_replicas: cluster.min_insync_replicas(topic),
-            is_placed: !topic.assignment.is_empty(),
-            is_assumed: assumed.iter().any(|name| topic.name == *name),
-        };
-        let mut subjects: Vec<MatrixSubject> = topics.iter().map(subject).collect();
+        let mut subjects = Vec::new();
+        for topic in topics {
+            subjects.push(MatrixSubject {
+                name: Arc::from(&*topic.name),
+                kind: TopicKind::of(topic).subject,
+                partitions: topic.partitions,
+                replication_factor: topic.replication_factor as usize,
+                min_insync_replicas: cluster.min_insync_replicas(topic),
+                is_placed: !topic.assignment.is_empty(),
+                is_assumed: assumed.iter().any(|name| topic.name == *name),
+            });
+        }
         let mut groups: SortedMap<i32, Vec<String>> = SortedMap::new();
         if let Some(offsets) = subjects.iter().find(|subject| subject.kind == SubjectKind::Groups) {
-            let own = cluster.clients.consumer.get("group.id").map(|line| line.value.to_string());
-            for group in cluster.state.groups.iter().chain(&own).collect::<SortedSet<_>>() {
+            let configured =
+                cluster.clients.consumer.get("group.id").map(|line| line.value.to_string());
+            for group in cluster.state.groups.iter().chain(&configured).collect::<SortedSet<_>>() {
                 groups
                     .entry(partition_for(group, offsets.partitions))
                     .or_default()
@@ -76,11 +100,12 @@ impl Tally {
                 "admin commands"
             }));
         }
-        let longest_outage_ms = options.longest_outage.map_or(u64::MAX, |pause| pause.as_millis());
+        let tolerated_outage_ms =
+            options.longest_outage.map_or(u64::MAX, |pause| pause.as_millis());
         Self {
             subjects,
             groups,
-            longest_outage_ms,
+            tolerated_outage_ms,
             effects: Vec::new(),
             impacts: Vec::new(),
             longest_ms: 0,
@@ -95,26 +120,25 @@ impl Tally {
 
     /// Adds a partition's outcome to the current failure. A subject's partitions must be added
     /// consecutively.
-    pub fn add(&mut self, subject: usize, partition: Option<i32>, outcome: Outcome) {
-        let Outcome { write, read, loses_records, gives_up, reason } = outcome;
+    pub fn add(&mut self, subject: usize, partition: Option<i32>, outcome: PartitionOutcome) {
+        let PartitionOutcome { write, read, loses_records, gives_up, reason } = outcome;
         if write == Effect::Pauses(0) && read == Effect::Pauses(0) && !loses_records && !gives_up {
             return;
         }
         let effect = &mut self.effects.last_mut().expect("`begin_column` was called")[subject];
-        let pause_ms = |effect| if let Effect::Pauses(ms) = effect { ms } else { 0 };
         effect.stops_writing |= write == Effect::Stops;
         effect.stops_reading |= read == Effect::Stops;
         effect.loses_records |= loses_records;
-        effect.write_pause_ms = effect.write_pause_ms.max(pause_ms(write));
-        effect.read_pause_ms = effect.read_pause_ms.max(pause_ms(read));
-        let severity = (loses_records, write, read);
+        effect.write_pause_ms = effect.write_pause_ms.max(write.pause_ms());
+        effect.read_pause_ms = effect.read_pause_ms.max(read.pause_ms());
+        let severity = OutcomeRank { loses_records, write, read };
         if effect.example.as_ref().is_none_or(|(worst, _)| severity > *worst) {
             effect.example = Some((severity, Example { loss: self.loss, subject, partition }));
         }
-        let pause_ms = pause_ms(write).max(pause_ms(read));
+        let pause_ms = write.pause_ms().max(read.pause_ms());
         self.longest_ms = self.longest_ms.max(pause_ms);
         let stops = write.max(read) == Effect::Stops;
-        if !stops && !loses_records && !gives_up && pause_ms <= self.longest_outage_ms {
+        if !stops && !loses_records && !gives_up && pause_ms <= self.tolerated_outage_ms {
             return;
         }
         let MatrixSubject { name, kind, .. } = &self.subjects[subject];
@@ -127,7 +151,7 @@ impl Tally {
             (&mut entry.unreadable, read == Effect::Stops),
             (&mut entry.lose_records, loses_records),
             (&mut entry.give_up_records, gives_up && !stops),
-            (&mut entry.outage_too_long, pause_ms > self.longest_outage_ms && !stops),
+            (&mut entry.outage_too_long, pause_ms > self.tolerated_outage_ms && !stops),
         ] {
             if applies && list.last() != Some(&partition) {
                 list.push(partition);
@@ -141,7 +165,12 @@ impl Tally {
         }
     }
 
-    pub fn end_loss(&mut self, loss: &Loss, nodes: &NodeKinds, metadata: Outcome) -> LossOutcome {
+    pub fn end_loss(
+        &mut self,
+        loss: &Loss,
+        nodes: &NodeKinds,
+        metadata: PartitionOutcome,
+    ) -> LossOutcome {
         if self.subjects.last().is_some_and(|last| last.kind == SubjectKind::Metadata) {
             self.add(self.subjects.len() - 1, None, metadata);
         }
@@ -157,59 +186,74 @@ impl Tally {
     /// Groups subjects into rows, least fault-tolerant first. Topics share a row if they have the
     /// same replication settings and the same single-failure types have a lasting impact on them.
     pub fn finish(self, columns: &[Column]) -> (Vec<MatrixSubject>, Vec<Row>) {
+        assert_eq!(columns.len(), self.effects.len(), "every column was tallied");
         let mut alike: SortedMap<_, Vec<usize>> = SortedMap::new();
         let smallest =
             columns.iter().map(|column| column.class.size).filter(|size| *size > 0).min();
         for (index, subject) in self.subjects.iter().enumerate() {
-            let singles = columns
-                .iter()
-                .zip(&self.effects)
-                .filter(|(column, _)| Some(column.class.size) <= smallest);
-            let survived: Vec<[bool; 3]> = singles
-                .map(|(_, effects)| &effects[index])
-                .map(|effect| [!effect.loses_records, !effect.stops_reading, !effect.stops_writing])
-                .collect();
-            let strength = survived.iter().flatten().filter(|survives| **survives).count();
-            let replication =
-                (subject.replication_factor, subject.min_insync_replicas, subject.is_placed);
-            alike.entry((subject.kind, strength, survived, replication)).or_default().push(index);
+            let mut survived = Vec::new();
+            for (column, effects) in columns.iter().zip(&self.effects) {
+                if Some(column.class.size) <= smallest {
+                    let effect = &effects[index];
+                    survived.extend([
+                        !effect.loses_records,
+                        !effect.stops_reading,
+                        !effect.stops_writing,
+                    ]);
+                }
+            }
+            let key = RowKey {
+                kind: subject.kind,
+                strength: survived.iter().filter(|survives| **survives).count(),
+                survived,
+                replication_factor: subject.replication_factor,
+                min_insync_replicas: subject.min_insync_replicas,
+                is_placed: subject.is_placed,
+            };
+            alike.entry(key).or_default().push(index);
         }
-        let row = |subjects: Vec<usize>| {
+        let mut rows = Vec::new();
+        for subjects in alike.into_values() {
             let cells = columns
                 .iter()
                 .zip(&self.effects)
                 .map(|(column, effects)| self.cell(&subjects, column, effects));
-            Row { cells: cells.collect(), subjects }
-        };
-        let rows = alike.into_values().map(row).collect();
+            rows.push(Row { cells: cells.collect(), subjects });
+        }
         (self.subjects, rows)
     }
 
     fn cell(&self, subjects: &[usize], column: &Column, effects: &[ColumnImpact]) -> Cell {
         let names: SortedSet<&str> =
             subjects.iter().map(|index| &*self.subjects[*index].name).collect();
-        let effects = || subjects.iter().map(|index| &effects[*index]);
-        let mut cell = Cell {
-            write_pause_ms: effects().map(|effect| effect.write_pause_ms).max().unwrap_or_default(),
-            read_pause_ms: effects().map(|effect| effect.read_pause_ms).max().unwrap_or_default(),
-            example: effects()
-                .filter_map(|effect| effect.example.clone())
-                .rev()
-                .max_by_key(|ranked| ranked.0)
-                .map(|ranked| ranked.1),
-            ..Cell::default()
-        };
+        let mut cell = Cell::default();
+        let mut worst = None;
+        for &index in subjects {
+            let effect = &effects[index];
+            cell.write_pause_ms = cell.write_pause_ms.max(effect.write_pause_ms);
+            cell.read_pause_ms = cell.read_pause_ms.max(effect.read_pause_ms);
+            if let Some((severity, example)) = &effect.example
+                && Some(severity) > worst
+            {
+                worst = Some(severity);
+                cell.example = Some(example.clone());
+            }
+        }
         for loss in &column.losses {
             let impacts: Vec<&SubjectImpact> =
                 loss.impacts.iter().filter(|entry| names.contains(&*entry.subject)).collect();
-            cell.stop_writing +=
-                usize::from(impacts.iter().any(|entry| !entry.reject_writes.is_empty()));
-            cell.stop_reading +=
-                usize::from(impacts.iter().any(|entry| !entry.unreadable.is_empty()));
-            cell.lose_records +=
-                usize::from(impacts.iter().any(|entry| !entry.lose_records.is_empty()));
-            cell.give_up_records +=
-                usize::from(impacts.iter().any(|entry| !entry.give_up_records.is_empty()));
+            if impacts.iter().any(|entry| !entry.reject_writes.is_empty()) {
+                cell.stop_writing += 1;
+            }
+            if impacts.iter().any(|entry| !entry.unreadable.is_empty()) {
+                cell.stop_reading += 1;
+            }
+            if impacts.iter().any(|entry| !entry.lose_records.is_empty()) {
+                cell.lose_records += 1;
+            }
+            if impacts.iter().any(|entry| !entry.give_up_records.is_empty()) {
+                cell.give_up_records += 1;
+            }
         }
         cell
     }
