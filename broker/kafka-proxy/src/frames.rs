@@ -15,6 +15,11 @@ pub fn decode_request(frame: &Bytes) -> Option<DecodedRequest> {
     kafka_wire::decode_request(frame.clone(), &ApiVersionRanges { ranges }).ok()
 }
 
+/// The correlation id of a request frame, which follows the API key and the version.
+pub fn request_correlation_id(frame: &[u8]) -> Option<i32> {
+    Some(i32::from_be_bytes(*frame.get(4..)?.first_chunk()?))
+}
+
 pub fn decode_response(frame: &Bytes, request: &DecodedRequest) -> Option<Response> {
     kafka_wire::decode_response(frame.clone(), request.body.api(), request.version).ok()
 }

@@ -10,10 +10,11 @@ use std::rc::Rc;
 use bytes::Bytes;
 use kafka_wire::{Api, DecodedRequest, Request};
 use machine::{
-    CloseReason, Conn, Context, Duration, FrameDecoder, Input, Instant, Machine, Peer, SocketCall,
-    SortedMap, SortedSet,
+    CloseReason, Conn, Context, Duration, Input, Instant, Machine, Peer, SocketCall, SortedMap,
+    SortedSet,
 };
 
+use crate::connection_decoder::ConnectionDecoder;
 use crate::errors;
 use crate::fetch_session::FetchSession;
 use crate::frames::{self, TopicNames};
@@ -35,8 +36,8 @@ pub struct Proxy<M> {
 
 struct Connection {
     address: String,
-    requests: FrameDecoder,
-    responses: FrameDecoder,
+    /// Holds the request of each exchange without an outcome, or `None` if it cannot be decoded.
+    decoder: ConnectionDecoder<Option<DecodedRequest>>,
     /// Outstanding requests, in the order in which the client receives their responses.
     exchanges: VecDeque<Exchange>,
     /// Whether a request was dropped. If so, no later request on this connection reaches the
@@ -47,8 +48,6 @@ struct Connection {
 }
 
 struct Exchange {
-    /// `None` if the request cannot be decoded.
-    request: Option<DecodedRequest>,
     fault: Option<RequestFault>,
     /// The input to deliver to the client, and when; `None` until the broker responds.
     outcome: Option<(Instant, Input)>,
@@ -96,8 +95,7 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
                 SocketCall::Connect(conn, address) => {
                     let connection = Connection {
                         address,
-                        requests: FrameDecoder::new(i32::MAX as usize),
-                        responses: FrameDecoder::new(i32::MAX as usize),
+                        decoder: ConnectionDecoder::default(),
                         exchanges: VecDeque::new(),
                         is_broken: false,
                         has_sent: false,
@@ -136,17 +134,14 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
         }
         let Self { name, rules, topics, connections, .. } = self;
         let Some(connection) = connections.get_mut(&conn) else { return };
-        connection.requests.push(bytes);
+        connection.decoder.push_from_client(bytes);
         while !connection.is_broken
-            && let Ok(Some(frame)) = connection.requests.next_frame()
+            && let Ok(Some(frame)) = connection.decoder.next_request()
         {
             let Some(mut request) = frames::decode_request(&frame) else {
                 cx.send(conn, frames::with_length_prefix(&frame));
-                connection.exchanges.push_back(Exchange {
-                    request: None,
-                    fault: None,
-                    outcome: None,
-                });
+                connection.decoder.expect_response(None, None);
+                connection.exchanges.push_back(Exchange { fault: None, outcome: None });
                 continue;
             };
             if let Request::Fetch(fetch) = &mut request.body {
@@ -170,12 +165,15 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
                 }
                 _ => None,
             };
-            if injected.is_none() {
-                cx.send(conn, frames::with_length_prefix(&frame));
+            if let Some(input) = injected {
+                let outcome = Some((now + ROUND_TRIP, input));
+                connection.exchanges.push_back(Exchange { fault, outcome });
+                continue;
             }
-            if injected.is_some() || frames::expects_response(&request.body) {
-                let outcome = injected.map(|input| (now + ROUND_TRIP, input));
-                connection.exchanges.push_back(Exchange { request: Some(request), fault, outcome });
+            cx.send(conn, frames::with_length_prefix(&frame));
+            if frames::expects_response(&request.body) {
+                connection.decoder.expect_response(Some(request.correlation_id), Some(request));
+                connection.exchanges.push_back(Exchange { fault, outcome: None });
             }
         }
     }
@@ -183,13 +181,17 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
     fn receive_responses(&mut self, conn: Conn, bytes: &Bytes, cx: &mut Context<'_, M::Event>) {
         let Self { name, rules, topics, connections, .. } = self;
         let Some(connection) = connections.get_mut(&conn) else { return };
-        connection.responses.push(bytes);
+        connection.decoder.push_from_server(bytes);
         for exchange in
             connection.exchanges.iter_mut().filter(|exchange| exchange.outcome.is_none())
         {
-            let Ok(Some(frame)) = connection.responses.next_frame() else { return };
+            // A response with a wrong correlation id must still reach the client.
+            let Some((frame, request)) = connection.decoder.next_response_in_order() else {
+                return;
+            };
+            let request = request.expect("an exchange without an outcome is in flight");
             let mut due = cx.now();
-            if let Some(request) = &exchange.request {
+            if let Some(request) = &request {
                 if request.body.api() == Api::Metadata
                     && let Some(metadata) = frames::decode_response(&frame, request)
                 {
@@ -203,7 +205,7 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
                     due += Duration::from_micros(1);
                 }
             }
-            exchange.complete(conn, &frame, due);
+            exchange.complete(conn, request.as_ref(), &frame, due);
         }
     }
 
@@ -222,9 +224,15 @@ impl Connection {
 }
 
 impl Exchange {
-    fn complete(&mut self, conn: Conn, frame: &Bytes, mut due: Instant) {
+    fn complete(
+        &mut self,
+        conn: Conn,
+        request: Option<&DecodedRequest>,
+        frame: &Bytes,
+        mut due: Instant,
+    ) {
         let mut input = Input::Received { conn, bytes: frames::with_length_prefix(frame) };
-        match (self.fault, &self.request) {
+        match (self.fault, request) {
             (Some(RequestFault::DropResponse), _) => input = reset(conn),
             (Some(RequestFault::DelayResponse(by)), _) => due += by,
             (Some(RequestFault::ReturnError(code)), Some(request)) => {

@@ -340,7 +340,7 @@ impl Bridge {
                 self.identify(socket, address, sent, cx);
             }
             Some(Peer::Broker(connection)) => {
-                connection.requests.push(&bytes);
+                connection.decoder.push_from_client(&bytes);
                 match connection.forward_requests(&self.setup, &mut self.reader, cx) {
                     Ok(responses) => self.send(socket, responses),
                     Err(problem) => self.setup.give_up(problem),
@@ -385,7 +385,7 @@ impl Bridge {
                 let host = if has_tls { host } else { LOOPBACK };
                 let conn = cx.connect(&setup.brokers[broker]);
                 let mut connection = KafkaConnection::new(conn, host.to_owned(), &setup);
-                connection.requests.push(&sent.into());
+                connection.decoder.push_from_client(&sent.into());
                 self.peers.insert(socket, Peer::Broker(connection.into()));
             }
             (_, Ok(Some(request))) if port_index == Some(brokers) => {

@@ -1,15 +1,14 @@
 //! One connection from the application to a simulated broker. TLS and SASL end here, and broker
 //! addresses in responses are rewritten to the process's ports.
 
-use std::collections::VecDeque;
-
 use broker::{AuthenticationStep, Authenticator};
 use bytes::Bytes;
 use history::NodeEvent;
+use kafka_proxy::connection_decoder::{ConnectionDecoder, UNLIMITED_FRAME_BYTES};
 use kafka_proxy::frames;
 use kafka_wire::messages::StrBytes;
 use kafka_wire::{Api, Request, Response};
-use machine::{Conn, Context, FrameDecoder, Instant};
+use machine::{Conn, Context, Instant};
 
 use crate::setup::RunSetup;
 use crate::wire::{InFlightRequest, WireReader};
@@ -20,9 +19,7 @@ const REQUEST_BYTES_MAX: usize = 100 << 20;
 pub struct KafkaConnection {
     pub conn: Conn,
     pub is_open: bool,
-    pub requests: FrameDecoder,
-    responses: FrameDecoder,
-    in_flight: VecDeque<InFlightRequest>,
+    pub decoder: ConnectionDecoder<InFlightRequest>,
     authenticator: Option<Authenticator>,
     /// The host name to advertise for all brokers.
     host: String,
@@ -51,9 +48,7 @@ impl KafkaConnection {
         Self {
             conn,
             is_open: false,
-            requests: FrameDecoder::new(REQUEST_BYTES_MAX),
-            responses: FrameDecoder::new(i32::MAX as usize),
-            in_flight: VecDeque::new(),
+            decoder: ConnectionDecoder::with_limits(REQUEST_BYTES_MAX, UNLIMITED_FRAME_BYTES),
             authenticator: setup.resources().security.sasl.clone().map(Authenticator::new),
             host,
         }
@@ -69,10 +64,10 @@ impl KafkaConnection {
         let mut responses = Vec::new();
         while self.is_open
             && let Some(frame) =
-                self.requests.next_frame().map_err(|_| "sent a request over 100 MiB")?
+                self.decoder.next_request().map_err(|_| "sent a request over 100 MiB")?
         {
-            if let Some(authenticator) =
-                self.authenticator.as_mut().filter(|own| !own.is_complete())
+            if let Some(authenticator) = &mut self.authenticator
+                && !authenticator.is_complete()
             {
                 match authenticator.authenticate(&frame, &setup.api_versions) {
                     AuthenticationStep::Pass => {}
@@ -114,7 +109,7 @@ impl KafkaConnection {
                 }
                 let call = reader.request(request, &mut journal, cx.now());
                 if frames::expects_response(&call.request.body) {
-                    self.in_flight.push_back(call);
+                    self.decoder.expect_response(Some(call.request.correlation_id), call);
                 }
             }
             cx.send(self.conn, bytes);
@@ -132,13 +127,11 @@ impl KafkaConnection {
         reader: &mut WireReader,
         now: Instant,
     ) -> Vec<u8> {
-        self.responses.push(received);
+        self.decoder.push_from_server(received);
         let mut responses = Vec::new();
-        while let Ok(Some(frame)) = self.responses.next_frame() {
-            let id = kafka_wire::correlation_id(&frame);
+        while let Some((frame, call)) = self.decoder.next_response() {
             let mut bytes = frames::with_length_prefix(&frame);
-            if let Some(call) =
-                self.in_flight.pop_front_if(|call| Some(call.request.correlation_id) == id)
+            if let Some(call) = call
                 && let Some(mut response) = frames::decode_response(&frame, &call.request)
             {
                 if self.replace_addresses(&mut response, ports, setup) {

@@ -1,13 +1,14 @@
 //! Splits the connections of one process into Kafka requests and responses.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use bytes::Bytes;
+use kafka_proxy::connection_decoder::ConnectionDecoder;
 use kafka_proxy::frames;
 use kafka_wire::{Api, DecodedRequest, Request, Response};
-use machine::{Conn, FrameDecoder};
+use machine::Conn;
 use process::Activity;
 
 /// The default of `socket.request.max.bytes`.
@@ -30,6 +31,20 @@ struct RequestFrame {
 }
 
 impl KafkaMessage {
+    fn new(
+        conn: Conn,
+        is_server: bool,
+        request: Rc<RequestFrame>,
+        response_frame: Option<Bytes>,
+    ) -> Self {
+        Self { conn, is_server, request, response_frame, response: OnceCell::new() }
+    }
+
+    fn expects_response(&self) -> bool {
+        // Only Produce can go without a response, so other requests need not be decoded.
+        self.api() != Some(Api::Produce) || self.request().is_none_or(frames::expects_response)
+    }
+
     pub fn request_frame(&self) -> &Bytes {
         &self.request.frame
     }
@@ -58,9 +73,7 @@ impl KafkaMessage {
 
 struct Connection {
     is_server: bool,
-    requests: FrameDecoder,
-    responses: FrameDecoder,
-    in_flight: VecDeque<Rc<RequestFrame>>,
+    decoder: ConnectionDecoder<Rc<RequestFrame>>,
 }
 
 /// The connections of one process that use the Kafka protocol.
@@ -69,10 +82,8 @@ pub struct KafkaConnections(BTreeMap<Conn, Connection>);
 
 impl KafkaConnections {
     pub fn open(&mut self, conn: Conn, is_server: bool) {
-        let requests = FrameDecoder::new(FRAME_BYTES_MAX);
-        let responses = FrameDecoder::new(FRAME_BYTES_MAX);
-        let in_flight = VecDeque::new();
-        self.0.insert(conn, Connection { is_server, requests, responses, in_flight });
+        let decoder = ConnectionDecoder::with_limits(FRAME_BYTES_MAX, FRAME_BYTES_MAX);
+        self.0.insert(conn, Connection { is_server, decoder });
     }
 
     /// Returns the messages that `activity` completes.
@@ -89,25 +100,22 @@ impl KafkaConnections {
         let Some(connection) = self.0.get_mut(&conn) else { return Vec::new() };
         let is_server = connection.is_server;
         let mut messages = Vec::new();
-        let mut add = |request, response_frame| {
-            let response = OnceCell::new();
-            messages.push(KafkaMessage { conn, is_server, request, response_frame, response });
-        };
         if is_received == is_server {
-            connection.requests.push(bytes);
-            while let Ok(Some(frame)) = connection.requests.next_frame() {
+            connection.decoder.push_from_client(bytes);
+            while let Ok(Some(frame)) = connection.decoder.next_request() {
+                let id = frames::request_correlation_id(&frame);
                 let request = Rc::new(RequestFrame { frame, decoded: OnceCell::new() });
-                connection.in_flight.push_back(request.clone());
-                add(request, None);
+                let message = KafkaMessage::new(conn, is_server, request.clone(), None);
+                if message.expects_response() {
+                    connection.decoder.expect_response(id, request);
+                }
+                messages.push(message);
             }
         } else {
-            connection.responses.push(bytes);
-            while let Ok(Some(frame)) = connection.responses.next_frame() {
-                // Match the correlation id, because a request with acks=0 gets no response.
-                let mut requests = std::iter::from_fn(|| connection.in_flight.pop_front());
-                if let Some(request) = requests.find(|sent| sent.frame.get(4..8) == frame.get(..4))
-                {
-                    add(request, Some(frame));
+            connection.decoder.push_from_server(bytes);
+            while let Some((frame, request)) = connection.decoder.next_response() {
+                if let Some(request) = request {
+                    messages.push(KafkaMessage::new(conn, is_server, request, Some(frame)));
                 }
             }
         }

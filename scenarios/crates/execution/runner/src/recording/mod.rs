@@ -1,5 +1,6 @@
 //! Produces a run's outputs: the timeline, the summary, the trace and the data for the HTML report.
 
+mod client_connection;
 pub mod cluster_description;
 pub(crate) mod recorder;
 pub(crate) mod recording_builder;

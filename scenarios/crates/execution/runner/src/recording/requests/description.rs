@@ -9,6 +9,7 @@ use kafka_wire::record_batch::split_batches;
 use kafka_wire::value::{Fields, Value};
 
 use crate::deploy::Deployment;
+use crate::recording::client_connection::Header;
 
 /// A longer list is cut off.
 const LISTED_MAX: usize = 12;
@@ -54,6 +55,16 @@ impl Body {
     pub fn is_routine(&self, is_from_client: bool) -> bool {
         ROUTINE_APIS.contains(&self.api) || is_from_client && self.version.is_none()
     }
+}
+
+/// A decoded request, with what is needed to find and decode its response.
+pub(super) struct SentRequest {
+    /// The correlation id or xid; `None` for ZooKeeper's handshake.
+    pub id: Option<i32>,
+    pub body: Body,
+    /// `None` for a request to ZooKeeper.
+    pub header: Option<Header>,
+    pub expects_response: bool,
 }
 
 #[derive(Default)]

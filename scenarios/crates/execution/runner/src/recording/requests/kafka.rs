@@ -2,42 +2,40 @@
 
 use bytes::Bytes;
 use kafka_proxy::frames::{self, TopicNames};
-use kafka_wire::Api;
 use kafka_wire::codec::{Codec, Reader};
-use kafka_wire::quorum::{QuorumApi, QuorumRequestHeader};
+use kafka_wire::quorum::QuorumApi;
 use kafka_wire::value::Value;
 use kraft::raft::messages as raft;
 
-use super::description::Body;
-
-/// What is needed to decode the response to a request.
-#[derive(Clone, Copy)]
-pub(super) enum Header {
-    Kafka(Api, i16),
-    Raft(QuorumRequestHeader),
-    /// A produce request with acks=0.
-    WithoutResponse,
-}
+use super::description::{Body, SentRequest};
+use crate::recording::client_connection::Header;
 
 fn read<T: Codec>(body: &mut Reader) -> Option<Value> {
     Some(T::read(body)?.to_value(body.encoding.version))
 }
 
-/// Returns the correlation id, the request and its header.
-pub(super) fn request(frame: Bytes) -> Option<(i32, Body, Header)> {
+pub(super) fn request(frame: Bytes) -> Option<SentRequest> {
     if let Some((header, mut body)) = raft::read_request(frame.clone())
         && let Some((api, value)) = raft_request(header.api, &mut body)
     {
         let body = Body { api, version: Some(header.version), value };
-        return Some((header.correlation_id, body, Header::Raft(header)));
+        return Some(SentRequest {
+            id: Some(header.correlation_id),
+            body,
+            header: Some(Header::Raft(header)),
+            expects_response: true,
+        });
     }
     let request = frames::decode_request(&frame)?;
     let (api, version) = (request.body.api(), request.version);
     let body =
         Body { api: api.name(), version: Some(version), value: request.body.to_value(version) };
-    let has_response = frames::expects_response(&request.body);
-    let header = if has_response { Header::Kafka(api, version) } else { Header::WithoutResponse };
-    Some((request.correlation_id, body, header))
+    Some(SentRequest {
+        id: Some(request.correlation_id),
+        body,
+        header: Some(Header::Kafka(api, version)),
+        expects_response: frames::expects_response(&request.body),
+    })
 }
 
 /// Returns `None` if the request is not for the metadata log.
@@ -75,6 +73,5 @@ pub(super) fn response(frame: Bytes, header: Header, topics: &mut TopicNames) ->
                 _ => read::<raft::QuorumEpochResponse>(body),
             }
         }
-        Header::WithoutResponse => None,
     }
 }

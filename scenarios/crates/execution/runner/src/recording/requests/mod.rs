@@ -5,19 +5,19 @@ mod description;
 mod kafka;
 mod zookeeper;
 
-use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use history::NodeEvent;
 use kafka_proxy::frames::TopicNames;
-use machine::{CloseReason, Conn, Duration, FrameDecoder, Input, Instant, Peer, SortedMap};
+use machine::{CloseReason, Duration, Input, Instant, Peer, SortedMap};
 use report::requests::{Exchange, RequestLog};
 use world::{NodeId, Output, Step};
 
 use crate::deploy::Deployment;
-use description::{Body, Describer};
+use crate::recording::client_connection::{ClientConnection, ConnectionEnd, Header};
+use description::{Body, Describer, SentRequest};
 
 /// A response that takes longer than this is not similar to a prompt one. It exceeds the usual wait
 /// of a fetch without records.
@@ -63,10 +63,9 @@ impl RequestFilter {
 
 /// A request that awaits its response.
 struct PendingRequest {
-    id: i32,
     sent: Instant,
     body: Body,
-    header: Option<kafka::Header>,
+    header: Option<Header>,
 }
 
 /// The connection that a node opened to a server.
@@ -75,10 +74,7 @@ struct Connection {
     started: Instant,
     is_open: bool,
     is_zookeeper: bool,
-    /// The outgoing and the incoming bytes, each with the number of frames so far.
-    requests: (FrameDecoder, u64),
-    responses: (FrameDecoder, u64),
-    pending: VecDeque<PendingRequest>,
+    frames: ClientConnection<PendingRequest>,
 }
 
 /// How an exchange ended.
@@ -97,8 +93,7 @@ struct LastExchange {
 pub(crate) struct RequestRecorder {
     filter: RequestFilter,
     log: RequestLog,
-    /// Keyed by node, process number and handle.
-    connections: SortedMap<(NodeId, u64, Conn), Connection>,
+    connections: SortedMap<ConnectionEnd, Connection>,
     /// The last known listener at each address, as resolved by each node.
     listeners: SortedMap<(NodeId, Arc<str>), (NodeId, &'static str)>,
     last_exchanges: SortedMap<(NodeId, String, &'static str), LastExchange>,
@@ -118,7 +113,7 @@ impl RequestRecorder {
     }
 
     pub fn on_step(&mut self, step: &Step<NodeEvent>, deployment: &Deployment) {
-        let key = |conn: &Conn| (step.node, step.incarnation, *conn);
+        let key = |conn: &_| ConnectionEnd::new(step, *conn);
         match &step.input {
             Input::Opened { conn, peer } if !matches!(peer, Peer::Accepted { .. }) => {
                 if let Some(connection) = self.connections.get_mut(&key(conn)) {
@@ -148,128 +143,115 @@ impl RequestRecorder {
 
     fn connecting(
         &mut self,
-        key: (NodeId, u64, Conn),
+        key: ConnectionEnd,
         address: &Arc<str>,
         now: Instant,
         deployment: &Deployment,
     ) {
         let world = &deployment.world;
-        let resolved = (key.0, address.clone());
-        let listener = world.listener_at(key.0, address);
+        let resolved = (key.node, address.clone());
+        let listener = world.listener_at(key.node, address);
         let listener = listener.or_else(|| self.listeners.get(&resolved).copied());
         self.listeners.extend(listener.map(|listener| (resolved, listener)));
         // ZooKeeper servers exchange one-way messages with each other, not requests.
-        if deployment.servers.contains(&key.0) {
+        if deployment.servers.contains(&key.node) {
             return;
         }
         let on_host = || {
-            let (host, _) = world.resolve(world.host_of(key.0), address)?;
+            let (host, _) = world.resolve(world.host_of(key.node), address)?;
             let mut nodes = world.nodes().filter(|node| world.host_of(*node) == host);
             nodes.next().filter(|_| nodes.next().is_none())
         };
         let server = listener.map(|(node, _)| node).or_else(on_host);
-        let frames = || (FrameDecoder::new(i32::MAX as usize), 0);
+        let is_zookeeper = server.is_some_and(|node| deployment.servers.contains(&node));
         let connection = Connection {
             server: server.map_or(&**address, |node| world.name_of(node)).to_owned(),
             started: now,
             is_open: false,
-            is_zookeeper: server.is_some_and(|node| deployment.servers.contains(&node)),
-            requests: frames(),
-            responses: frames(),
-            pending: VecDeque::new(),
+            is_zookeeper,
+            frames: if is_zookeeper {
+                ClientConnection::zookeeper()
+            } else {
+                ClientConnection::kafka()
+            },
         };
         self.connections.insert(key, connection);
     }
 
-    fn sent(
-        &mut self,
-        key: (NodeId, u64, Conn),
-        bytes: &Bytes,
-        now: Instant,
-        deployment: &Deployment,
-    ) {
+    fn sent(&mut self, key: ConnectionEnd, bytes: &Bytes, now: Instant, deployment: &Deployment) {
         let Some(connection) = self.connections.get_mut(&key) else { return };
         let mut unanswered = Vec::new();
-        let (frames, count) = &mut connection.requests;
-        frames.push(bytes);
-        while let Ok(Some(frame)) = frames.next_frame() {
-            *count += 1;
+        connection.frames.decoder.push_from_client(bytes);
+        while let Some(frame) = connection.frames.next_request() {
             let decoded = if connection.is_zookeeper {
-                zookeeper::request(frame, *count == 1).map(|(id, body)| (id, body, None))
+                zookeeper::request(frame)
             } else {
-                kafka::request(frame).map(|(id, body, header)| (id, body, Some(header)))
+                kafka::request(frame.bytes)
             };
-            let Some((id, body, header)) = decoded else { continue };
-            let request = PendingRequest { id, sent: now, body, header };
-            if matches!(header, Some(kafka::Header::WithoutResponse)) {
-                unanswered.push(request);
+            let Some(SentRequest { id, body, header, expects_response }) = decoded else {
+                continue;
+            };
+            let request = PendingRequest { sent: now, body, header };
+            if expects_response {
+                connection.frames.decoder.expect_response(id, request);
             } else {
-                connection.pending.push_back(request);
+                unanswered.push(request);
             }
         }
         for PendingRequest { sent, body, .. } in unanswered {
             let server = self.connections[&key].server.clone();
             let ending = Ending::NoResponseExpected;
-            self.add(key.0, server, (sent, Some(now)), &body, &ending, deployment);
+            self.add(key.node, server, (sent, Some(now)), &body, &ending, deployment);
         }
     }
 
     fn received(
         &mut self,
-        key: (NodeId, u64, Conn),
+        key: ConnectionEnd,
         bytes: &Bytes,
         now: Instant,
         deployment: &Deployment,
     ) {
         let Some(connection) = self.connections.get_mut(&key) else { return };
         let mut answered = Vec::new();
-        let (frames, count) = &mut connection.responses;
-        frames.push(bytes);
-        while let Ok(Some(frame)) = frames.next_frame() {
-            *count += 1;
-            // Both protocols begin a response with the id of its request, except for ZooKeeper's
-            // handshake.
-            let is_handshake = connection.is_zookeeper && *count == 1;
-            let id = kafka_wire::correlation_id(&frame);
-            let mut pending = connection.pending.iter();
-            let index = pending.position(|request| is_handshake || Some(request.id) == id);
-            let Some(request) = index.and_then(|index| connection.pending.remove(index)) else {
-                continue;
-            };
+        connection.frames.decoder.push_from_server(bytes);
+        while let Some((frame, request)) = connection.frames.next_response() {
+            let Some(request) = request else { continue };
             let value = match request.header {
-                Some(header) => kafka::response(frame, header, &mut self.topics),
-                None => zookeeper::response(frame, is_handshake),
+                Some(header) => kafka::response(frame.bytes, header, &mut self.topics),
+                None => zookeeper::response(frame),
             };
-            let ending = value.map_or(Ending::Failure("the response is malformed"), |value| {
-                Ending::Response(Body { value, ..request.body })
-            });
+            let ending = match value {
+                Some(value) => Ending::Response(Body { value, ..request.body }),
+                None => Ending::Failure("the response is malformed"),
+            };
             answered.push((request, ending));
         }
         for (PendingRequest { sent, body, .. }, ending) in answered {
             let server = self.connections[&key].server.clone();
-            self.add(key.0, server, (sent, Some(now)), &body, &ending, deployment);
+            self.add(key.node, server, (sent, Some(now)), &body, &ending, deployment);
         }
     }
 
     fn closed(
         &mut self,
-        key: (NodeId, u64, Conn),
+        key: ConnectionEnd,
         reason: &'static str,
         now: Option<Instant>,
         deployment: &Deployment,
     ) {
-        let Some(Connection { server, started, is_open, pending, .. }) =
+        let Some(Connection { server, started, is_open, frames, .. }) =
             self.connections.remove(&key)
         else {
             return;
         };
         let ending = Ending::Failure(reason);
         if !is_open {
-            self.add(key.0, server, (started, now), &Body::CONNECT, &ending, deployment);
+            self.add(key.node, server, (started, now), &Body::CONNECT, &ending, deployment);
             return;
         }
-        for PendingRequest { sent, body, .. } in pending {
-            self.add(key.0, server.clone(), (sent, now), &body, &ending, deployment);
+        for PendingRequest { sent, body, .. } in frames.decoder.into_in_flight() {
+            self.add(key.node, server.clone(), (sent, now), &body, &ending, deployment);
         }
     }
 
@@ -351,10 +333,11 @@ impl RequestRecorder {
     pub fn finish(mut self, end: Instant, deployment: &Deployment) -> RequestLog {
         let world = &deployment.world;
         for key in Vec::from_iter(self.connections.keys().copied()) {
-            let is_alive = world.incarnation(key.0) == key.1 && world.machine(key.0).is_some();
+            let is_alive =
+                world.incarnation(key.node) == key.incarnation && world.machine(key.node).is_some();
             let connection = self.connections.get_mut(&key).expect("the key was just listed");
             let is_overdue = |sent: Instant| end.duration_since(sent) > SLOW_RESPONSE;
-            connection.pending.retain(|request| is_overdue(request.sent));
+            connection.frames.decoder.retain_in_flight(|request| is_overdue(request.sent));
             connection.is_open |= !is_overdue(connection.started);
             let reason = if is_alive { "the run ended" } else { "the sender's process ended" };
             self.closed(key, reason, None, deployment);

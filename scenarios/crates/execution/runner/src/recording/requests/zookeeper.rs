@@ -1,30 +1,30 @@
 //! Decodes the requests and replies on a ZooKeeper server's client port.
 
-use bytes::Bytes;
 use kafka_wire::value::{Fields, Value};
 use zookeeper::wire::client::{
     ConnectRequest, ConnectResponse, ReplyHeader, Request, RequestHeader,
 };
 use zookeeper::{error_code, opcode};
 
-use super::description::Body;
+use super::description::{Body, SentRequest};
+use crate::recording::client_connection::Frame;
 
 fn fields(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
     Value::Struct(Fields(fields.into_iter().collect()))
 }
 
-/// Returns the xid and the request. The first frame of a connection is the handshake.
-pub(super) fn request(frame: Bytes, is_handshake: bool) -> Option<(i32, Body)> {
-    if is_handshake {
-        let request = ConnectRequest::decode(frame).ok()?;
+pub(super) fn request(frame: Frame) -> Option<SentRequest> {
+    if frame.is_handshake {
+        let request = ConnectRequest::decode(frame.bytes).ok()?;
         let value = fields([
             ("session", Value::Text(request.session.to_string())),
             ("timeout_ms", Value::Number(request.timeout_ms.into())),
             ("last_zxid_seen", Value::Text(request.last_zxid_seen.to_string())),
         ]);
-        return Some((0, Body { api: "ConnectRequest", version: None, value }));
+        let body = Body { api: "ConnectRequest", version: None, value };
+        return Some(SentRequest { id: None, body, header: None, expects_response: true });
     }
-    let (header, body) = RequestHeader::split(frame).ok()?;
+    let (header, body) = RequestHeader::split(frame.bytes).ok()?;
     let (api, has_path) = match header.opcode {
         opcode::CREATE | opcode::CREATE2 | opcode::CREATE_CONTAINER | opcode::CREATE_TTL => {
             ("create", true)
@@ -48,7 +48,8 @@ pub(super) fn request(frame: Bytes, is_handshake: bool) -> Option<(i32, Body)> {
         }
         _ => first_string(&body).filter(|_| has_path).map(|path| ("path", Value::Text(path))),
     };
-    Some((header.xid, Body { api, version: None, value: fields(paths) }))
+    let body = Body { api, version: None, value: fields(paths) };
+    Some(SentRequest { id: Some(header.xid), body, header: None, expects_response: true })
 }
 
 /// The string at the start of a request's body, which is its path.
@@ -58,9 +59,9 @@ fn first_string(body: &[u8]) -> Option<String> {
     Some(String::from_utf8_lossy(text).into_owned())
 }
 
-pub(super) fn response(frame: Bytes, is_handshake: bool) -> Option<Value> {
-    if is_handshake {
-        let response = ConnectResponse::decode(frame).ok()?;
+pub(super) fn response(frame: Frame) -> Option<Value> {
+    if frame.is_handshake {
+        let response = ConnectResponse::decode(frame.bytes).ok()?;
         if response.timeout_ms <= 0 {
             let error = error_code::describe(error_code::SESSION_EXPIRED);
             return Some(fields([("error", Value::Text(error))]));
@@ -70,7 +71,7 @@ pub(super) fn response(frame: Bytes, is_handshake: bool) -> Option<Value> {
             ("timeout_ms", Value::Number(response.timeout_ms.into())),
         ]));
     }
-    let (header, _) = ReplyHeader::split(frame).ok()?;
+    let (header, _) = ReplyHeader::split(frame.bytes).ok()?;
     let error = (header.err != error_code::OK).then(|| error_code::describe(header.err));
     let zxid = ("zxid", Value::Text(header.zxid.to_string()));
     Some(fields(error.map(|error| ("error", Value::Text(error))).into_iter().chain([zxid])))

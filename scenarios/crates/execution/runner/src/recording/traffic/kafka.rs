@@ -1,26 +1,24 @@
 //! Decodes and classifies Kafka requests and responses, including those of KRaft.
 
-use std::collections::VecDeque;
-
 use bytes::Bytes;
+use kafka_proxy::connection_decoder::ConnectionDecoder;
 use kafka_proxy::frames;
 use kafka_wire::codec::{Codec, Reader};
-use kafka_wire::quorum::{QuorumApi, QuorumRequestHeader};
+use kafka_wire::quorum::QuorumApi;
 use kafka_wire::release::KafkaRelease;
-use kafka_wire::{Api, Request, Response, error, record_batch};
+use kafka_wire::{Request, Response, error, record_batch};
 use kraft::raft::messages as raft;
-use machine::FrameDecoder;
 use report::traffic::{MessageKind, Purpose};
 
 use super::meaning::{Decoder, Meaning, Side};
+use crate::recording::client_connection::Header;
 
 /// Creates a decoder for one connection. `is_from_broker` is set if a broker opened the connection.
 pub(super) fn decoder(release: &'static KafkaRelease, is_from_broker: bool) -> Box<dyn Decoder> {
     Box::new(KafkaPort {
         release,
         is_from_broker,
-        frames: [(); 2].map(|()| FrameDecoder::new(i32::MAX as usize)),
-        pending: VecDeque::new(),
+        decoder: ConnectionDecoder::default(),
         last_fetch: None,
     })
 }
@@ -28,28 +26,32 @@ pub(super) fn decoder(release: &'static KafkaRelease, is_from_broker: bool) -> B
 struct KafkaPort {
     release: &'static KafkaRelease,
     is_from_broker: bool,
-    frames: [FrameDecoder; 2],
-    /// The requests that await a response, with their correlation ids.
-    pending: VecDeque<(i32, Header, Meaning)>,
+    decoder: ConnectionDecoder<(Header, Meaning)>,
     /// The offset of the last fetch. A fetch for the same offset only shows that its sender is
     /// alive.
     last_fetch: Option<i64>,
 }
 
-/// The request header data that is needed to decode a response.
-#[derive(Clone, Copy)]
-enum Header {
-    Kafka(Api, i16),
-    Raft(QuorumRequestHeader),
-}
-
 impl Decoder for KafkaPort {
     fn read(&mut self, sender: Side, bytes: &Bytes) -> Vec<Meaning> {
-        self.frames[sender as usize].push(bytes);
         let mut meanings = Vec::new();
-        while let Ok(Some(frame)) = self.frames[sender as usize].next_frame() {
-            let is_request = sender == Side::Client;
-            meanings.extend(if is_request { self.request(frame) } else { self.response(frame) });
+        match sender {
+            Side::Client => {
+                self.decoder.push_from_client(bytes);
+                while let Ok(Some(frame)) = self.decoder.next_request() {
+                    if let Some(meaning) = self.request(frame) {
+                        meanings.push(meaning);
+                    }
+                }
+            }
+            Side::Server => {
+                self.decoder.push_from_server(bytes);
+                while let Some((frame, note)) = self.decoder.next_response() {
+                    if let Some((header, request)) = note {
+                        meanings.push(self.response(frame, header, request));
+                    }
+                }
+            }
         }
         meanings
     }
@@ -60,22 +62,20 @@ impl KafkaPort {
         if let Some((header, mut body)) = raft::read_request(frame.clone())
             && let Some(meaning) = self.raft_request(header.api, &mut body)
         {
-            self.pending.push_back((header.correlation_id, Header::Raft(header), meaning.clone()));
+            let note = (Header::Raft(header), meaning.clone());
+            self.decoder.expect_response(Some(header.correlation_id), note);
             return Some(meaning);
         }
         let request = frames::decode_request(&frame)?;
         let meaning = self.kafka_request(&request.body);
         let header = Header::Kafka(request.body.api(), request.version);
         if frames::expects_response(&request.body) {
-            self.pending.push_back((request.correlation_id, header, meaning.clone()));
+            self.decoder.expect_response(Some(request.correlation_id), (header, meaning.clone()));
         }
         Some(meaning)
     }
 
-    fn response(&mut self, frame: Bytes) -> Option<Meaning> {
-        let id = kafka_wire::correlation_id(&frame)?;
-        let index = self.pending.iter().position(|(known, ..)| *known == id)?;
-        let (_, header, request) = self.pending.remove(index)?;
+    fn response(&self, frame: Bytes, header: Header, request: Meaning) -> Meaning {
         let answer = match header {
             Header::Raft(header) => header
                 .read_response(frame)
@@ -84,7 +84,7 @@ impl KafkaPort {
                 .ok()
                 .map(|body| self.kafka_response(&request, &body)),
         };
-        Some(answer.unwrap_or_else(|| request.answer(MessageKind::Answer)))
+        answer.unwrap_or_else(|| request.answer(MessageKind::Answer))
     }
 
     /// Returns `None` if the request is not for the metadata log.

@@ -15,6 +15,7 @@ use report::traffic::{Countdown, CountdownKind, Message, MessageKind, Purpose, T
 use world::{NodeId, Output, Step};
 
 use crate::deploy::{Deployment, Node};
+use crate::recording::client_connection::ConnectionEnd;
 use meaning::{Decoder, Meaning, Side};
 
 /// If a timeout's deadline moves by less than this, the timeout is not considered to have
@@ -43,17 +44,14 @@ impl TrafficWindow {
     }
 }
 
-/// One end of a connection: a node, the incarnation of its process, and that process's handle.
-type End = (NodeId, u64, Conn);
-
 pub(crate) struct TrafficRecorder {
     window: TrafficWindow,
     traffic: Traffic,
     connections: Vec<Connection>,
     /// The connection index and side for each process's connection handle.
-    ends: SortedMap<End, (usize, Side)>,
+    ends: SortedMap<ConnectionEnd, (usize, Side)>,
     /// Connection attempts to addresses without a known listener. One may start before they arrive.
-    early_attempts: SortedMap<End, Arc<str>>,
+    early_attempts: SortedMap<ConnectionEnd, Arc<str>>,
     /// The last known listener at each address, as resolved by each node.
     listeners: SortedMap<(NodeId, Arc<str>), (NodeId, &'static str)>,
     /// The indices of the running countdowns, keyed by owner and then by subject and kind.
@@ -135,7 +133,7 @@ impl TrafficRecorder {
     }
 
     fn end_of(&self, step: &Step<NodeEvent>, conn: Conn) -> Option<(usize, Side)> {
-        self.ends.get(&(step.node, step.incarnation, conn)).copied()
+        self.ends.get(&ConnectionEnd::new(step, conn)).copied()
     }
 
     fn on_input(&mut self, step: &Step<NodeEvent>, deployment: &Deployment) {
@@ -144,17 +142,21 @@ impl TrafficRecorder {
         match &step.input {
             Input::Opened { conn, peer: Peer::Accepted { .. } } => {
                 let Some((peer, peer_conn)) = world.peer_of(step.node, *conn) else { return };
-                let client = (peer, world.incarnation(peer), peer_conn);
+                let client = ConnectionEnd {
+                    node: peer,
+                    incarnation: world.incarnation(peer),
+                    conn: peer_conn,
+                };
                 self.adopt_early_attempt(client, deployment);
                 if let Some(&(index, _)) = self.ends.get(&client) {
-                    self.ends.insert((step.node, step.incarnation, *conn), (index, Side::Server));
+                    self.ends.insert(ConnectionEnd::new(step, *conn), (index, Side::Server));
                 }
             }
             Input::Closed { conn, .. } => {
-                self.early_attempts.remove(&(step.node, step.incarnation, *conn));
+                self.early_attempts.remove(&ConnectionEnd::new(step, *conn));
             }
             Input::Opened { conn, .. } => {
-                self.adopt_early_attempt((step.node, step.incarnation, *conn), deployment);
+                self.adopt_early_attempt(ConnectionEnd::new(step, *conn), deployment);
                 let Some((index, _)) = self.end_of(step, *conn) else { return };
                 if let Some(attempt) = self.connections[index].attempt.take() {
                     self.traffic.messages[attempt].arrived = Some(now);
@@ -182,7 +184,7 @@ impl TrafficRecorder {
         address: &Arc<str>,
         deployment: &Deployment,
     ) {
-        let client = (step.node, step.incarnation, conn);
+        let client = ConnectionEnd::new(step, conn);
         let index = self.connections.len();
         let Some((server, listener)) = self.add_connection(client, address, deployment) else {
             self.early_attempts.insert(client, address.clone());
@@ -193,7 +195,7 @@ impl TrafficRecorder {
         self.connections[index].attempt = self.add_message(step, server, meaning, deployment);
     }
 
-    fn adopt_early_attempt(&mut self, client: End, deployment: &Deployment) {
+    fn adopt_early_attempt(&mut self, client: ConnectionEnd, deployment: &Deployment) {
         if let Some(address) = self.early_attempts.remove(&client) {
             self.add_connection(client, &address, deployment);
         }
@@ -203,11 +205,11 @@ impl TrafficRecorder {
     /// no listener is known at the address.
     fn add_connection(
         &mut self,
-        client: End,
+        client: ConnectionEnd,
         address: &Arc<str>,
         deployment: &Deployment,
     ) -> Option<(NodeId, &'static str)> {
-        let (node, ..) = client;
+        let node = client.node;
         let key = (node, address.clone());
         let found = deployment.world.listener_at(node, address);
         let (server, listener) = found.or_else(|| self.listeners.get(&key).copied())?;

@@ -1,9 +1,6 @@
 //! Decodes and classifies the messages on a ZooKeeper server's election, quorum and client ports.
 
-use std::collections::VecDeque;
-
 use bytes::Bytes;
-use machine::FrameDecoder;
 use report::traffic::{MessageKind, Purpose};
 use zookeeper::wire::client::{ReplyHeader, RequestHeader, xid};
 use zookeeper::wire::election_message::{ElectionMessageStream, ServerState};
@@ -11,16 +8,13 @@ use zookeeper::wire::quorum_packet::{QuorumPacket, QuorumPacketStream};
 use zookeeper::{error_code, opcode};
 
 use super::meaning::{Decoder, Meaning, Side};
+use crate::recording::client_connection::{ClientConnection, Frame};
 
 pub(super) fn decoder(listener: &str) -> Box<dyn Decoder> {
     match listener {
         "election" => Box::new(ElectionPort::default()),
         "quorum" => Box::new(QuorumPort::default()),
-        _ => Box::new(ClientPort {
-            frames: [(); 2].map(|()| FrameDecoder::new(i32::MAX as usize)),
-            has_session: [false; 2],
-            pending: VecDeque::new(),
-        }),
+        _ => Box::new(ClientPort(ClientConnection::zookeeper())),
     }
 }
 
@@ -101,35 +95,40 @@ fn classify_packet(packet: &QuorumPacket) -> Meaning {
     }
 }
 
-struct ClientPort {
-    frames: [FrameDecoder; 2],
-    /// The first frame of each side opens the session.
-    has_session: [bool; 2],
-    /// The requests that await a reply, with their xids.
-    pending: VecDeque<(i32, Meaning)>,
-}
+struct ClientPort(ClientConnection<Meaning>);
 
 impl Decoder for ClientPort {
     fn read(&mut self, sender: Side, bytes: &Bytes) -> Vec<Meaning> {
-        self.frames[sender as usize].push(bytes);
         let mut meanings = Vec::new();
-        while let Ok(Some(frame)) = self.frames[sender as usize].next_frame() {
-            let has_session = std::mem::replace(&mut self.has_session[sender as usize], true);
-            let connect = Meaning::new(MessageKind::Request, Purpose::Other, "ConnectRequest");
-            meanings.extend(match (sender, has_session) {
-                (Side::Client, false) => Some(connect),
-                (Side::Server, false) => Some(connect.answer(MessageKind::Answer)),
-                (Side::Client, true) => self.request(frame),
-                (Side::Server, true) => self.reply(frame),
-            });
+        match sender {
+            Side::Client => {
+                self.0.decoder.push_from_client(bytes);
+                while let Some(frame) = self.0.next_request() {
+                    if let Some(meaning) = self.request(frame) {
+                        meanings.push(meaning);
+                    }
+                }
+            }
+            Side::Server => {
+                self.0.decoder.push_from_server(bytes);
+                while let Some((frame, request)) = self.0.next_response() {
+                    if let Some(meaning) = Self::reply(frame, request) {
+                        meanings.push(meaning);
+                    }
+                }
+            }
         }
         meanings
     }
 }
 
 impl ClientPort {
-    fn request(&mut self, frame: Bytes) -> Option<Meaning> {
-        let (header, _) = RequestHeader::split(frame).ok()?;
+    fn request(&mut self, frame: Frame) -> Option<Meaning> {
+        if frame.is_handshake {
+            self.0.decoder.expect_response(None, connect_request());
+            return Some(connect_request());
+        }
+        let (header, _) = RequestHeader::split(frame.bytes).ok()?;
         let write = |name| Meaning::new(MessageKind::Write, Purpose::Writes, name);
         let read = |name| Meaning::new(MessageKind::Read, Purpose::Reads, name);
         let meaning = match header.opcode {
@@ -145,21 +144,27 @@ impl ClientPort {
             opcode::GET_CHILDREN | opcode::GET_CHILDREN2 => read("getChildren"),
             _ => Meaning::new(MessageKind::Request, Purpose::Other, "request"),
         };
-        self.pending.push_back((header.xid, meaning.clone()));
+        self.0.decoder.expect_response(Some(header.xid), meaning.clone());
         Some(meaning)
     }
 
-    fn reply(&mut self, frame: Bytes) -> Option<Meaning> {
-        let (header, _) = ReplyHeader::split(frame).ok()?;
+    fn reply(frame: Frame, request: Option<Meaning>) -> Option<Meaning> {
+        if frame.is_handshake {
+            return Some(connect_request().answer(MessageKind::Answer));
+        }
+        let (header, _) = ReplyHeader::split(frame.bytes).ok()?;
         if header.xid == xid::NOTIFICATION {
             return Some(Meaning::new(MessageKind::Notice, Purpose::Control, "WatcherEvent"));
         }
-        let index = self.pending.iter().position(|(xid, _)| *xid == header.xid)?;
-        let (_, request) = self.pending.remove(index)?;
+        let request = request?;
         Some(match request.message_type.kind {
             _ if header.err != error_code::OK => request.refusal(error_code::describe(header.err)),
             MessageKind::Write => request.answer(MessageKind::Written),
             _ => request.answer(MessageKind::Answer),
         })
     }
+}
+
+fn connect_request() -> Meaning {
+    Meaning::new(MessageKind::Request, Purpose::Other, "ConnectRequest")
 }
