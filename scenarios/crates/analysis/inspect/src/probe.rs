@@ -319,7 +319,7 @@ impl<'c> ClusterProbe<'c> {
             ));
         }
         for remark in &self.run.remarks {
-            if !self.deployment.node_notices.contains(remark)
+            if !self.deployment.notices.is_about_node(remark)
                 && !self.cluster.not_deployed.contains(remark)
             {
                 remarks.push(remark.clone());

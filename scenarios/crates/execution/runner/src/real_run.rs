@@ -107,8 +107,8 @@ impl<'w> RealRun<'w> {
     }
 
     pub fn process_exited(&mut self, node: NodeId, code: i32, reason: String) {
-        let Deployment { real_exits, world, .. } = &mut self.runner.deployment;
-        real_exits.as_ref().expect("this is a real run")[&node].replace(Some((code, reason)));
+        let Deployment { processes, world, .. } = &mut self.runner.deployment;
+        processes.set_real_exit(node, code, reason);
         world.wake(node);
         self.advance_to(Instant::ZERO);
     }

@@ -228,7 +228,7 @@ impl<'w> Runner<'w> {
             let message = Message::verbatim(format!("starts with seed {}", plan.seed));
             unlogged.push(TimelineEntry::new(0, TimelineKind::Event, &plan.scenario, message));
         }
-        let application = deployment.site.clone().map(|site| {
+        let application = deployment.application.site.clone().map(|site| {
             Box::new(ApplicationRun::new(site, &plan, cluster, observer.application.clone()))
         });
         Self {
@@ -406,7 +406,7 @@ impl<'w> Runner<'w> {
         let failures = self.evaluator.check_event(node, event, &self.deployment);
         if let NodeEvent::KafkaClient(event) = event {
             if let Some(application) = &mut self.application
-                && self.deployment.feeder == Some(node)
+                && self.deployment.application.feeder == Some(node)
             {
                 application.on_feeder_event(event);
             }
@@ -546,7 +546,7 @@ impl<'w> Runner<'w> {
             let message = message!("process-exited", "exits with code {code}: {why}");
             let is_decisive = code != 0
                 && (self.deployment.clients.contains(&node)
-                    || self.deployment.instances.contains(&node));
+                    || self.deployment.application.instances.contains(&node));
             let kind = if is_decisive { TimelineKind::KeyEvent } else { TimelineKind::Event };
             self.log.add_line(now, kind, world.name_of(node), message);
             if let Some(pause) = self.restart_manager.exited(node, code, now) {
@@ -562,7 +562,7 @@ impl<'w> Runner<'w> {
     }
 
     fn start_guests(&mut self, at: Instant) {
-        for node in [&self.deployment.guests[..], &self.deployment.instances].concat() {
+        for node in [&self.deployment.guests[..], &self.deployment.application.instances].concat() {
             self.schedule(at, ScheduledAction::StartClient(node));
         }
         if let Some(application) = &mut self.application {
@@ -682,9 +682,7 @@ impl<'w> Runner<'w> {
         let target = firing.targets.first().cloned().unwrap_or_default();
         self.steps.record_firing(index, firing, &plan, &mut self.schedule);
         // Start the admin tool, or restart it if it was already used.
-        let mut admins = self.deployment.step_admins.iter();
-        if !is_left_out && let Some((_, node)) = admins.find(|(step, _)| *step == index) {
-            let node = *node;
+        if !is_left_out && let Some(node) = self.deployment.admin_tools.of_step(index) {
             if let ActionKind::Roll(roll) = &step.action.kind {
                 self.rollers.start(index, step, roll, node, nodes, &mut self.deployment);
                 self.schedule(now, ScheduledAction::PollRoll(index));
@@ -920,14 +918,14 @@ impl<'w> Runner<'w> {
         run.topics = summary::describe_topics(&self.deployment, &|_| true);
         run.losses = losses;
         run.metadata_loss = metadata_loss;
-        run.remarks = std::mem::take(&mut self.deployment.notices);
+        run.remarks = self.deployment.notices.take();
         run.statistics = statistics;
         run.reproduce = self.recorder.into_reproduce_command();
         *run_data::timeline_mut(&mut run) = self.log.timeline;
         *run_data::recording_mut(&mut run) = recording;
         *run_data::metrics_mut(&mut run) = metrics.map(Box::new);
         *run_data::requests_mut(&mut run) = requests.map(Box::new);
-        if let Some(external) = &self.deployment.external {
+        if let Some(external) = &self.deployment.processes.external {
             external.finish(&mut run);
         }
         run.conclude();

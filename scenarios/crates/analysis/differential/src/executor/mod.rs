@@ -252,7 +252,7 @@ impl Executor<'_> {
             self.plan.cluster_nodes().chain(self.plan.clients.iter().map(|client| &client.id));
         let mut nodes: Vec<_> = names.map(|name| (name.as_str(), deployment.nodes[name])).collect();
         // Steps cannot select a tool, so all tools share the same links.
-        if let Some((_, tool)) = deployment.step_admins.first() {
+        if let Some((_, tool)) = deployment.admin_tools.of_steps.first() {
             nodes.push((TOOLS, *tool));
         }
         for (from_name, from) in &nodes {
@@ -269,7 +269,7 @@ impl Executor<'_> {
     fn start(&mut self, node: NodeId) -> Result<(), LaunchError> {
         let name = self.name(node);
         let deployment = self.run.deployment();
-        let step = deployment.step_admins.iter().find(|(_, tool)| *tool == node);
+        let step = deployment.admin_tools.of_steps.iter().find(|(_, tool)| *tool == node);
         let action = step.map(|(index, _)| &self.plan.steps[*index].action.kind);
         if let Some(ActionKind::ZooKeeperShell(command)) = action {
             return self.start_zookeeper_shell(node, command.clone());

@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use broker::config::KafkaConfig;
-use history::ObservedZkServer;
-use machine::{Duration, Rng, RngKey, SortedMap};
+use history::{KafkaState, ObservedZkServer};
+use machine::{Duration, Rng, RngKey, SortedMap, SortedSet};
 use world::NodeId;
 use zookeeper::client::ConnectString;
 
@@ -18,6 +18,39 @@ pub(super) struct ClusterRoot {
     pub ensemble: usize,
     pub chroot: String,
     pub tick_time: Duration,
+}
+
+/// The Kafka cluster that the clients and the invariants cover: the first that any broker joins.
+#[derive(Default)]
+pub(super) struct ObservedCluster {
+    root: Option<ClusterRoot>,
+    /// The client addresses of the brokers in other clusters.
+    foreign_brokers: SortedSet<String>,
+}
+
+impl ObservedCluster {
+    /// Records that a node joins a cluster. Returns `true` if that is the observed cluster.
+    pub fn join(&mut self, root: &ClusterRoot, kafka: &mut KafkaState) -> bool {
+        if let Some(observed) = &self.root {
+            return observed.ensemble == root.ensemble && observed.chroot == root.chroot;
+        }
+        kafka.ensemble = root.ensemble;
+        kafka.chroot = root.chroot.clone();
+        kafka.limits.tick_time = root.tick_time;
+        self.root = Some(root.clone());
+        true
+    }
+
+    pub fn add_foreign_broker(&mut self, address: String) {
+        self.foreign_brokers.insert(address);
+    }
+
+    /// Removes the brokers of other clusters from a bootstrap list, unless that would empty it.
+    pub fn restrict_bootstrap(&self, bootstrap: &mut Vec<String>) {
+        if bootstrap.iter().any(|address| !self.foreign_brokers.contains(address)) {
+            bootstrap.retain(|address| !self.foreign_brokers.contains(address));
+        }
+    }
 }
 
 pub(super) struct EnsembleChoice {

@@ -1,5 +1,8 @@
 //! Deploys a cluster and the clients of a plan in a simulated world.
 
+mod admin_tools;
+mod client_configs;
+mod client_network;
 mod ensemble_choice;
 mod ensemble_index;
 pub mod external;
@@ -8,6 +11,8 @@ mod generated_ids;
 mod kraft_nodes;
 mod node;
 mod node_changes;
+mod notices;
+mod process_factory;
 pub(crate) mod setup;
 
 use std::cell::RefCell;
@@ -16,15 +21,13 @@ use std::sync::Arc;
 
 use application::{Bridge, InputSequence, RunSetup};
 use broker::config::ExistingData;
-use broker::defect::InjectedBug;
 use broker::mechanism::Mechanisms;
 use broker::zk::zookeeper_shell::ZooKeeperShell;
 use cluster::migration::FilesPhase;
-use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
+use cluster::{Cluster, Container, StartTime, ZooKeeper};
 use history::zk_server::EnsembleConfig;
 use history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command, ConsumerConfig, GroupProtocol};
-use kafka_proxy::{Proxy, Rule, Rules};
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kafka_wire::release::KafkaRelease;
 use machine::address::{is_loopback, split_host_port};
@@ -34,19 +37,25 @@ use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::application::Application;
 use scenario::client::ClientWorkload;
 use scenario::kafka_variant::KafkaVariant;
-use scenario::plan::{self, Plan, Trigger};
+use scenario::plan::{self, Plan};
 use world::{Fault, Hardware, HostId, HostSpec, NodeId, World};
 use zookeeper::client::ConnectString;
+use zookeeper::config::QuorumPeerConfig;
 use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
 
-use crate::deploy::external::{ExternalRun, Program};
-use ensemble_choice::{ClusterRoot, EnsembleChoice};
+use crate::deploy::external::Program;
+pub use admin_tools::AdminTools;
+use client_configs::ClientConfigs;
+use client_network::ClientNetwork;
+use ensemble_choice::{EnsembleChoice, ObservedCluster};
 use ensemble_index::{EnsembleIndex, ListedServer};
 use generated_ids::GeneratedIds;
 use kraft_nodes::{KRaftNodes, SharedFormat};
-use node::RealExit;
 pub use node::{GuestHandler, Node, NodeView};
 use node_changes::{NodeChanges, ServerConfig, StartConfig};
+pub use notices::Notices;
+use process_factory::ProcessFactory;
+pub use process_factory::Processes;
 
 /// How long a process takes to open a file that existed when it started.
 const FILE_OPEN_TIME: Duration = Duration::from_micros(200);
@@ -71,34 +80,18 @@ pub struct Deployment {
     pub clients: Vec<NodeId>,
     /// The test's guest programs, in the order in which they were added.
     pub guests: Vec<NodeId>,
-    /// The application's instances. `feeder` produces its input, and `site` is the state that its
-    /// processes share.
-    pub(crate) instances: Vec<NodeId>,
-    pub(crate) feeder: Option<NodeId>,
-    pub(crate) site: Option<Rc<RunSetup>>,
-    request_rules: Rc<RefCell<Rules>>,
-    /// Admin tools that create the scenario's topics, in the order of the topics.
-    pub topic_creators: Vec<NodeId>,
-    /// The admin tools that steps run, each with its step's index in the plan.
-    pub step_admins: Vec<(usize, NodeId)>,
+    pub(crate) application: ApplicationNodes,
+    pub admin_tools: AdminTools,
     /// The nodes that run in a container and whose server can start.
     pub containers: SortedMap<NodeId, Container>,
     /// The first broker's version, which determines the clients' defaults and messages.
     pub release: &'static KafkaRelease,
     /// The Kafka version and mode at the start; `None` if the cluster has only ZooKeeper.
     pub kafka_variant: Option<KafkaVariant>,
-    /// Remarks for the report, such as assumptions and unsupported settings.
-    pub notices: Vec<String>,
-    /// The subset of `notices` that result from a node's own configuration.
-    pub node_notices: SortedSet<String>,
-    /// All networks of the cluster. Nodes outside of the cluster are connected to all of them.
-    networks: SortedSet<String>,
+    pub notices: Notices,
+    network: ClientNetwork,
     /// The node whose coverage point triggered each step, keyed by step id.
     pub(crate) trigger_nodes: SortedMap<String, NodeId>,
-    /// The broker addresses that clients use.
-    broker_addresses: Vec<String>,
-    /// The client port of each ZooKeeper server.
-    client_ports: Vec<(NodeId, u16)>,
     generated_ids: GeneratedIds,
     changes: NodeChanges,
     /// The nodes that wait for a step to start them.
@@ -109,30 +102,20 @@ pub struct Deployment {
     /// why it gave up.
     pub unfinished_rolls: SortedMap<String, String>,
     existing_data: Arc<SortedMap<TopicPartition, ExistingData>>,
-    dns_cache: Duration,
     pub(crate) kraft_nodes: KRaftNodes,
-    /// The settings for the next process of each Kafka client.
-    client_configs: SortedMap<NodeId, Rc<RefCell<ClientConfig>>>,
-    /// The published ports of the Docker host, each with its container.
-    published_ports: Vec<(PublishedPort, HostId)>,
-    injected_bugs: SortedSet<InjectedBug>,
-    /// The Kafka cluster that is observed, and the addresses of brokers in other clusters.
-    observed_cluster: Option<ClusterRoot>,
-    other_cluster_brokers: SortedSet<String>,
-    /// The exit status of each real process, or `None` if the nodes are simulated.
-    pub(crate) real_exits: Option<SortedMap<NodeId, RealExit>>,
-    /// Set if the nodes do not run the model.
-    pub(crate) external: Option<Rc<dyn ExternalRun>>,
+    client_configs: ClientConfigs,
+    observed_cluster: ObservedCluster,
+    pub(crate) processes: ProcessFactory,
 }
 
-/// Whether the nodes run simulated or real processes.
-#[derive(Clone)]
-pub enum Processes {
-    Simulated,
-    /// Another engine provides the processes, which run in the simulated world.
-    External(Rc<dyn ExternalRun>),
-    /// The simulation only keeps track of faults. See [`crate::real_run`].
-    Real,
+/// The nodes of the user's application; empty if the plan has none.
+#[derive(Default)]
+pub(crate) struct ApplicationNodes {
+    pub instances: Vec<NodeId>,
+    /// The producer of the application's input.
+    pub feeder: Option<NodeId>,
+    /// The state that the application's processes share.
+    pub site: Option<Rc<RunSetup>>,
 }
 
 /// Deploys a cluster and the clients of the plan. Each client gets its own host.
@@ -146,17 +129,14 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         work_time: cluster.hardware.work_time,
     });
     let mut hosts: SortedMap<&str, HostId> = SortedMap::new();
-    let mut all_networks = SortedSet::new();
     for host in &cluster.hosts {
-        all_networks.extend(host.networks.iter().map(|network| network.name.clone()));
         let networks =
             host.networks.iter().map(|network| (network.name.clone(), network.aliases.clone()));
         let spec = HostSpec { name: host.name.clone(), networks: networks.collect() };
         hosts.insert(&host.name, world.add_host(spec));
     }
     let mut deployment = Deployment {
-        published_ports: publish_ports(&mut world, cluster, &hosts),
-        injected_bugs: plan.kafka_mechanisms(Mechanisms::default()).injected_bugs,
+        network: ClientNetwork::new(&mut world, cluster, &hosts),
         world,
         nodes: SortedMap::new(),
         history: History::default(),
@@ -165,12 +145,8 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         brokers: Vec::new(),
         clients: Vec::new(),
         guests: Vec::new(),
-        instances: Vec::new(),
-        feeder: None,
-        site: None,
-        request_rules: Rc::new(RefCell::new(request_rules(plan))),
-        topic_creators: Vec::new(),
-        step_admins: Vec::new(),
+        application: ApplicationNodes::default(),
+        admin_tools: AdminTools::default(),
         containers: SortedMap::new(),
         release: cluster
             .brokers
@@ -178,25 +154,20 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
             .or(cluster.controllers.first())
             .map_or(KafkaRelease::LAST_WITH_ZOOKEEPER, |node| node.release),
         kafka_variant: KafkaVariant::of(cluster),
-        notices: Vec::new(),
-        node_notices: SortedSet::new(),
-        networks: all_networks,
+        notices: Notices::default(),
         trigger_nodes: SortedMap::new(),
-        broker_addresses: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
-        client_ports: Vec::new(),
         generated_ids: GeneratedIds::default(),
         changes: NodeChanges::new(cluster),
         new_nodes: SortedSet::new(),
         unfinished_rolls: SortedMap::new(),
         begins_after_copy: FilesPhase::of(cluster) > Some(FilesPhase::BeforeCopy),
         existing_data: Arc::new(existing_data(plan, cluster)),
-        dns_cache: cluster.hardware.dns_cache,
         kraft_nodes: KRaftNodes::default(),
-        client_configs: SortedMap::new(),
-        observed_cluster: None,
-        other_cluster_brokers: SortedSet::new(),
-        real_exits: matches!(processes, Processes::Real).then(SortedMap::new),
-        external: if let Processes::External(run) = &processes { Some(run.clone()) } else { None },
+        client_configs: ClientConfigs::new(
+            plan.kafka_mechanisms(Mechanisms::default()).injected_bugs,
+        ),
+        observed_cluster: ObservedCluster::default(),
+        processes: ProcessFactory::new(processes, plan),
     };
     for zookeeper in &cluster.zookeepers {
         deployment.add_server(zookeeper, plan, hosts[&*zookeeper.host]);
@@ -218,7 +189,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     deployment.new_nodes = cluster.new_nodes.iter().map(|name| deployment.nodes[name]).collect();
     let cluster_nodes = [&deployment.servers[..], &deployment.controllers, &deployment.brokers];
     deployment.history.faults.set_cluster_nodes(cluster_nodes.concat());
-    let Deployment { world, servers, controllers, brokers, .. } = &mut deployment;
+    let Deployment { world, servers, controllers, brokers, processes, .. } = &mut deployment;
     for (nodes, start_time) in [
         (servers, cluster.hardware.zookeeper_start_time),
         (controllers, cluster.hardware.controller_start_time),
@@ -226,7 +197,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     ] {
         for node in nodes.iter().copied() {
             match start_time {
-                _ if matches!(processes, Processes::Real) => {}
+                _ if processes.is_real() => {}
                 StartTime::Always(shortest, longest) => {
                     world.set_start_time(node, shortest, longest);
                 }
@@ -249,8 +220,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     }
     deployment.add_admins(plan);
     deployment.notices.extend(cluster.not_deployed.iter().cloned());
-    let mut seen = SortedSet::new();
-    deployment.notices.retain(|notice| seen.insert(notice.clone()));
+    deployment.notices.remove_duplicates();
     deployment
 }
 
@@ -271,41 +241,6 @@ fn existing_data(plan: &Plan, cluster: &Cluster) -> SortedMap<TopicPartition, Ex
     all
 }
 
-fn request_rules(plan: &Plan) -> Rules {
-    let mut rules = Rules::default();
-    for (index, step) in plan.steps.iter().enumerate() {
-        let Trigger::OnRequest { pattern, clients, .. } = step.trigger.clone() else { continue };
-        let (fault, lasts) = match step.action.kind {
-            ActionKind::Request { fault, lasts } if !plan.left_out.contains(&step.id) => {
-                (Some(fault), lasts)
-            }
-            _ => (None, Duration::ZERO),
-        };
-        rules.add(Rule { step: index, pattern, clients, fault, lasts });
-    }
-    rules
-}
-
-/// Publishes container ports on the hosts that run the containers. Returns the ports published on
-/// the Docker host, which need not be one of the cluster's hosts.
-fn publish_ports(
-    world: &mut World<Node>,
-    cluster: &Cluster,
-    hosts: &SortedMap<&str, HostId>,
-) -> Vec<(PublishedPort, HostId)> {
-    let mut docker_host_ports = Vec::new();
-    for port in &cluster.published_ports {
-        let Some(host) = hosts.get(&*port.host) else { continue };
-        if let Some(machine) = hosts.get(&*port.published_by).filter(|machine| *machine != host) {
-            world.forward_port(*machine, port.host_port, *host, port.container_port);
-        }
-        if port.published_by == DOCKER_HOST {
-            docker_host_ports.push((port.clone(), *host));
-        }
-    }
-    docker_host_ports
-}
-
 impl Deployment {
     // -- ZooKeeper
 
@@ -316,7 +251,7 @@ impl Deployment {
             Some(why) => Err(why.clone()),
             None => zookeeper.config(release, mechanisms).map_err(|error| error.to_string()),
         };
-        self.note_warnings(name, config)
+        self.notices.note_warnings(name, config)
     }
 
     fn add_server(&mut self, zookeeper: &ZooKeeper, plan: &Plan, host: HostId) {
@@ -327,7 +262,7 @@ impl Deployment {
         let config = Rc::new(RefCell::new(config));
         let node = self.add_node(name, host, {
             let config = config.clone();
-            let external = self.external.clone();
+            let external = self.processes.external.clone();
             move |start| match &*config.borrow() {
                 Ok(config) => {
                     Node::new(Program::ZooKeeper(config.clone().into()), start, &external)
@@ -339,29 +274,10 @@ impl Deployment {
         self.containers.extend(container.map(|container| (node, container)));
         self.changes.add_server(node, zookeeper, config);
         self.servers.push(node);
-        let missing = if self.external.is_some() { &[] } else { release.not_modelled };
+        let missing = if self.processes.external.is_some() { &[] } else { release.not_modelled };
         let notices =
             missing.iter().map(|what| format!("ZooKeeper {release}, not modelled: {what}"));
         self.notices.extend(notices);
-    }
-
-    /// Adds the warnings about a configuration to the notices.
-    fn note_warnings<C, W: std::fmt::Display>(
-        &mut self,
-        name: &str,
-        config: Result<(C, Vec<W>), String>,
-    ) -> Result<C, String> {
-        let (config, warnings) = config?;
-        for warning in warnings {
-            self.note_about_node(name, warning);
-        }
-        Ok(config)
-    }
-
-    fn note_about_node(&mut self, name: &str, remark: impl std::fmt::Display) {
-        let notice = format!("{name}: {remark}");
-        self.node_notices.insert(notice.clone());
-        self.notices.push(notice);
     }
 
     /// The servers with the configurations that their current or last processes have read.
@@ -383,9 +299,9 @@ impl Deployment {
             count = count.max(number + 1);
             let server = self.history.servers.get_mut(&listed.node);
             server.expect("every listed server is observed").ensemble = number;
-            let address = listed.config.iter().flat_map(|config| &config.client_port_address);
-            let ports = address.filter_map(|address| address.rsplit_once(':')?.1.parse().ok());
-            self.client_ports.extend(ports.map(|port: u16| (listed.node, port)));
+            if let Some(port) = listed.config.as_ref().and_then(client_port) {
+                self.network.add_zookeeper_port(listed.node, port);
+            }
         }
         self.history.ensembles = vec![CommittedState::default(); count];
         self.observe_server_configs();
@@ -426,8 +342,7 @@ impl Deployment {
     fn open_secure_ports(&mut self, cluster: &Cluster, hosts: &SortedMap<&str, HostId>) {
         for server in &cluster.zookeepers {
             let config = server.config(server.release, server.release.mechanisms()).ok();
-            let address = config.and_then(|(config, _)| config.client_port_address);
-            let port = address.and_then(|address| address.rsplit_once(':')?.1.parse().ok());
+            let port = config.and_then(|(config, _)| client_port(&config));
             if let (Some(secure), Some(port)) = (server.secure_client_port(), port)
                 && secure != port
             {
@@ -437,21 +352,8 @@ impl Deployment {
         }
     }
 
-    /// The ZooKeeper servers behind the addresses of a connect string, as seen from this host.
-    fn servers_at(&self, host: HostId, connect: &str) -> SortedMap<Arc<str>, NodeId> {
-        let Ok(connect) = connect.parse::<ConnectString>() else { return SortedMap::new() };
-        let found = connect.servers().iter().filter_map(|address| {
-            let (host, port) = self.world.resolve(host, address)?;
-            let mut ports = self.client_ports.iter();
-            let (node, _) =
-                ports.find(|(node, open)| *open == port && self.world.host_of(*node) == host)?;
-            Some((address.clone(), *node))
-        });
-        found.collect()
-    }
-
     fn add_zk_client(&mut self, client: &plan::Client) -> NodeId {
-        let host = self.add_external_host(&client.id);
+        let host = self.network.add_client_host(&mut self.world, &client.id);
         let config = WorkloadConfig {
             connect: client.connect.clone(),
             session_timeout: client.session_timeout,
@@ -463,7 +365,10 @@ impl Deployment {
             None => Node::ZooKeeperClient(Box::new(WorkloadClient::new(config.clone()))),
             Some(why) => Node::FailsToStart(why.clone()),
         });
-        let observed = ObservedZkClient::new(&client.id, self.servers_at(host, &client.connect));
+        let observed = ObservedZkClient::new(
+            &client.id,
+            self.network.zookeepers_at(&self.world, host, &client.connect),
+        );
         self.history.clients.insert(node, observed);
         node
     }
@@ -478,7 +383,7 @@ impl Deployment {
             Some(why) => Err(why.clone()),
             None => broker.config(mechanisms).map_err(|error| error.to_string()),
         };
-        let config = self.note_warnings(name, config).map(|mut config| {
+        let config = self.notices.note_warnings(name, config).map(|mut config| {
             config.kraft_mechanisms =
                 plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(release));
             // Controllers are formatted with the cluster id from ZooKeeper.
@@ -493,13 +398,16 @@ impl Deployment {
                 .for_each(|migration| migration.begins_after_copy = self.begins_after_copy);
             config.old_bytes = Arc::clone(&self.existing_data);
             config.stop_time = self.changes.first.hardware.broker_stop_time;
-            let found = self.servers_at(host, &config.zookeeper_connect);
+            let found = self.network.zookeepers_at(&self.world, host, &config.zookeeper_connect);
             let servers = &self.history.servers;
             let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
             (config, choice)
         });
-        let missing =
-            if self.external.is_some() { Default::default() } else { release.not_modelled() };
+        let missing = if self.processes.external.is_some() {
+            Default::default()
+        } else {
+            release.not_modelled()
+        };
         self.notices
             .extend(missing.iter().map(|what| format!("Kafka {release}, not modelled: {what}")));
         config
@@ -515,7 +423,7 @@ impl Deployment {
                 if config.migration.is_some()
                     && let Some((root, _)) = choice.choose(name, 1)
                 {
-                    self.is_observed_cluster(root);
+                    self.observed_cluster.join(root, &mut self.history.kafka);
                 }
                 is_observed =
                     self.kraft_nodes.observe(config, &|address| self.world.resolve(host, address));
@@ -526,14 +434,14 @@ impl Deployment {
                     ));
                 }
             } else if let Some((root, connect)) = choice.choose(name, 1) {
-                is_observed = self.is_observed_cluster(root);
+                is_observed = self.observed_cluster.join(root, &mut self.history.kafka);
                 let count = choice.candidates.len();
                 if count > 1 {
                     let remark = format!(
                         "its connect string lists {count} separate ensembles; it uses {connect} \
                          until it restarts"
                     );
-                    self.note_about_node(name, remark);
+                    self.notices.push_about_node(name, remark);
                 }
                 if !is_observed {
                     self.notices.push(format!(
@@ -569,7 +477,7 @@ impl Deployment {
             let generated_id = generated_id.clone();
             let format = format.clone();
             let config = config.clone();
-            let external = self.external.clone();
+            let external = self.processes.external.clone();
             move |start| match &*config.borrow() {
                 Ok((config, choice)) => {
                     let mut config = choice.config(config, &name, start.incarnation);
@@ -607,7 +515,7 @@ impl Deployment {
             let observed = self.history.kafka.brokers.last_mut().expect("just added");
             observed.log_dir = log_dir;
         } else {
-            self.other_cluster_brokers.insert(broker.client_address());
+            self.observed_cluster.add_foreign_broker(broker.client_address());
             self.history.kafka.has_foreign_brokers = true;
         }
         if is_startable {
@@ -632,14 +540,14 @@ impl Deployment {
     /// is not a valid target.
     pub(crate) fn choose_target(&self, tool: NodeId, name: &str) -> Option<()> {
         let node = *self.nodes.get(name)?;
-        if let ClientKind::Admin(admin) = &mut self.client_configs.get(&tool)?.borrow_mut().kind
+        if let ClientKind::Admin(admin) = &mut self.client_configs.edit(tool)?.kind
             && let Command::AlterBrokerConfig { broker, .. } = &mut admin.command
         {
             *broker = Some(self.history.kafka.broker_on(node)?.id);
             return Some(());
         }
         let replica = self.history.raft.replica(node)?;
-        if let ClientKind::Admin(admin) = &mut self.client_configs.get(&tool)?.borrow_mut().kind {
+        if let ClientKind::Admin(admin) = &mut self.client_configs.edit(tool)?.kind {
             let id = replica.id;
             let directory_id = replica.directory_id;
             admin.command =
@@ -662,19 +570,6 @@ impl Deployment {
         }
     }
 
-    /// Returns `true` if this is the observed Kafka cluster, which is the first cluster that any
-    /// broker joins.
-    fn is_observed_cluster(&mut self, root: &ClusterRoot) -> bool {
-        let kafka = &mut self.history.kafka;
-        let observed = self.observed_cluster.get_or_insert_with(|| {
-            kafka.ensemble = root.ensemble;
-            kafka.chroot = root.chroot.clone();
-            kafka.limits.tick_time = root.tick_time;
-            root.clone()
-        });
-        (observed.ensemble, &observed.chroot) == (root.ensemble, &root.chroot)
-    }
-
     /// Adds a producer, consumer or admin tool on its own host. If any of its bootstrap servers is
     /// in the observed cluster, it connects only to that cluster.
     fn add_kafka_client(&mut self, mut config: ClientConfig) -> NodeId {
@@ -683,17 +578,13 @@ impl Deployment {
         {
             group.session_timeout = self.kraft_nodes.consumer_session_timeout.unwrap_or_default();
         }
-        let is_observed = |address: &String| !self.other_cluster_brokers.contains(address);
-        if config.bootstrap.iter().any(is_observed) {
-            config.bootstrap.retain(is_observed);
-        }
-        config.injected_bugs = self.injected_bugs.clone();
+        self.observed_cluster.restrict_bootstrap(&mut config.bootstrap);
         let name = config.id.clone();
-        let host = self.add_external_host(&name);
-        let config = Rc::new(RefCell::new(config));
+        let host = self.network.add_client_host(&mut self.world, &name);
+        let config = self.client_configs.prepare(config);
         let node = self.add_node(&name, host, {
             let config = config.clone();
-            let external = self.external.clone();
+            let external = self.processes.external.clone();
             move |start| {
                 Node::new(Program::Client(config.borrow().clone().into()), start, &external)
             }
@@ -719,7 +610,7 @@ impl Deployment {
         for topic in &plan.topics {
             let command = AdminToolCommand::CreateTopic(topic.clone());
             let node = self.add_own_admin(format!("create-{}", topic.name), command);
-            self.topic_creators.push(node);
+            self.admin_tools.topic_creators.push(node);
         }
         for (index, step) in plan.steps.iter().enumerate() {
             self.add_step_admin(index, step);
@@ -730,7 +621,7 @@ impl Deployment {
     pub(crate) fn add_final_read_back(&mut self) -> NodeId {
         // The client is new, so it can reach an isolated broker, whose list of brokers is outdated.
         let kafka = &self.history.kafka;
-        let mut bootstrap = self.broker_addresses.clone();
+        let mut bootstrap = self.network.broker_addresses.clone();
         for &broker in self.brokers.iter().filter(|broker| !kafka.is_registered(**broker)) {
             bootstrap.retain(|address| {
                 self.world.listener_at(broker, address).is_none_or(|(to, _)| to != broker)
@@ -742,7 +633,7 @@ impl Deployment {
             .all(|broker| !kafka.is_registered(*broker) || !self.world.is_healthy(*broker))
             || bootstrap.is_empty()
         {
-            bootstrap.clone_from(&self.broker_addresses);
+            bootstrap.clone_from(&self.network.broker_addresses);
         }
         let admin = AdminAction { bootstrap, ..self.own_admin(AdminToolCommand::ReadBack) };
         self.add_admin("final read-back".to_owned(), &admin)
@@ -750,7 +641,7 @@ impl Deployment {
 
     /// Whether a client can reach a broker at the broker's advertised address.
     pub(crate) fn is_advertised_to(&self, client: NodeId, broker: NodeId) -> bool {
-        let mut addresses = self.broker_addresses.iter();
+        let mut addresses = self.network.broker_addresses.iter();
         addresses.any(|address| {
             self.world.listener_at(client, address).is_some_and(|(to, _)| to == broker)
         })
@@ -764,7 +655,7 @@ impl Deployment {
     fn own_admin(&self, command: AdminToolCommand) -> AdminAction {
         AdminAction {
             command,
-            bootstrap: self.broker_addresses.clone(),
+            bootstrap: self.network.broker_addresses.clone(),
             timeout: None,
             expect_exit: None,
             expected_output: Vec::new(),
@@ -782,7 +673,7 @@ impl Deployment {
             // `start_check` sets the tool's actual commands.
             ActionKind::Roll(_) => self.add_own_admin(name, AdminToolCommand::ListTopics),
             ActionKind::ZooKeeperShell(command) => {
-                let host = self.add_external_host(&name);
+                let host = self.network.add_client_host(&mut self.world, &name);
                 let controller = self.changes.first.migration_controller();
                 let connect = controller.and_then(|controller| {
                     controller.property("zookeeper.connect")?.value.parse::<ConnectString>().ok()
@@ -798,7 +689,7 @@ impl Deployment {
             _ => return,
         };
         self.reach_loopback_controllers(self.world.host_of(node));
-        self.step_admins.push((index, node));
+        self.admin_tools.of_steps.push((index, node));
     }
 
     /// Lets a tool reach controllers that listen only on `localhost`. An operator would run the
@@ -808,7 +699,7 @@ impl Deployment {
             let address = self.files_of(controller.node).and_then(|node| node.controller_address());
             if let Some((host, port)) = address.as_deref().and_then(split_host_port)
                 && is_loopback(host)
-                && self.published_ports.iter().all(|(published, _)| published.host_port != port)
+                && !self.network.is_published(port)
             {
                 let machine = self.world.host_of(controller.node);
                 self.world.forward_to_loopback(tool_host, port, machine);
@@ -819,7 +710,7 @@ impl Deployment {
     /// Sets the next command for a rolling restart's admin tool, and returns the fault that starts
     /// the tool.
     pub(crate) fn start_check(&self, tool: NodeId, command: Command) -> Fault {
-        let mut config = self.client_configs[&tool].borrow_mut();
+        let mut config = self.client_configs.edit(tool).expect("a roll's tool is a Kafka client");
         config.bootstrap = match command {
             Command::CheckQuorum(_) => self
                 .history
@@ -828,7 +719,7 @@ impl Deployment {
                 .iter()
                 .filter_map(|controller| self.files_of(controller.node)?.controller_address())
                 .collect(),
-            _ => self.broker_addresses.clone(),
+            _ => self.network.broker_addresses.clone(),
         };
         if let ClientKind::Admin(admin) = &mut config.kind {
             admin.command = command;
@@ -838,15 +729,12 @@ impl Deployment {
 
     /// The settings of a producer, a consumer or an admin tool.
     pub fn client_config(&self, node: NodeId) -> Option<ClientConfig> {
-        Some(self.client_configs.get(&node)?.borrow().clone())
+        self.client_configs.get(node)
     }
 
     /// The time between two batches of the named client; `None` unless it is a producer.
     pub(crate) fn send_interval(&self, name: &str) -> Option<Duration> {
-        match &self.client_configs.get(self.nodes.get(name)?)?.borrow().kind {
-            ClientKind::Producer(config) => Some(config.interval),
-            _ => None,
-        }
+        self.client_configs.send_interval(*self.nodes.get(name)?)
     }
 
     /// Changes the interval of a producer's current and future processes. `None` restores the one
@@ -861,9 +749,7 @@ impl Deployment {
         let ClientWorkload::Produce(planned) = &client.work else { return };
         let interval = interval.unwrap_or(planned.every);
         let node = self.nodes[name];
-        if let ClientKind::Producer(config) = &mut self.client_configs[&node].borrow_mut().kind {
-            config.interval = interval;
-        }
+        self.client_configs.set_send_interval(node, interval);
         if let Some(client) = self.world.machine_mut(node).and_then(Node::kafka_client_mut) {
             client.set_send_interval(interval);
             self.world.wake(node);
@@ -897,9 +783,7 @@ impl Deployment {
             command: (&admin.command).into(),
             timeout: admin.timeout.unwrap_or(self.release.client_defaults.admin_timeout),
             // The model's batches are identified by their checksums. Those of real clients are not.
-            keeps_payloads: self.site.is_some()
-                || self.external.is_some()
-                || self.real_exits.is_some(),
+            keeps_payloads: self.application.site.is_some() || !self.processes.runs_model(),
         };
         self.add_kafka_client(ClientConfig {
             id: name,
@@ -907,7 +791,7 @@ impl Deployment {
             release: self.release,
             start_delay: Duration::ZERO,
             kind: ClientKind::Admin(kind),
-            injected_bugs: self.injected_bugs.clone(),
+            injected_bugs: SortedSet::new(),
         })
     }
 
@@ -917,11 +801,11 @@ impl Deployment {
         application::assert_not_in_browser();
         let site = Rc::new(RunSetup::new(
             application.clone(),
-            self.broker_addresses.clone(),
+            self.network.broker_addresses.clone(),
             self.release,
         ));
         for (instance, name) in (1..).zip(application.nodes()) {
-            let host = self.add_external_host(&name);
+            let host = self.network.add_client_host(&mut self.world, &name);
             let site = site.clone();
             let node = self.add_node(&name, host, move |start| {
                 Node::Application(Box::new(Bridge::new(site.clone(), &start.node, instance)))
@@ -932,28 +816,31 @@ impl Deployment {
                 pod: None,
             };
             self.containers.insert(node, container);
-            self.instances.push(node);
+            self.application.instances.push(node);
         }
         if let Some(config) = feeder::config(application, None, false, self.release) {
-            self.feeder = Some(self.add_kafka_client(ClientConfig {
+            self.application.feeder = Some(self.add_kafka_client(ClientConfig {
                 id: format!("input of {}", application.name),
-                bootstrap: self.broker_addresses.clone(),
+                bootstrap: self.network.broker_addresses.clone(),
                 release: self.release,
                 start_delay: Duration::ZERO,
                 kind: ClientKind::Producer(config),
                 injected_bugs: SortedSet::new(),
             }));
         }
-        self.site = Some(site);
+        self.application.site = Some(site);
         self.history.has_guests = true;
     }
 
     /// Configures the input producer's next process, and returns the faults that start it.
     pub(crate) fn feed(&self, inputs: InputSequence, aborts: bool) -> Vec<Fault> {
-        let (Some(node), Some(site)) = (self.feeder, &self.site) else { return Vec::new() };
+        let (Some(node), Some(site)) = (self.application.feeder, &self.application.site) else {
+            return Vec::new();
+        };
         let config = feeder::config(&site.application, Some(inputs), aborts, self.release)
             .expect("the application has an input");
-        self.client_configs[&node].borrow_mut().kind = ClientKind::Producer(config);
+        let mut client = self.client_configs.edit(node).expect("the feeder is a Kafka client");
+        client.kind = ClientKind::Producer(config);
         vec![Fault::Kill { node }, Fault::Restart { node }]
     }
 
@@ -961,7 +848,7 @@ impl Deployment {
 
     /// Adds a test's guest program.
     pub fn add_guest(&mut self, name: &str, handler: GuestHandler) -> NodeId {
-        let host = self.add_external_host(name);
+        let host = self.network.add_client_host(&mut self.world, name);
         let node = self.add_node(name, host, move |_| Node::Guest(handler.clone()));
         self.guests.push(node);
         self.history.has_guests = true;
@@ -974,41 +861,16 @@ impl Deployment {
         host: HostId,
         make: impl Fn(&world::ProcessStart) -> Node + 'static,
     ) -> NodeId {
-        let node = match &mut self.real_exits {
-            None if self.request_rules.borrow().concern(name) => {
-                let rules = self.request_rules.clone();
-                self.world.add_node(name, host, move |start| {
-                    Node::Proxied(Box::new(Proxy::new(make(start), &start.node, rules.clone())))
-                })
-            }
-            None => self.world.add_node(name, host, make),
-            Some(exits) => {
-                let exit = RealExit::default();
-                let process_exit = exit.clone();
-                let node =
-                    self.world.add_node(name, host, move |_| Node::Real(process_exit.clone()));
-                exits.insert(node, exit);
-                node
-            }
-        };
+        let node = self.processes.add_node(&mut self.world, name, host, make);
         self.history.faults.add_node(node, host);
         self.nodes.insert(name.to_owned(), node);
         node
     }
+}
 
-    /// Adds a host that is connected to all networks and exposes the published container ports.
-    fn add_external_host(&mut self, name: &str) -> HostId {
-        let networks = self.networks.iter().map(|name| (name.clone(), Vec::new())).collect();
-        let host = self.world.add_host(HostSpec { name: name.to_owned(), networks });
-        for (port, to) in &self.published_ports {
-            if port.is_loopback {
-                self.world.forward_to_loopback(host, port.host_port, *to)
-            } else {
-                self.world.forward_port(host, port.host_port, *to, port.container_port)
-            }
-        }
-        host
-    }
+fn client_port(config: &QuorumPeerConfig) -> Option<u16> {
+    let (_, port) = config.client_port_address.as_ref()?.rsplit_once(':')?;
+    port.parse().ok()
 }
 
 fn workload_kind(work: &ClientWorkload) -> WorkloadKind {

@@ -136,9 +136,11 @@ impl Deployment {
             }
             self.history.broker_starts(node, config);
         }
-        let fault =
-            Fault::NewAddress { host: self.world.host_of(node), cached_for: self.dns_cache };
-        self.changes.moving.remove(&node).then_some(fault)
+        if !self.changes.moving.remove(&node) {
+            return None;
+        }
+        let cached_for = self.changes.first.hardware.dns_cache;
+        Some(Fault::NewAddress { host: self.world.host_of(node), cached_for })
     }
 
     fn reconfigure_server(&mut self, node: NodeId, plan: &Plan) {

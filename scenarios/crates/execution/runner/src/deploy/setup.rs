@@ -41,7 +41,7 @@ impl SetupPhase {
     /// Advances to the next phase if the current one is complete.
     pub(crate) fn advance(&mut self, now: Instant, deployment: &Deployment) -> Option<SetupStep> {
         let has_exited = |node: NodeId| deployment.world.exit_of(node).is_some();
-        let creators = &deployment.topic_creators;
+        let creators = &deployment.admin_tools.topic_creators;
         let round =
             |first: usize| creators.iter().skip(first).take(creators.len().div_ceil(ROUNDS_MAX));
         let next = match *self {

@@ -21,7 +21,7 @@ pub(crate) struct DeclaredTopics {
 impl DeclaredTopics {
     /// Verifies a topic when the admin tool that creates it exits, before any step can change it.
     pub fn process_exited(&mut self, node: NodeId, plan: &Plan, deployment: &Deployment) {
-        let Ok(index) = deployment.topic_creators.binary_search(&node) else { return };
+        let Some(index) = deployment.admin_tools.topic_created_by(node) else { return };
         let topic = &plan.topics[index];
         self.attempted.insert(index);
         if plan.best_effort_topics.iter().any(|name| topic.name == *name) {

@@ -355,7 +355,12 @@ impl Evaluator {
         let Deployment { history, world, .. } = deployment;
         let failures = self.invariants.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false, deployment, log);
-        verdict::evaluate_losses(plan, deployment.site.as_deref(), &mut self.invariants, log)
+        verdict::evaluate_losses(
+            plan,
+            deployment.application.site.as_deref(),
+            &mut self.invariants,
+            log,
+        )
     }
 
     fn finish_expectations(

@@ -152,7 +152,7 @@ impl ReadBack<'_> {
                 if let KafkaClientEvent::ReadBack(contents) = event {
                     failures.extend(found);
                     log.read_back = Some(contents.to_string());
-                    if let Some(site) = &deployment.site {
+                    if let Some(site) = &deployment.application.site {
                         let own =
                             contents.logs.iter().filter(|(name, _)| site.uses_topic(&name.topic));
                         log.application_logs

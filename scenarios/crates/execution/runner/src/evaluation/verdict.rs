@@ -57,7 +57,7 @@ pub(crate) fn evaluate_admin_steps(
 ) -> (Vec<Expectation>, Vec<InvariantFailure>) {
     let mut expectations = Vec::new();
     let mut failed = Vec::new();
-    for (index, node) in &view.deployment.step_admins {
+    for (index, node) in &view.deployment.admin_tools.of_steps {
         let step = &view.plan.steps[*index];
         let ActionKind::Admin(admin) = &step.action.kind else { continue };
         let was_executed = view.firings.contains_key(&step.id);

@@ -318,7 +318,7 @@ impl Scraper {
     }
 
     fn scrape_application(&mut self, deployment: &Deployment) {
-        let Some(site) = &deployment.site else { return };
+        let Some(site) = &deployment.application.site else { return };
         let journal = site.journal.borrow();
         let mut scrape = Scrape::new(Default::default(), false);
         scrape.add(Metric::ApplicationAcknowledged, journal.completed_results);
@@ -358,7 +358,7 @@ impl Scraper {
                 Target::Node(node) => deployment.world.name_of(node),
                 Target::Reader(index) => &deployment.history.kafka.readers[index].name,
                 Target::Application => {
-                    deployment.site.as_ref().map_or("", |site| &site.application.name)
+                    deployment.application.site.as_ref().map_or("", |site| &site.application.name)
                 }
             };
             for (labels, mut series) in all {

@@ -396,7 +396,7 @@ pub fn statistics(end: Instant, events: u64) -> Statistics {
 pub(crate) fn warnings(cluster: &Cluster, deployment: &Deployment) -> Vec<String> {
     let mut warnings: Vec<String> = Vec::new();
     // Another engine reports the versions that it runs.
-    let findings = cluster.findings.iter().filter(|_| deployment.external.is_none());
+    let findings = cluster.findings.iter().filter(|_| deployment.processes.external.is_none());
     for finding in findings.filter(|finding| finding.rule.is_approximated_version()) {
         if !warnings.contains(&finding.message) {
             warnings.push(finding.message.clone());
@@ -418,8 +418,8 @@ pub(crate) fn warnings(cluster: &Cluster, deployment: &Deployment) -> Vec<String
 /// (`UpdateRaftVoter`, KIP-853). The model does not, which matters if the two lead to different
 /// places.
 pub(crate) fn changed_voter_address(deployment: &Deployment) -> Option<InconclusiveReason> {
-    let Deployment { history, world, external, .. } = deployment;
-    if external.is_some() {
+    let Deployment { history, world, processes, .. } = deployment;
+    if processes.external.is_some() {
         return None;
     }
     for (node, replica) in history.raft.controllers() {

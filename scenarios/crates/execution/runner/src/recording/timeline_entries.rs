@@ -86,7 +86,7 @@ pub(crate) fn of_connect_failure(
         CloseReason::UnknownHost => phrase!("connect-unknown-host", "unknown host"),
         _ => phrase!("connect-no-response", "no response so far"),
     };
-    let message = if deployment.step_admins.iter().any(|(_, tool)| *tool == node) {
+    let message = if deployment.admin_tools.belongs_to_step(node) {
         message!("tool-cannot-connect", "(admin tool) cannot connect to {address}: {@reason}")
     } else {
         message!("cannot-connect", "cannot connect to {address}: {@reason}")

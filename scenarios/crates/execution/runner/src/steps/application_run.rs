@@ -208,6 +208,7 @@ impl ApplicationRun {
         let is_faulted = !timeline.is_over
             && (timeline.has_pending_steps
                 || deployment
+                    .application
                     .instances
                     .iter()
                     .any(|node| SimWorldQuery(world).has_request_fault(*node)));
@@ -222,8 +223,11 @@ impl ApplicationRun {
                 self.has_caught_up_or_stalled(deployment).then_some(Phase::Stopping)
             }
             Phase::Stopping | Phase::Done => {
-                let has_exited =
-                    deployment.instances.iter().all(|node| world.machine(*node).is_none());
+                let has_exited = deployment
+                    .application
+                    .instances
+                    .iter()
+                    .all(|node| world.machine(*node).is_none());
                 (has_exited || now > self.since + STOP_TIMEOUT).then_some(Phase::Done)
             }
         };
@@ -231,8 +235,12 @@ impl ApplicationRun {
         if self.phase == Phase::CatchingUp && !timeline.has_pending_steps {
             // Restart stopped instances now, so that neither a step nor the crash backoff uses up
             // the application's recovery time.
-            for node in
-                deployment.instances.iter().copied().filter(|node| world.machine(*node).is_none())
+            for node in deployment
+                .application
+                .instances
+                .iter()
+                .copied()
+                .filter(|node| world.machine(*node).is_none())
             {
                 if containers.is_stopped(node) || next.is_some() && containers.is_waiting(node) {
                     faults.push(Fault::Restart { node });
@@ -245,7 +253,7 @@ impl ApplicationRun {
     fn enter(&mut self, phase: Phase, deployment: &Deployment) -> Vec<Fault> {
         let previous = std::mem::replace(&mut self.phase, phase);
         self.since = deployment.world.now();
-        let instances = deployment.instances.iter().copied();
+        let instances = deployment.application.instances.iter().copied();
         match phase {
             Phase::Working if previous == Phase::Starting => {
                 self.initial_partitions = self.input_partitions(deployment);
@@ -260,7 +268,7 @@ impl ApplicationRun {
             Phase::CatchingUp if self.options.inputs.is_some() => Vec::new(),
             Phase::CatchingUp => {
                 self.in_transaction.clear();
-                let count = match deployment.feeder {
+                let count = match deployment.application.feeder {
                     Some(_) => self.input_partitions(deployment) as u64,
                     None => FINAL_REQUESTS_MAX,
                 };
@@ -272,9 +280,10 @@ impl ApplicationRun {
                 self.blocker = self.find_blocker(deployment);
                 instances.map(|node| Fault::Stop { node }).collect()
             }
-            Phase::Done => {
-                instances.chain(deployment.feeder).map(|node| Fault::Kill { node }).collect()
-            }
+            Phase::Done => instances
+                .chain(deployment.application.feeder)
+                .map(|node| Fault::Kill { node })
+                .collect(),
         }
     }
 
@@ -372,7 +381,7 @@ impl ApplicationRun {
     fn has_worked(&self, timeline: &TimelineProgress, deployment: &Deployment) -> bool {
         let application = &self.site.application;
         let Some(records) = application.records else { return timeline.is_over };
-        let has_all_records = match deployment.feeder {
+        let has_all_records = match deployment.application.feeder {
             Some(feeder) => self.has_fed(feeder, deployment),
             None if application.http_input.is_some() => {
                 let load = self.site.http_load.borrow();
@@ -409,14 +418,14 @@ impl ApplicationRun {
         if !application.has_input() {
             let has_finished = |node: &NodeId| matches!(world.exit_of(*node), Some((0, _)));
             let has_recovered = journal.last_result_at > Some(self.since)
-                || deployment.instances.iter().all(has_finished);
+                || deployment.application.instances.iter().all(has_finished);
             self.has_stalled = !has_recovered && now > self.since + timeout;
             return has_recovered || self.has_stalled;
         }
         if self.input_partitions(deployment) > self.initial_partitions {
             timeout = timeout + METADATA_AGE_MAX;
         }
-        let has_all_input = match deployment.feeder {
+        let has_all_input = match deployment.application.feeder {
             Some(feeder) => self.has_fed(feeder, deployment),
             None => load.has_recovered() && load.in_flight == 0,
         };
@@ -477,7 +486,7 @@ impl ApplicationRun {
             if partition.isr.len() < kafka.effective_min_isr(partition) {
                 return Some(format!("{name} had too few in-sync replicas"));
             }
-            for instance in deployment.instances.iter().copied() {
+            for instance in deployment.application.instances.iter().copied() {
                 let is_stalled =
                     deployment.world.machine(instance).is_some() && !world.is_healthy(instance);
                 if is_stalled || !world.has_healthy_connection(instance, leader) {
@@ -506,7 +515,7 @@ impl ApplicationRun {
         if !self.is_done() || log.read_back.is_none() {
             return Some(format!("{name} was not evaluated because of an earlier failure"));
         }
-        if deployment.feeder.is_some() && self.offered == 0 {
+        if deployment.application.feeder.is_some() && self.offered == 0 {
             return Some("the final input records could not be produced".to_owned());
         }
         let load = self.site.http_load.borrow();

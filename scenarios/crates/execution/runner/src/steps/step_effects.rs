@@ -207,7 +207,7 @@ impl StepEffects {
         faults.retain(|fault| {
             match *fault {
                 Fault::Restart { node }
-                    if (waits_for_exit || deployment.instances.contains(&node))
+                    if (waits_for_exit || deployment.application.instances.contains(&node))
                         && self.is_stopping(node, deployment) =>
                 {
                     self.waiting_starts.entry(node).or_insert(self.outcomes.len());

@@ -332,7 +332,7 @@ impl ClusterQuery for ClusterView<'_> {
     }
 
     fn is_done(&self, step: &str) -> bool {
-        let Deployment { step_admins, world, unfinished_rolls, .. } = self.deployment;
+        let Deployment { admin_tools, world, unfinished_rolls, .. } = self.deployment;
         let has_succeeded = |(index, tool): &(usize, NodeId)| {
             let own = &self.plan.steps[*index];
             own.id != step
@@ -342,7 +342,7 @@ impl ClusterQuery for ClusterView<'_> {
         };
         self.firings.contains_key(step)
             && !unfinished_rolls.contains_key(step)
-            && step_admins.iter().all(has_succeeded)
+            && admin_tools.of_steps.iter().all(has_succeeded)
     }
 
     fn migration_phase(&self) -> Option<MigrationPhase> {

@@ -54,7 +54,7 @@ pub(crate) struct ServiceLog {
 impl ServiceLog {
     pub fn new(plan: &Plan, deployment: &Deployment, is_real: bool) -> Self {
         let mut steps_of_tools = SortedMap::new();
-        for (index, tool) in &deployment.step_admins {
+        for (index, tool) in &deployment.admin_tools.of_steps {
             let step = &plan.steps[*index];
             if matches!(step.action.kind, ActionKind::Admin(_)) {
                 steps_of_tools.insert(*tool, step.id.clone());
