@@ -120,11 +120,7 @@ impl ConditionTracker {
     /// Must be called after every state change. Returns the `always` and `never` conditions that
     /// this change violates.
     pub fn observe(&mut self, now: Instant, state: ClusterState<'_>) -> Vec<UnmetExpectation> {
-        let mut unmet = Vec::new();
-        for tracked in &mut self.conditions {
-            unmet.extend(tracked.observe(now, state));
-        }
-        unmet
+        self.conditions.iter_mut().filter_map(|tracked| tracked.observe(now, state)).collect()
     }
 
     /// Decides every condition. `state` is `None` if the run was aborted.
@@ -137,7 +133,9 @@ impl ConditionTracker {
         for tracked in &mut self.conditions {
             if let Some(state) = state {
                 tracked.reach_end(end);
-                results.unmet.extend(tracked.observe(end, state));
+                if let Some(unmet) = tracked.observe(end, state) {
+                    results.unmet.push(unmet);
+                }
             }
             tracked.finish(end, results);
         }
@@ -196,6 +194,7 @@ impl TrackedCondition {
         // A window that names no step is about every fault before its deadline. What happened
         // during startup is no evidence, and each fault puts a true condition at stake again.
         let requirement = self.requirement(state);
+        assert_eq!(self.obligations.len(), 1, "a window that begins at no step occurs once");
         let obligation = &mut self.obligations[0];
         if obligation.interval.to.is_some_and(|to| to <= now) {
             obligation.before_fault(now);
@@ -239,7 +238,10 @@ impl TrackedCondition {
         }
         let condition = &self.stated.condition;
         let truth = Truth::of(condition, state);
-        let is_met = truth.value().map(|value| value != (self.quantifier == Quantifier::Never));
+        let is_met = match self.quantifier {
+            Quantifier::Never => truth.value().map(|value| !value),
+            _ => truth.value(),
+        };
         self.awaits_first_value &= matches!(truth, Truth::Missing(_) | Truth::Empty(_));
         let is_provisional = self.awaits_first_value || matches!(truth, Truth::Unsettled(_));
         for index in self.first_open..self.obligations.len() {
@@ -251,6 +253,7 @@ impl TrackedCondition {
             {
                 obligation.requirement = Requirement::Restored;
             }
+            // Until a rolling restart is done, its next restart may make the condition false again.
             if let Some(roll) = &self.roll
                 && obligation.requirement == Requirement::Restored
                 && is_met == Some(true)
@@ -354,7 +357,7 @@ impl TrackedCondition {
 
 /// A run can end before or after its `duration`, so `end` is only known once it is reached.
 fn open_ended(interval: Interval, window: &Window) -> Interval {
-    Interval { to: interval.to.filter(|_| window.to != TimePoint::END), ..interval }
+    if window.to == TimePoint::END { Interval { to: None, ..interval } } else { interval }
 }
 
 fn suffix(reading: &Reading) -> String {

@@ -1,7 +1,7 @@
 //! The window evaluator. An obligation is one occurrence of an expectation's window. It receives
 //! the value of the expectation's condition over time, and decides from that alone.
 
-use machine::Instant;
+use machine::{Duration, Instant};
 
 use crate::windows::Interval;
 
@@ -152,20 +152,31 @@ impl Obligation {
     }
 }
 
+/// Orders decisions from best to worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum DecisionRank {
+    HeldAfter(Duration),
+    NotEvaluated,
+    Violated,
+}
+
 /// Decides all obligations of an expectation, and returns the worst with its index: the first that
 /// was violated or not evaluated, or else the one that took longest.
 pub(crate) fn worst(obligations: &mut [Obligation], end: Instant) -> Option<(usize, Decision)> {
-    let mut ranked = Vec::new();
-    for (index, obligation) in obligations.iter_mut().enumerate().rev() {
+    let mut worst = None;
+    let mut worst_rank = None;
+    for (index, obligation) in obligations.iter_mut().enumerate() {
         let from = obligation.interval.from;
-        let decision = obligation.finish(end).clone();
+        let decision = obligation.finish(end);
         let rank = match decision {
-            Decision::Held(at) => (0, Some(at.duration_since(from))),
-            Decision::NotEvaluated(_) => (1, None),
-            Decision::Violated(_) => (2, None),
+            Decision::Held(at) => DecisionRank::HeldAfter(at.duration_since(from)),
+            Decision::NotEvaluated(_) => DecisionRank::NotEvaluated,
+            Decision::Violated(_) => DecisionRank::Violated,
         };
-        ranked.push((rank, index, decision));
+        if worst_rank.is_none_or(|worst_rank| rank > worst_rank) {
+            worst_rank = Some(rank);
+            worst = Some((index, decision.clone()));
+        }
     }
-    let (_, index, decision) = ranked.into_iter().max_by_key(|(rank, ..)| *rank)?;
-    Some((index, decision))
+    worst
 }

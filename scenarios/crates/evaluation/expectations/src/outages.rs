@@ -41,7 +41,8 @@ pub fn expected_windows(
         let entry = OutageEntry::new(outage, plan, firings, end);
         for service in &entry.operations {
             for occurrence in &entry.occurrences {
-                let (from, to) = (occurrence.begins.0, entry.latest_end(occurrence).unwrap_or(end));
+                let from = occurrence.begins.earliest;
+                let to = entry.latest_end(occurrence).unwrap_or(end);
                 windows.push(ExpectedOutageWindow { service: service.clone(), from, to });
             }
         }
@@ -51,8 +52,8 @@ pub fn expected_windows(
 
 /// Every period in which a client could not work or commit, with its operation.
 pub(crate) fn client_outages(impact: &Impact) -> impl Iterator<Item = (String, Period)> {
-    let own = impact.outages.iter().map(|outage| (outage.operation.clone(), outage.period()));
-    own.chain(impact.commit_outages.iter().map(|outage| (outage.operation(), outage.period)))
+    let work = impact.outages.iter().map(|outage| (outage.operation.clone(), outage.period()));
+    work.chain(impact.commit_outages.iter().map(|outage| (outage.operation(), outage.period)))
 }
 
 /// Evaluates `outage`, and marks the outages in `impact` that an entry matches.
@@ -80,7 +81,9 @@ pub fn evaluate(
         if outage.expected.is_some() {
             continue;
         }
-        if let Some(error) = last_error(outage).filter(|_| outage.to.is_none()) {
+        if outage.to.is_none()
+            && let Some(error) = last_error(outage)
+        {
             let name = &outage.operation;
             let reason = format!("never-succeeded{error}");
             let message = message!("never-succeeded", "{name} never succeeded{@error}");
@@ -130,23 +133,28 @@ pub struct ClientActivity {
 impl ClientActivity {
     /// The reason why an outage of more than `limit` could have gone unobserved, if there is one.
     fn why_untested(&self, limit: Duration, end: Instant) -> Option<String> {
-        let is_too_long = |(_, period): &&(String, Period)| length(*period, end) > limit;
-        if let Some((client, period)) = self.absences.iter().find(is_too_long) {
-            let from = instant(period.from);
-            return Some(format!(
-                "{client} was down or paused from {from}, and no client took over"
-            ));
+        for (client, period) in &self.absences {
+            if length(*period, end) > limit {
+                let from = instant(period.from);
+                return Some(format!(
+                    "{client} was down or paused from {from}, and no client took over"
+                ));
+            }
         }
-        if let Some((client, period)) = self.missed_faults.iter().find(is_too_long) {
-            let from = instant(period.from);
-            return Some(format!("{client} did not start until the fault at {from} had ended"));
+        for (client, period) in &self.missed_faults {
+            if length(*period, end) > limit {
+                let from = instant(period.from);
+                return Some(format!("{client} did not start until the fault at {from} had ended"));
+            }
         }
         let fault_at = self.last_fault_at?;
         if end < fault_at + STABLE_TIME {
             return Some("the run ended before the last step could show".to_owned());
         }
-        (self.last_used_at? < fault_at)
-            .then(|| format!("no client used the cluster after the step at {fault_at}"))
+        if self.last_used_at? < fault_at {
+            return Some(format!("no client used the cluster after the step at {fault_at}"));
+        }
+        None
     }
 }
 
@@ -184,7 +192,9 @@ pub fn evaluate_limit(
     let longest = outages.iter().max_by_key(|(_, period)| length(*period, end));
     let longest_time = longest.map(|(_, period)| length(*period, end)).unwrap_or_default();
     let time = format_length(longest_time.as_micros());
-    if let Some((name, period)) = longest.filter(|_| longest_time > limit) {
+    if let Some((name, period)) = longest
+        && longest_time > limit
+    {
         let from = instant(period.from);
         let why = message!("outage-too-long", "{name} was unavailable for {time} from {from}");
         results.add_violated(kind, text, from, why);
@@ -229,7 +239,8 @@ impl OutageList<'_> {
             return false;
         }
         let near = self.entries.iter_mut().find(|entry| {
-            entry.names(name) && entry.occurrences.iter().any(|one| one.has_start_of(period))
+            entry.names(name)
+                && entry.occurrences.iter().any(|occurrence| occurrence.has_start_of(period))
         });
         let (reason, why) = match near {
             Some(entry) => {
@@ -285,22 +296,33 @@ struct OutageEntry<'p> {
 
 /// An expected outage for one repetition of its step.
 struct Occurrence {
-    /// The earliest and the latest start.
-    begins: (Instant, Instant),
-    /// The earliest and the latest end, if the entry has such a window and its step has fired.
-    ends: Option<(Instant, Instant)>,
+    begins: TimeBounds,
+    /// `None` unless the entry has a window for the end, and that window's step has fired.
+    ends: Option<TimeBounds>,
     /// The operations that had the outage.
     matched: Vec<String>,
 }
 
+#[derive(Clone, Copy)]
+struct TimeBounds {
+    earliest: Instant,
+    latest: Instant,
+}
+
+impl TimeBounds {
+    fn contains(self, at: Instant) -> bool {
+        (self.earliest..=self.latest).contains(&at)
+    }
+}
+
 impl Occurrence {
     fn has_start_of(&self, period: Period) -> bool {
-        let (first, last) = self.begins;
+        let first = self.begins.earliest;
         let from = instant(period.from);
         let was_pending = from < first
             && first.duration_since(from) <= IN_FLIGHT_TIME
             && period.to.is_none_or(|to| first < instant(to));
-        was_pending || (first..=last).contains(&from)
+        was_pending || self.begins.contains(from)
     }
 }
 
@@ -311,11 +333,13 @@ impl<'p> OutageEntry<'p> {
             // A run with an application can continue after its `duration`.
             let is_open = outage.opens.to == TimePoint::END;
             let Some(to) = interval.to else { continue };
-            let begins = (interval.from, if is_open { to.max(end) } else { to });
+            let latest = if is_open { to.max(end) } else { to };
+            let begins = TimeBounds { earliest: interval.from, latest };
             let ends = match &outage.closes {
                 OutageEnd::Within(window) => {
                     let from = firings.time_in_repetition(&window.from, index, plan);
-                    from.zip(firings.time_in_repetition(&window.to, index, plan))
+                    let to = firings.time_in_repetition(&window.to, index, plan);
+                    from.zip(to).map(|(earliest, latest)| TimeBounds { earliest, latest })
                 }
                 OutageEnd::Anytime | OutageEnd::Never => None,
             };
@@ -327,7 +351,7 @@ impl<'p> OutageEntry<'p> {
     }
 
     fn names(&self, operation: &str) -> bool {
-        self.operations.iter().any(|own| own == operation)
+        self.operations.iter().any(|listed| listed == operation)
     }
 
     /// Records an outage if it matches, and returns whether it does.
@@ -343,7 +367,7 @@ impl<'p> OutageEntry<'p> {
             let ends_in_time = match (closes, occurrence.ends.zip(to)) {
                 (OutageEnd::Anytime, _) => true,
                 (OutageEnd::Never, _) => to.is_none(),
-                (OutageEnd::Within(_), Some(((first, last), to))) => (first..=last).contains(&to),
+                (OutageEnd::Within(_), Some((ends, to))) => ends.contains(to),
                 (OutageEnd::Within(_), None) => false,
             };
             if ends_in_time && occurrence.has_start_of(period) {
@@ -358,25 +382,29 @@ impl<'p> OutageEntry<'p> {
 
     /// The time by which the outage must have ended, if there is one.
     fn latest_end(&self, occurrence: &Occurrence) -> Option<Instant> {
-        let by_length = self.outage.lasts.max.map(|max| occurrence.begins.1 + max);
-        occurrence.ends.map(|(_, last)| last).or(by_length)
+        match occurrence.ends {
+            Some(ends) => Some(ends.latest),
+            None => Some(occurrence.begins.latest + self.outage.lasts.max?),
+        }
     }
 
     /// A consumer that is allowed to be unavailable is also allowed not to commit. Its commits fail
     /// and resume up to one commit interval later.
     fn covers_commits(&self, outage: &CommitOutage, end: Instant) -> bool {
         let delay = Duration::from_micros(outage.interval.micros()) + IN_FLIGHT_TIME;
+        if !self.names(&format!("consume({})", outage.member))
+            || self.outage.lasts.max.is_some_and(|max| length(outage.period, end) > max + delay)
+        {
+            return false;
+        }
         let from = instant(outage.period.from);
         let to = outage.period.to.map(instant);
-        let covers = |occurrence: &Occurrence| {
+        self.occurrences.iter().any(|occurrence| {
             let latest_end = self.latest_end(occurrence);
-            let latest_start = latest_end.unwrap_or(occurrence.begins.1);
-            (occurrence.begins.0..=latest_start + delay).contains(&(from + IN_FLIGHT_TIME))
+            let latest_start = latest_end.unwrap_or(occurrence.begins.latest);
+            (occurrence.begins.earliest..=latest_start + delay).contains(&(from + IN_FLIGHT_TIME))
                 && latest_end.is_none_or(|last| to.is_some_and(|to| to <= last + delay))
-        };
-        self.names(&format!("consume({})", outage.member))
-            && self.outage.lasts.max.is_none_or(|max| length(outage.period, end) <= max + delay)
-            && self.occurrences.iter().any(covers)
+        })
     }
 
     /// Returns `None` if the entry only allows an outage, and nothing is wrong with it.
@@ -395,13 +423,16 @@ impl<'p> OutageEntry<'p> {
         if !self.outage.must {
             return None;
         }
-        let begun: Vec<_> = self.occurrences.iter().filter(|one| one.begins.0 < end).collect();
+        let begun: Vec<_> =
+            self.occurrences.iter().filter(|occurrence| occurrence.begins.earliest < end).collect();
         let mut result = (Held, "the outage occurred");
         if begun.is_empty() || begun.len() < self.occurrences.len() {
             result = (NotEvaluated, "the window never started");
         }
         for name in &self.operations {
-            let Some(index) = begun.iter().position(|one| !one.matched.contains(name)) else {
+            let Some(index) =
+                begun.iter().position(|occurrence| !occurrence.matched.contains(name))
+            else {
                 continue;
             };
             let mut outage = self.describe();
@@ -436,35 +467,39 @@ impl<'p> OutageEntry<'p> {
     }
 }
 
+fn offset_of(point: &TimePoint) -> Duration {
+    Duration::from_micros(point.offset.unsigned_abs())
+}
+
+fn describe_point(point: &TimePoint) -> String {
+    let anchor = match &point.anchor {
+        Anchor::Start if point.offset >= 0 => return offset_of(point).to_string(),
+        Anchor::Start => "the start of the run".to_owned(),
+        Anchor::End => "the end of the run".to_owned(),
+        Anchor::Step(step) => format!("step `{step}`"),
+    };
+    match point.offset {
+        0 => anchor,
+        1.. => format!("{} after {anchor}", offset_of(point)),
+        _ => format!("{} before {anchor}", offset_of(point)),
+    }
+}
+
 /// Describes a window in words, such as "4s to 10s after step `down`".
 fn describe_window(window: &Window) -> String {
     let Window { from, to } = window;
-    let span = |point: &TimePoint| Duration::from_micros(point.offset.unsigned_abs());
-    let words = |point: &TimePoint| {
-        let anchor = match &point.anchor {
-            Anchor::Start if point.offset >= 0 => return span(point).to_string(),
-            Anchor::Start => "the start of the run".to_owned(),
-            Anchor::End => "the end of the run".to_owned(),
-            Anchor::Step(step) => format!("step `{step}`"),
-        };
-        match point.offset {
-            0 => anchor,
-            1.. => format!("{} after {anchor}", span(point)),
-            _ => format!("{} before {anchor}", span(point)),
-        }
-    };
     let follows_one_step =
         matches!((&from.anchor, &to.anchor), (Anchor::Step(a), Anchor::Step(b)) if a == b);
     if *window == Window::WHOLE_RUN {
         "at any time".to_owned()
     } else if from == to {
         let is_relative = from.offset != 0 && !matches!(from.anchor, Anchor::Start);
-        if is_relative { words(from) } else { format!("at {}", words(from)) }
+        if is_relative { describe_point(from) } else { format!("at {}", describe_point(from)) }
     } else if *from == TimePoint::START {
-        format!("no later than {}", words(to))
+        format!("no later than {}", describe_point(to))
     } else if follows_one_step && from.offset >= 0 {
-        format!("{} to {}", span(from), words(to))
+        format!("{} to {}", offset_of(from), describe_point(to))
     } else {
-        format!("between {} and {}", words(from), words(to))
+        format!("between {} and {}", describe_point(from), describe_point(to))
     }
 }

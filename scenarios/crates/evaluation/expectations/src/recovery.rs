@@ -11,10 +11,13 @@ use report::time::{Period, duration};
 use scenario::expect::ExpectedRecovery;
 use scenario::plan::Plan;
 
-use crate::obligation::{self, Decision, Obligation, Requirement};
+use crate::obligation::{self, Decision, Obligation, Reading, Requirement};
 use crate::outages::client_outages;
 use crate::windows::{FiringTimes, Interval, instant};
 use crate::{ExpectationResults, STABLE_TIME};
+
+/// A request that was in flight can date an outage this long before its fault.
+const OUTAGE_LEAD_TIME: Duration = Duration::from_millis(100);
 
 /// The state of a cluster, as far as `recovers` is concerned.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +27,12 @@ pub enum Health {
     Unconfirmed(String),
     /// What is wrong.
     Unhealthy(String),
+}
+
+impl Health {
+    fn is_unhealthy(&self) -> bool {
+        matches!(self, Self::Unhealthy(_))
+    }
 }
 
 /// The health of a cluster and the steps, over a whole run.
@@ -105,8 +114,7 @@ impl RecoveryLog {
         match obligation::worst(&mut obligations, end) {
             None => results.add(kind, text, NotEvaluated, "the window never started"),
             Some((_, Decision::NotEvaluated(why))) => results.add(kind, text, NotEvaluated, &why),
-            Some((_, Decision::Violated(reading))) => {
-                let (at, details) = (reading.at, reading.details);
+            Some((_, Decision::Violated(Reading { at, details, .. }))) => {
                 let why = message!("not-recovered-at", "at {at}, {details}");
                 results.add_violated(kind, text, at, why);
             }
@@ -146,10 +154,10 @@ impl RecoveryLog {
             });
             let health = match (earlier.last(), outage) {
                 (None, _) => Health::Unhealthy("the cluster is starting".to_owned()),
-                (Some((_, health @ Health::Unhealthy(_))), _) | (Some((_, health)), None) => {
-                    health.clone()
+                (Some((_, health)), Some((text, _))) if !health.is_unhealthy() => {
+                    Health::Unhealthy(text.clone())
                 }
-                (_, Some((text, _))) => Health::Unhealthy(text.clone()),
+                (Some((_, health)), _) => health.clone(),
             };
             timeline.push((at, health));
         }
@@ -163,18 +171,20 @@ impl RecoveryLog {
             "the run ended before the cluster had been stable for {STABLE_TIME}"
         ));
         let mut until = end;
-        let is_unhealthy = |health: &Health| matches!(health, Health::Unhealthy(_));
-        for period in timeline.chunk_by_mut(|a, b| is_unhealthy(&a.1) == is_unhealthy(&b.1)).rev() {
+        // Go backwards, so that a period that is too short can take the state that follows it.
+        let periods = timeline.chunk_by_mut(|(_, a), (_, b)| a.is_unhealthy() == b.is_unhealthy());
+        for period in periods.rev() {
             let (from, first) = period[0].clone();
-            if is_unhealthy(&first) {
-                (until, later) = (from, first);
+            if first.is_unhealthy() {
+                until = from;
+                later = first;
                 continue;
             }
             let confirmed = period.iter().rposition(|(_, health)| *health == Health::Healthy);
             for (index, (_, health)) in period.iter_mut().enumerate() {
                 if until < from + STABLE_TIME {
                     health.clone_from(&later);
-                } else if Some(index) <= confirmed {
+                } else if confirmed.is_some_and(|confirmed| index <= confirmed) {
                     *health = Health::Healthy;
                 }
             }
@@ -184,8 +194,7 @@ impl RecoveryLog {
     fn replay(&self, interval: Interval, timeline: &[(Instant, Health)]) -> Obligation {
         let mut obligation = Obligation::new(interval, Requirement::Restored);
         for (at, health) in timeline {
-            // A request that was in flight dates an outage slightly before its fault.
-            let soon = *at..*at + Duration::from_millis(100);
+            let soon = *at..*at + OUTAGE_LEAD_TIME;
             if self.faults.iter().any(|fault| soon.contains(fault) && interval.from < *fault) {
                 obligation.before_fault(*at);
             }

@@ -40,8 +40,9 @@ impl<'c> Truth<'c> {
                 Self::of(inner, ClusterState { actual: state.believed, ..state })
             }
             Condition::Compare { left, right, .. } => {
-                Self::of_comparison(condition, [left, right], state)
+                Self::of_comparison(condition, left, right, state)
             }
+            // Both "is down" and "is not" with any other role ask about a failure.
             Condition::Is { selector, negated, predicate: Predicate::Role(role) }
                 if *negated != (*role == NodeState::Down)
                     && selector.resolve(state.believed).is_empty() =>
@@ -73,7 +74,8 @@ impl<'c> Truth<'c> {
 
     fn of_comparison(
         condition: &'c Condition,
-        [left, right]: [&'c NumericExpr; 2],
+        left: &'c NumericExpr,
+        right: &'c NumericExpr,
         state: ClusterState<'_>,
     ) -> Self {
         let ClusterState { believed, actual } = state;

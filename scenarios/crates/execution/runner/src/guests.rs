@@ -33,7 +33,9 @@ impl GuestNodes<'_> {
     /// Adds a node for a guest. If `is_awaited` is set, the run is inconclusive unless the guest
     /// exits.
     pub fn add(&mut self, name: &str, is_awaited: bool, handler: GuestHandler) -> NodeId {
-        self.0.evaluator.unfinished_guests.extend(is_awaited.then(|| name.to_owned()));
+        if is_awaited {
+            self.0.evaluator.unfinished_guests.insert(name.to_owned());
+        }
         self.0.deployment.add_guest(name, handler)
     }
 }

@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use application::{Bridge, Observation};
+use application::Observation;
 use cluster::Cluster;
 use expectations::conditions::ConditionTracker;
 use history::{NodeEvent, RealEvent};
@@ -78,6 +78,10 @@ pub fn run_for_final_state(
 /// Replays a recorded run to add the network traffic from shortly before its first outage or
 /// violation. Large clusters are skipped, because the diagram would be too crowded.
 pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
+    const DIAGRAM_NODES_MAX: usize = 30;
+    const DIAGRAM_PARTITIONS_MAX: usize = 300;
+    const DIAGRAM_MESSAGES_MAX: usize = 3_000;
+
     let Some(recording) = run_data::recording(run) else { return };
     let failure_times = run
         .impact
@@ -86,8 +90,9 @@ pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
         .map(|outage| outage.from)
         .chain(run.violations.iter().map(|violation| violation.at));
     let Some(first) = failure_times.min() else { return };
-    if recording.servers.len() + recording.brokers.len() + recording.clients.len() > 30
-        || recording.partitions.len() > 300
+    let node_count = recording.servers.len() + recording.brokers.len() + recording.clients.len();
+    if node_count > DIAGRAM_NODES_MAX
+        || recording.partitions.len() > DIAGRAM_PARTITIONS_MAX
         || !run.is_reproducible()
         || run.has_exceeded_memory()
         || run.apache.is_some()
@@ -96,7 +101,7 @@ pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
     }
     let spacing = Duration::from_secs(1);
     let from = Instant::from_micros(first.micros().saturating_sub(spacing.as_micros()));
-    let traffic = Some(TrafficWindow { from, messages_max: 3_000, spacing });
+    let traffic = Some(TrafficWindow { from, messages_max: DIAGRAM_MESSAGES_MAX, spacing });
     let mut observer = RunObserver { builds_recording: true, traffic, ..RunObserver::default() };
     let mut replayed = self::run(plan, cluster, &mut observer);
     *run_data::recording_mut(run) = run_data::recording_mut(&mut replayed).take();
@@ -111,10 +116,9 @@ pub fn scrape_beyond_end(
     extension: Duration,
     on_progress: &mut dyn FnMut(Instant),
 ) -> (Metrics, Vec<Outage>) {
-    let mut on_progress = |at| on_progress(at);
     let mut observer = RunObserver {
         scrapes: Some(options),
-        on_progress: Some(&mut on_progress),
+        on_progress: Some(on_progress),
         ..RunObserver::default()
     };
     let mut runner = run_to_end(plan, cluster, &mut observer, Processes::Simulated);
@@ -214,7 +218,9 @@ impl<'w> Runner<'w> {
         let mut schedule = Schedule::default();
         for (client, node) in plan.clients.iter().zip(&deployment.clients) {
             // Kafka clients start after the setup.
-            if let (None, Some(start)) = (client.work.topic(), client.start) {
+            if client.work.topic().is_none()
+                && let Some(start) = client.start
+            {
                 schedule.add(start, ScheduledAction::StartClient(*node));
             }
         }
@@ -247,7 +253,7 @@ impl<'w> Runner<'w> {
             application,
             rollers: Rollers::default(),
             memory: MemoryWatch::start(stops_at_memory_limit),
-            real_faults: is_real.then(Vec::new),
+            real_faults: if is_real { Some(Vec::new()) } else { None },
             plan,
             deployment,
         }
@@ -255,8 +261,7 @@ impl<'w> Runner<'w> {
 
     /// Starts ZooKeeper servers, controllers and brokers.
     pub(crate) fn boot_servers(&mut self) {
-        let Deployment { servers, controllers, brokers, .. } = &self.deployment;
-        for node in [&servers[..], controllers, brokers].concat() {
+        for node in Vec::from_iter(self.deployment.cluster_nodes()) {
             if self.deployment.new_nodes.contains(&node) {
                 continue;
             }
@@ -505,7 +510,9 @@ impl<'w> Runner<'w> {
         while let Some(step) = self.setup.advance(now, &self.deployment) {
             match step {
                 SetupStep::CreateTopics(nodes) => {
-                    nodes.into_iter().for_each(|node| self.apply_fault(&Fault::Boot { node }));
+                    for node in nodes {
+                        self.apply_fault(&Fault::Boot { node });
+                    }
                 }
                 SetupStep::StartClients => self.start_kafka_clients(now + FIRST_FETCH_BACKOFF),
             }
@@ -522,7 +529,9 @@ impl<'w> Runner<'w> {
         }
         self.service.process_ended(node, now, &self.deployment);
         let Deployment { world, history, .. } = &mut self.deployment;
-        if let Some((_, reason)) = world.exit_of(node).filter(|(code, _)| *code != 0) {
+        if let Some((code, reason)) = world.exit_of(node)
+            && code != 0
+        {
             if world.has_full_disk(node) {
                 history.faults.disk_filled(now, node);
             }
@@ -589,7 +598,9 @@ impl<'w> Runner<'w> {
         self.recorder.set_ready(at);
         let plan = self.plan.clone();
         for (client, node) in plan.clients.iter().zip(self.deployment.clients.clone()) {
-            if let (Some(_), Some(start)) = (client.work.topic(), client.start) {
+            if client.work.topic().is_some()
+                && let Some(start) = client.start
+            {
                 self.schedule(start.max(at), ScheduledAction::StartClient(node));
                 self.evaluator.note_late_start(start, at, &plan, &self.log);
             }
@@ -664,16 +675,13 @@ impl<'w> Runner<'w> {
             expectations.before_step(step, view, partitions);
         });
         let is_left_out = plan.left_out.contains(&step.id);
+        // A step that is left out still fires, because other steps and windows may refer to it.
         let firing = if is_left_out {
             step_executor::resolve(&step.action, now, &self.view())
         } else {
             self.execute(step, None, now)
         };
-        let nodes: Vec<_> = firing
-            .targets
-            .iter()
-            .filter_map(|name| self.deployment.nodes.get(name).copied())
-            .collect();
+        let nodes = self.deployment.nodes_named(&firing.targets);
         if !is_left_out && let ActionKind::Request { fault, lasts } = step.action.kind {
             let delay =
                 if let RequestFault::DelayResponse(by) = fault { by } else { Duration::ZERO };
@@ -750,10 +758,11 @@ impl<'w> Runner<'w> {
         let now = self.now();
         self.recorder.before_fault(now, fault);
         let world = &self.deployment.world;
-        let on_host = |host| world.nodes().filter(move |node| world.host_of(*node) == host);
         let killed: Vec<NodeId> = match fault {
             Fault::Kill { node } | Fault::Wipe { node } => vec![*node],
-            Fault::PowerLoss { host } => on_host(*host).collect(),
+            Fault::PowerLoss { host } => {
+                world.nodes().filter(|node| world.host_of(*node) == *host).collect()
+            }
             _ => Vec::new(),
         };
         let started = match fault {
@@ -771,11 +780,14 @@ impl<'w> Runner<'w> {
         if let Some(faults) = &mut self.real_faults {
             faults.push(fault.clone());
         }
-        let bridge = |node: &NodeId| self.deployment.world.machine(*node)?.bridge();
-        match fault {
-            Fault::Pause { node } => bridge(node).into_iter().for_each(Bridge::pause),
-            Fault::Resume { node } => bridge(node).into_iter().for_each(Bridge::resume),
-            _ => {}
+        if let Fault::Pause { node } | Fault::Resume { node } = *fault
+            && let Some(bridge) = self.deployment.world.machine(node).and_then(Node::bridge)
+        {
+            if matches!(fault, Fault::Pause { .. }) {
+                bridge.pause();
+            } else {
+                bridge.resume();
+            }
         }
         self.deployment.world.apply(fault);
         for node in &killed {
@@ -784,17 +796,18 @@ impl<'w> Runner<'w> {
         if let Fault::Pause { node } = fault {
             self.service.process_paused(*node, now);
         }
-        let Deployment { history: state, world, .. } = &mut self.deployment;
-        state.now = now;
+        let Deployment { history, world, .. } = &mut self.deployment;
+        history.now = now;
         for node in &killed {
-            state.process_exited(*node);
-            self.evaluator.process_killed(*node, state);
+            history.process_exited(*node);
+            self.evaluator.process_killed(*node, history);
         }
-        state.apply_fault(fault, &SimWorldQuery(world));
+        history.apply_fault(fault, &SimWorldQuery(world));
+        // Starting a node that is already running creates no new process.
         if let Some((node, before)) = started
             && world.incarnation(node) != before
         {
-            state.process_started(node);
+            history.process_started(node);
             self.evaluator.process_started(node, &self.plan, &self.deployment);
             self.restart_manager.schedule_liveness_probe(
                 node,
@@ -829,7 +842,9 @@ impl<'w> Runner<'w> {
         let clients = summary::clients(plan, deployment);
         let readers = summary::readers(&deployment.history.kafka);
         let (outages, entries) = outages::observed(plan, deployment);
-        entries.into_iter().for_each(|entry| log.add_to_timeline(entry));
+        for entry in entries {
+            log.add_to_timeline(entry);
+        }
         let partitions = std::mem::take(&mut evaluator.partitions);
         let mut impact =
             impact::of(plan, &deployment.history, outages, partitions, &clients, &readers);
@@ -853,8 +868,9 @@ impl<'w> Runner<'w> {
             let message = format!("the trace could not be written: {error}");
             inconclusive.push(InconclusiveKind::TraceNotWritten.with(message));
         }
-        let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
 
+        // The read-back advances the simulation, so these are taken before it.
+        let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
         let final_state = summary::final_state(&self.plan, &self.deployment);
         let statistics = summary::statistics(end, self.deployment.world.step_count());
         let unread = match read_back {
@@ -895,16 +911,16 @@ impl<'w> Runner<'w> {
         run.clients = clients;
         run.readers = readers;
         run.application = application;
-        run.exemptions =
-            [summary::exemptions(&self.evaluator.invariants, &self.deployment), exemptions]
-                .concat();
-        run.exempt_periods =
-            [summary::exempt_periods(&self.evaluator.invariants, &self.deployment), unread]
-                .concat();
+        run.exemptions = summary::exemptions(&self.evaluator.invariants, &self.deployment);
+        run.exemptions.extend(exemptions);
+        run.exempt_periods = summary::exempt_periods(&self.evaluator.invariants, &self.deployment);
+        run.exempt_periods.extend(unread);
         run.invariants =
             summary::invariants(&self.evaluator.invariants, &run, &self.log.allowed_violations);
         run.inconclusive_reasons.extend(summary::undecidable_limits(&self.evaluator.invariants));
-        run.inconclusive_reasons.extend(summary::changed_voter_address(&self.deployment));
+        if let Some(reason) = summary::changed_voter_address(&self.deployment) {
+            run.inconclusive_reasons.push(reason);
+        }
         run.steps = self.log.steps;
         run.expectations = expectations;
         run.coverage_points = self

@@ -78,12 +78,14 @@ impl EnsembleChoice {
             let ensemble = server.ensemble;
             let tick_time = server.ensemble_config.tick_time;
             let root = ClusterRoot { ensemble, chroot: chroot.clone(), tick_time };
-            by_ensemble.entry(ensemble).or_insert((root, Vec::new())).1.push(address);
+            let (_, addresses) = by_ensemble.entry(ensemble).or_insert((root, Vec::new()));
+            addresses.push(address);
         }
-        let candidates = by_ensemble.into_values();
-        let candidates =
-            candidates.map(|(root, servers)| (root, format!("{}{chroot}", servers.join(","))));
-        Self { candidates: candidates.collect(), seed }
+        let mut candidates = Vec::new();
+        for (root, addresses) in by_ensemble.into_values() {
+            candidates.push((root, format!("{}{chroot}", addresses.join(","))));
+        }
+        Self { candidates, seed }
     }
 
     /// Picks an ensemble for this incarnation. `None` if no server is reachable.

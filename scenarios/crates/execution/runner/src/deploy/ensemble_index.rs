@@ -2,11 +2,13 @@
 //! configurations list the same members.
 
 use machine::SortedMap;
-use world::{HostId, NodeId};
-use zookeeper::config::{QuorumPeerConfig, QuorumServer};
+use world::{HostId, NodeId, World};
+use zookeeper::config::QuorumPeerConfig;
 use zookeeper::id::ServerId;
 use zookeeper::mechanism::Mechanisms;
 use zookeeper::quorum::Voters;
+
+use super::node::Node;
 
 /// A server and the ensemble members that its configuration lists.
 pub(super) struct ListedServer {
@@ -25,7 +27,8 @@ impl ListedServer {
         config: Option<QuorumPeerConfig>,
         resolve: impl Fn(&str) -> Option<(HostId, u16)>,
     ) -> Self {
-        let member = |(id, server): (&ServerId, &QuorumServer)| {
+        let mut members = SortedMap::new();
+        for (id, server) in config.iter().flat_map(|config| &config.servers) {
             let address = format!("{}:{}", server.host, server.quorum_port);
             let is_local = server.host == "localhost" || server.host.starts_with("127.");
             let resolved = if is_local { None } else { resolve(&address) };
@@ -33,20 +36,15 @@ impl ListedServer {
                 Some((host, port)) => format!("{}:{port}", host.0),
                 None => address,
             };
-            (*id, endpoint)
-        };
-        let servers = config.iter().flat_map(|config| &config.servers);
-        let members = servers.map(member).collect();
+            members.insert(*id, endpoint);
+        }
         Self { node, config, members }
     }
 
     /// The voting servers, ignoring injected bugs.
     pub fn voters(&self) -> Voters {
-        let config = self
-            .config
-            .clone()
-            .map(|config| QuorumPeerConfig { mechanisms: Mechanisms::default(), ..config });
-        config.map(|config| config.voters()).unwrap_or_default()
+        let Some(config) = &self.config else { return Voters::default() };
+        QuorumPeerConfig { mechanisms: Mechanisms::default(), ..config.clone() }.voters()
     }
 
     /// Returns `true` if this server was added to the ensemble of `other`, which does not list it
@@ -54,9 +52,12 @@ impl ListedServer {
     /// own configuration.
     fn joins(&self, other: &Self) -> bool {
         let id = self.config.as_ref().map(|config| config.id).unwrap_or_default();
-        let is_listed = |id: &ServerId, endpoint: &String| other.members.get(id) == Some(endpoint);
-        let common = self.members.iter().filter(|(id, endpoint)| is_listed(id, endpoint));
-        let common: Vec<ServerId> = common.map(|(id, _)| *id).collect();
+        let mut common = Vec::new();
+        for (member, endpoint) in &self.members {
+            if other.members.get(member) == Some(endpoint) {
+                common.push(*member);
+            }
+        }
         !common.is_empty()
             && !other.members.contains_key(&id)
             && self.voters().is_quorum(common.iter().copied())
@@ -68,6 +69,15 @@ impl ListedServer {
 pub(super) struct EnsembleIndex(Vec<ListedServer>);
 
 impl EnsembleIndex {
+    /// The server with this id on this host.
+    pub fn find(&self, id: ServerId, host: HostId, world: &World<Node>) -> Option<NodeId> {
+        let server = self.0.iter().find(|server| {
+            server.config.as_ref().is_some_and(|config| config.id == id)
+                && world.host_of(server.node) == host
+        })?;
+        Some(server.node)
+    }
+
     pub fn add(&mut self, server: ListedServer) {
         self.0.push(server);
     }
@@ -78,21 +88,19 @@ impl EnsembleIndex {
 
     /// Returns each server with its ensemble index. A standalone server forms its own ensemble.
     pub fn assign(&self) -> Vec<(usize, &ListedServer)> {
-        let mut numbers: Vec<&SortedMap<ServerId, String>> = Vec::new();
-        let assign = |server| {
-            let reference: &ListedServer =
-                self.0.iter().find(|other| ListedServer::joins(server, other)).unwrap_or(server);
-            let known = numbers.iter().position(|members| **members == reference.members);
-            let number = if let Some(number) = known
-                && !reference.members.is_empty()
-            {
-                number
-            } else {
-                numbers.push(&reference.members);
-                numbers.len() - 1
+        let mut ensembles: Vec<&SortedMap<ServerId, String>> = Vec::new();
+        let mut assigned = Vec::new();
+        for server in &self.0 {
+            let reference = self.0.iter().find(|other| server.joins(other)).unwrap_or(server);
+            let index = match ensembles.iter().position(|members| **members == reference.members) {
+                Some(index) if !reference.members.is_empty() => index,
+                _ => {
+                    ensembles.push(&reference.members);
+                    ensembles.len() - 1
+                }
             };
-            (number, server)
-        };
-        self.0.iter().map(assign).collect()
+            assigned.push((index, server));
+        }
+        assigned
     }
 }

@@ -9,6 +9,9 @@ use machine::Duration;
 use scenario::application::Application;
 use scenario::client::ProducerWorkload;
 
+const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(60);
+const TRANSACTION_DURATION: Duration = Duration::from_millis(200);
+
 /// Returns the input producer's configuration, or `None` if the application has no input topic.
 /// With `transactional-input`, `aborts` makes the producer abort one transaction in four.
 pub(super) fn config(
@@ -19,9 +22,9 @@ pub(super) fn config(
 ) -> Option<ProducerConfig> {
     let transactions = TransactionConfig {
         id: None,
-        timeout: Duration::from_secs(60),
-        duration: Duration::from_millis(200),
-        abort_every: aborts.then_some(4),
+        timeout: TRANSACTION_TIMEOUT,
+        duration: TRANSACTION_DURATION,
+        abort_every: if aborts { Some(4) } else { None },
         version: None,
     };
     let workload = ProducerWorkload {
@@ -30,7 +33,7 @@ pub(super) fn config(
         records: 1,
         bytes: application.samples.iter().map(|sample| sample.value.len() as u32).max()?,
         idempotent: Some(true),
-        transactions: application.has_transactional_input.then_some(transactions),
+        transactions: if application.has_transactional_input { Some(transactions) } else { None },
         batches: Some(inputs.as_ref().map_or(0, |inputs| inputs.ids.len() as u64)),
         ..ProducerWorkload::default()
     };

@@ -12,10 +12,15 @@ use world::{HostId, NodeId};
 /// A node's storage format, shared with the factory that creates the node's processes.
 pub(super) type SharedFormat = Rc<RefCell<StorageFormat>>;
 
+struct KRaftNode {
+    format: SharedFormat,
+    /// `None` unless the node is a controller.
+    controller_address: Option<String>,
+}
+
 #[derive(Default)]
 pub(crate) struct KRaftNodes {
-    /// Each node's format, and its address if it is a controller.
-    nodes: SortedMap<NodeId, (SharedFormat, Option<String>)>,
+    nodes: SortedMap<NodeId, KRaftNode>,
     /// The host and port of each controller in the observed quorum.
     observed_quorum: Vec<(HostId, u16)>,
     /// The longest `broker.session.timeout.ms` on any controller.
@@ -35,14 +40,14 @@ impl KRaftNodes {
         let voters = config.quorum.voters.iter().map(|(_, address)| address);
         let addresses = voters.chain(&config.quorum.bootstrap_servers);
         let found: Vec<_> = addresses.filter_map(|address| resolve(address)).collect();
-        let known = &mut self.observed_quorum;
-        if !known.is_empty()
+        let observed = &mut self.observed_quorum;
+        if !observed.is_empty()
             && !found.is_empty()
-            && !found.iter().any(|endpoint| known.contains(endpoint))
+            && !found.iter().any(|endpoint| observed.contains(endpoint))
         {
             return false;
         }
-        known.extend(found);
+        observed.extend(found);
         self.add_timeouts(config);
         true
     }
@@ -59,24 +64,24 @@ impl KRaftNodes {
     }
 
     pub(super) fn add(&mut self, node: NodeId, format: SharedFormat, address: Option<String>) {
-        self.nodes.insert(node, (format, address));
+        self.nodes.insert(node, KRaftNode { format, controller_address: address });
     }
 
     pub(super) fn controller_address(&self, node: NodeId) -> Option<&String> {
-        self.nodes.get(&node)?.1.as_ref()
+        self.nodes.get(&node)?.controller_address.as_ref()
     }
 
     /// Formats a replacement disk with `--no-initial-controllers`, as the Kafka documentation
     /// recommends.
     pub(super) fn disk_replaced(&self, node: NodeId) {
-        if let Some((format, _)) = self.nodes.get(&node) {
+        if let Some(KRaftNode { format, .. }) = self.nodes.get(&node) {
             format.borrow_mut().initial_controllers = InitialControllers::None;
         }
     }
 
     /// Makes this controller the only voter when it next starts.
     pub fn force_standalone(&self, node: NodeId) {
-        if let Some((format, Some(_))) = self.nodes.get(&node) {
+        if let Some(KRaftNode { format, controller_address: Some(_) }) = self.nodes.get(&node) {
             format.borrow_mut().force_standalone = true;
         }
     }

@@ -20,7 +20,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use application::{Bridge, InputSequence, RunSetup};
-use broker::config::ExistingData;
+use broker::config::{ExistingData, KafkaConfig};
 use broker::mechanism::Mechanisms;
 use broker::zk::zookeeper_shell::ZooKeeperShell;
 use cluster::migration::FilesPhase;
@@ -185,28 +185,14 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     if cluster.is_kraft() {
         deployment.history.kafka.hand_metadata_to(MetadataOwner::KRaft);
     }
-    deployment.history.kafka.migration = cluster.is_migrating().then(Box::default);
+    if cluster.is_migrating() {
+        deployment.history.kafka.migration = Some(Box::default());
+    }
     deployment.new_nodes = cluster.new_nodes.iter().map(|name| deployment.nodes[name]).collect();
-    let cluster_nodes = [&deployment.servers[..], &deployment.controllers, &deployment.brokers];
-    deployment.history.faults.set_cluster_nodes(cluster_nodes.concat());
-    let Deployment { world, servers, controllers, brokers, processes, .. } = &mut deployment;
-    for (nodes, start_time) in [
-        (servers, cluster.hardware.zookeeper_start_time),
-        (controllers, cluster.hardware.controller_start_time),
-        (brokers, cluster.hardware.broker_start_time),
-    ] {
-        for node in nodes.iter().copied() {
-            match start_time {
-                _ if processes.is_real() => {}
-                StartTime::Always(shortest, longest) => {
-                    world.set_start_time(node, shortest, longest);
-                }
-                StartTime::Restarts(shortest, longest) => {
-                    world.set_start_time(node, shortest, longest);
-                    world.set_first_start_time(node, Duration::ZERO, cluster.hardware.start_spread);
-                }
-            }
-        }
+    let cluster_nodes = deployment.cluster_nodes().collect();
+    deployment.history.faults.set_cluster_nodes(cluster_nodes);
+    if !deployment.processes.is_real() {
+        deployment.set_start_times(cluster);
     }
     for client in &plan.clients {
         let node = match client.kafka_config(deployment.release) {
@@ -242,6 +228,45 @@ fn existing_data(plan: &Plan, cluster: &Cluster) -> SortedMap<TopicPartition, Ex
 }
 
 impl Deployment {
+    /// The ZooKeeper servers, controllers and brokers, in this order.
+    pub(crate) fn cluster_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.servers.iter().chain(&self.controllers).chain(&self.brokers).copied()
+    }
+
+    /// Whether no network partition separates two nodes, in either direction.
+    pub(crate) fn are_connected(&self, node: NodeId, other: NodeId) -> bool {
+        let host = self.world.host_of(node);
+        let other_host = self.world.host_of(other);
+        self.world.reachable(host, other_host) && self.world.reachable(other_host, host)
+    }
+
+    /// The nodes with these names. Unknown names are skipped.
+    pub(crate) fn nodes_named(&self, names: &[String]) -> Vec<NodeId> {
+        names.iter().filter_map(|name| self.nodes.get(name).copied()).collect()
+    }
+
+    fn set_start_times(&mut self, cluster: &Cluster) {
+        let Self { world, servers, controllers, brokers, .. } = self;
+        let hardware = &cluster.hardware;
+        for (nodes, start_time) in [
+            (servers, hardware.zookeeper_start_time),
+            (controllers, hardware.controller_start_time),
+            (brokers, hardware.broker_start_time),
+        ] {
+            for node in nodes.iter().copied() {
+                match start_time {
+                    StartTime::Always(shortest, longest) => {
+                        world.set_start_time(node, shortest, longest);
+                    }
+                    StartTime::Restarts(shortest, longest) => {
+                        world.set_start_time(node, shortest, longest);
+                        world.set_first_start_time(node, Duration::ZERO, hardware.start_spread);
+                    }
+                }
+            }
+        }
+    }
+
     // -- ZooKeeper
 
     fn server_config(&mut self, zookeeper: &ZooKeeper, plan: &Plan) -> ServerConfig {
@@ -258,7 +283,7 @@ impl Deployment {
         let ZooKeeper { name, release, .. } = zookeeper;
         let config = self.server_config(zookeeper, plan);
         let sid = config.as_ref().map(|config| config.id).unwrap_or_default();
-        let container = zookeeper.container.filter(|_| config.is_ok());
+        let is_startable = config.is_ok();
         let config = Rc::new(RefCell::new(config));
         let node = self.add_node(name, host, {
             let config = config.clone();
@@ -271,21 +296,24 @@ impl Deployment {
             }
         });
         self.history.servers.insert(node, ObservedZkServer::new(name, sid, 0));
-        self.containers.extend(container.map(|container| (node, container)));
+        if is_startable && let Some(container) = zookeeper.container {
+            self.containers.insert(node, container);
+        }
         self.changes.add_server(node, zookeeper, config);
         self.servers.push(node);
-        let missing = if self.processes.external.is_some() { &[] } else { release.not_modelled };
-        let notices =
-            missing.iter().map(|what| format!("ZooKeeper {release}, not modelled: {what}"));
-        self.notices.extend(notices);
+        if self.processes.external.is_none() {
+            for what in release.not_modelled {
+                self.notices.push(format!("ZooKeeper {release}, not modelled: {what}"));
+            }
+        }
     }
 
     /// The servers with the configurations that their current or last processes have read.
     fn ensemble_index(&self) -> EnsembleIndex {
         let mut index = EnsembleIndex::default();
         for (node, config) in self.changes.server_configs() {
-            let resolve = |address: &str| self.world.resolve(self.world.host_of(node), address);
-            index.add(ListedServer::new(node, config, resolve));
+            let host = self.world.host_of(node);
+            index.add(ListedServer::new(node, config, |address| self.world.resolve(host, address)));
         }
         index
     }
@@ -317,11 +345,7 @@ impl Deployment {
             let peers = others.filter_map(|(sid, peer)| {
                 let address = format!("{}:{}", peer.host, peer.election_port);
                 let (host, _) = self.world.resolve(here, &address)?;
-                let is_there = |other: &&ListedServer| {
-                    let id = other.config.as_ref().map(|config| config.id);
-                    id == Some(*sid) && self.world.host_of(other.node) == host
-                };
-                index.servers().iter().find(is_there).map(|peer| peer.node)
+                index.find(*sid, host, &self.world)
             });
             let server = self.history.servers.get_mut(&listed.node);
             let server = server.expect("every listed server is observed");
@@ -383,34 +407,72 @@ impl Deployment {
             Some(why) => Err(why.clone()),
             None => broker.config(mechanisms).map_err(|error| error.to_string()),
         };
-        let config = self.notices.note_warnings(name, config).map(|mut config| {
-            config.kraft_mechanisms =
-                plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(release));
-            // Controllers are formatted with the cluster id from ZooKeeper.
-            config.new_cluster_id = self
-                .changes
-                .first
-                .migration_controller()
-                .map(|controller| controller.format.cluster_id.clone());
-            config
-                .migration
-                .iter_mut()
-                .for_each(|migration| migration.begins_after_copy = self.begins_after_copy);
-            config.old_bytes = Arc::clone(&self.existing_data);
-            config.stop_time = self.changes.first.hardware.broker_stop_time;
-            let found = self.network.zookeepers_at(&self.world, host, &config.zookeeper_connect);
-            let servers = &self.history.servers;
-            let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
-            (config, choice)
-        });
-        let missing = if self.processes.external.is_some() {
-            Default::default()
-        } else {
-            release.not_modelled()
-        };
-        self.notices
-            .extend(missing.iter().map(|what| format!("Kafka {release}, not modelled: {what}")));
-        config
+        let config = self.notices.note_warnings(name, config);
+        if self.processes.external.is_none() {
+            for what in release.not_modelled() {
+                self.notices.push(format!("Kafka {release}, not modelled: {what}"));
+            }
+        }
+        let mut config = config?;
+        config.kraft_mechanisms =
+            plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(release));
+        // Controllers are formatted with the cluster id from ZooKeeper.
+        let controller = self.changes.first.migration_controller();
+        config.new_cluster_id = controller.map(|controller| controller.format.cluster_id.clone());
+        if let Some(migration) = &mut config.migration {
+            migration.begins_after_copy = self.begins_after_copy;
+        }
+        config.old_bytes = Arc::clone(&self.existing_data);
+        config.stop_time = self.changes.first.hardware.broker_stop_time;
+        let found = self.network.zookeepers_at(&self.world, host, &config.zookeeper_connect);
+        let servers = &self.history.servers;
+        let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
+        Ok((config, choice))
+    }
+
+    /// Returns `true` if a KRaft node belongs to the observed quorum.
+    fn join_quorum(
+        &mut self,
+        name: &str,
+        host: HostId,
+        config: &KafkaConfig,
+        choice: &EnsembleChoice,
+    ) -> bool {
+        if config.migration.is_some()
+            && let Some((root, _)) = choice.choose(name, 1)
+        {
+            self.observed_cluster.join(root, &mut self.history.kafka);
+        }
+        let is_observed =
+            self.kraft_nodes.observe(config, &|address| self.world.resolve(host, address));
+        if !is_observed {
+            self.notices.push(format!(
+                "{name} belongs to a different quorum; invariants and clients use the first \
+                 node's quorum"
+            ));
+        }
+        is_observed
+    }
+
+    /// Returns `false` if a broker in ZooKeeper mode joins a cluster other than the observed one.
+    fn join_zookeeper_cluster(&mut self, name: &str, choice: &EnsembleChoice) -> bool {
+        let Some((root, connect)) = choice.choose(name, 1) else { return true };
+        let is_observed = self.observed_cluster.join(root, &mut self.history.kafka);
+        let count = choice.candidates.len();
+        if count > 1 {
+            let remark = format!(
+                "its connect string lists {count} separate ensembles; it uses {connect} until it \
+                 restarts"
+            );
+            self.notices.push_about_node(name, remark);
+        }
+        if !is_observed {
+            self.notices.push(format!(
+                "{name} belongs to a different Kafka cluster ({connect}); the simulated clients \
+                 and the invariants cover only the cluster of the first broker listed"
+            ));
+        }
+        is_observed
     }
 
     /// Adds a broker, a dedicated controller, or a node that is both.
@@ -419,38 +481,11 @@ impl Deployment {
         let config = self.start_config(broker, plan, host);
         let mut is_observed = true;
         if let Ok((config, choice)) = &config {
-            if broker.is_kraft() {
-                if config.migration.is_some()
-                    && let Some((root, _)) = choice.choose(name, 1)
-                {
-                    self.observed_cluster.join(root, &mut self.history.kafka);
-                }
-                is_observed =
-                    self.kraft_nodes.observe(config, &|address| self.world.resolve(host, address));
-                if !is_observed {
-                    self.notices.push(format!(
-                        "{name} belongs to a different quorum; invariants and clients use the \
-                         first node's quorum"
-                    ));
-                }
-            } else if let Some((root, connect)) = choice.choose(name, 1) {
-                is_observed = self.observed_cluster.join(root, &mut self.history.kafka);
-                let count = choice.candidates.len();
-                if count > 1 {
-                    let remark = format!(
-                        "its connect string lists {count} separate ensembles; it uses {connect} \
-                         until it restarts"
-                    );
-                    self.notices.push_about_node(name, remark);
-                }
-                if !is_observed {
-                    self.notices.push(format!(
-                        "{name} belongs to a different Kafka cluster ({connect}); the simulated \
-                         clients and the invariants cover only the cluster of the first broker \
-                         listed"
-                    ));
-                }
-            }
+            is_observed = if broker.is_kraft() {
+                self.join_quorum(name, host, config, choice)
+            } else {
+                self.join_zookeeper_cluster(name, choice)
+            };
             if is_observed {
                 self.history.kafka.limits.add_broker_config(config);
             }
@@ -459,10 +494,9 @@ impl Deployment {
             Ok((config, _)) => config.id,
             Err(_) => broker.id().map_or(BrokerId::NONE, BrokerId),
         };
-        let kraft_config = if broker.is_kraft() {
-            config.as_ref().ok().map(|start| start.0.clone())
-        } else {
-            None
+        let kraft_config = match &config {
+            Ok((config, _)) if broker.is_kraft() => Some(config.clone()),
+            _ => None,
         };
         let format = SharedFormat::new(broker.format.clone().into());
         format.borrow_mut().is_from_zookeeper = self.begins_after_copy && broker.is_broker();
@@ -486,6 +520,7 @@ impl Deployment {
                         config.format.cluster_id.clone_from(id);
                     }
                     config.is_first_process = start.incarnation == 1;
+                    // These flags apply to one start only.
                     format.borrow_mut().force_standalone = false;
                     format.borrow_mut().is_from_zookeeper = false;
                     if let Some(id) = &generated_id {
@@ -518,13 +553,15 @@ impl Deployment {
             self.observed_cluster.add_foreign_broker(broker.client_address());
             self.history.kafka.has_foreign_brokers = true;
         }
-        if is_startable {
-            self.containers.extend(broker.container.map(|container| (node, container)));
+        if is_startable && let Some(container) = broker.container {
+            self.containers.insert(node, container);
         }
         if is_startable && is_observed {
             self.changes.add(node, broker, config);
         }
-        self.brokers.extend(broker.is_broker().then_some(node));
+        if broker.is_broker() {
+            self.brokers.push(node);
+        }
     }
 
     /// Called when a node's disk is wiped.
@@ -596,17 +633,16 @@ impl Deployment {
 
     /// Adds the admin tools that create topics, and those used by steps.
     fn add_admins(&mut self, plan: &Plan) {
-        let commands = plan.steps.iter().filter_map(|step| match &step.action.kind {
-            ActionKind::Admin(admin) => Some(&admin.command),
-            _ => None,
+        let topics_of_steps = plan.steps.iter().filter_map(|step| {
+            let ActionKind::Admin(admin) = &step.action.kind else { return None };
+            let AdminToolCommand::CreateTopic(topic) = &admin.command else { return None };
+            Some(topic)
         });
-        let steps = commands.filter_map(|command| match command {
-            AdminToolCommand::CreateTopic(topic) => Some(topic),
-            _ => None,
-        });
-        let manual = plan.topics.iter().chain(steps).filter(|topic| !topic.assignment.is_empty());
-        let manual = manual.map(|topic| Arc::from(&*topic.name));
-        self.history.kafka.manually_assigned_topics.extend(manual);
+        for topic in plan.topics.iter().chain(topics_of_steps) {
+            if !topic.assignment.is_empty() {
+                self.history.kafka.manually_assigned_topics.insert(Arc::from(&*topic.name));
+            }
+        }
         for topic in &plan.topics {
             let command = AdminToolCommand::CreateTopic(topic.clone());
             let node = self.add_own_admin(format!("create-{}", topic.name), command);
@@ -627,12 +663,11 @@ impl Deployment {
                 self.world.listener_at(broker, address).is_none_or(|(to, _)| to != broker)
             });
         }
-        if self
+        let has_healthy_broker = self
             .brokers
             .iter()
-            .all(|broker| !kafka.is_registered(*broker) || !self.world.is_healthy(*broker))
-            || bootstrap.is_empty()
-        {
+            .any(|&node| kafka.is_registered(node) && self.world.is_healthy(node));
+        if !has_healthy_broker || bootstrap.is_empty() {
             bootstrap.clone_from(&self.network.broker_addresses);
         }
         let admin = AdminAction { bootstrap, ..self.own_admin(AdminToolCommand::ReadBack) };
@@ -759,11 +794,8 @@ impl Deployment {
     /// Returns the error of an admin tool that has exited, or `None` if it succeeded.
     pub(crate) fn admin_error(&self, tool: NodeId) -> Option<String> {
         let Some(client) = self.history.kafka.client_on(tool) else {
-            return self
-                .world
-                .exit_of(tool)
-                .filter(|(code, _)| *code != 0)
-                .map(|(_, why)| why.to_owned());
+            let (code, why) = self.world.exit_of(tool)?;
+            return if code == 0 { None } else { Some(why.to_owned()) };
         };
         let results = &client.admin.results;
         let result =

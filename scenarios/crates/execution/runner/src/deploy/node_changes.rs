@@ -28,7 +28,7 @@ pub(super) struct NodeChanges {
     pub first: Cluster,
     /// The Kafka nodes that can start with their initial configuration.
     nodes: SortedMap<NodeId, KafkaNode>,
-    servers: SortedMap<NodeId, Server>,
+    servers: SortedMap<NodeId, ZooKeeperNode>,
     /// The nodes that get a new address when they next start.
     moving: SortedSet<NodeId>,
 }
@@ -43,7 +43,7 @@ struct KafkaNode {
 }
 
 /// The ZooKeeper counterpart of [`KafkaNode`].
-struct Server {
+struct ZooKeeperNode {
     current: ZooKeeper,
     is_applied: bool,
     config: Rc<RefCell<ServerConfig>>,
@@ -74,7 +74,8 @@ impl NodeChanges {
         files: &ZooKeeper,
         config: Rc<RefCell<ServerConfig>>,
     ) {
-        self.servers.insert(node, Server { current: files.clone(), is_applied: true, config });
+        self.servers
+            .insert(node, ZooKeeperNode { current: files.clone(), is_applied: true, config });
     }
 
     /// The configuration that each server has started with, or will first start with; `None` if it
@@ -88,16 +89,20 @@ impl Deployment {
     /// Records a change for the node's next start. Returns `false` if the change does not apply to
     /// this node.
     pub(crate) fn change_node(&mut self, node: NodeId, change: &NodeChange, step: &str) -> bool {
-        self.changes.moving.extend(change.has_new_address.then_some(node));
+        if change.has_new_address {
+            self.changes.moving.insert(node);
+        }
         if let Some(server) = self.changes.servers.get_mut(&node) {
             change.apply_to_server(&mut server.current, step);
             server.is_applied &= !change.needs_zookeeper();
         } else if change.needs_zookeeper() {
             return false;
         }
-        let Some(known) = self.changes.nodes.get_mut(&node) else { return !change.needs_kafka() };
-        change.apply_to(&mut known.current, &self.changes.first, step);
-        known.is_applied &= !change.needs_kafka();
+        let Some(kafka_node) = self.changes.nodes.get_mut(&node) else {
+            return !change.needs_kafka();
+        };
+        change.apply_to(&mut kafka_node.current, &self.changes.first, step);
+        kafka_node.is_applied &= !change.needs_kafka();
         true
     }
 
@@ -110,29 +115,30 @@ impl Deployment {
     pub(crate) fn has_pending_change(&self, node: NodeId) -> bool {
         let changes = &self.changes;
         changes.moving.contains(&node)
-            || changes.nodes.get(&node).is_some_and(|known| !known.is_applied)
+            || changes.nodes.get(&node).is_some_and(|kafka_node| !kafka_node.is_applied)
             || changes.servers.get(&node).is_some_and(|server| !server.is_applied)
     }
 
     /// Applies pending changes just before a process starts. Returns the fault that gives the node
     /// a new address, if any.
     pub(crate) fn apply_changes(&mut self, node: NodeId, plan: &Plan) -> Option<Fault> {
-        if let Some(known) = self.changes.nodes.get_mut(&node).filter(|known| !known.is_applied) {
-            known.is_applied = true;
+        if let Some(kafka_node) = self.changes.nodes.get_mut(&node)
+            && !kafka_node.is_applied
+        {
+            kafka_node.is_applied = true;
             self.reconfigure(node, plan);
         }
         if self.changes.servers.get(&node).is_some_and(|server| !server.is_applied) {
             self.reconfigure_server(node, plan);
         }
-        if let Some(known) = self.changes.nodes.get(&node)
-            && let Ok((config, _)) = &mut *known.config.borrow_mut()
+        if let Some(kafka_node) = self.changes.nodes.get(&node)
+            && let Ok((config, _)) = &mut *kafka_node.config.borrow_mut()
         {
             if self.world.now() > Instant::ZERO {
                 config.catch_up_time = self.changes.first.hardware.catch_up_time;
-                config
-                    .migration
-                    .iter_mut()
-                    .for_each(|migration| migration.begins_after_copy = false);
+                if let Some(migration) = &mut config.migration {
+                    migration.begins_after_copy = false;
+                }
             }
             self.history.broker_starts(node, config);
         }
@@ -162,16 +168,17 @@ impl Deployment {
         if config.is_err() {
             self.history.raft.node_misconfigured(node);
         }
-        let known = &self.changes.nodes[&node];
+        let kafka_node = &self.changes.nodes[&node];
         if let Ok((config, _)) = &mut config {
             if config.roles.is_some() {
-                config.inter_node_release = known.first_release;
+                config.inter_node_release = kafka_node.first_release;
             }
             self.history.node_reconfigured(node, config);
             self.kraft_nodes.add_timeouts(config);
         }
-        *known.config.borrow_mut() = config;
-        let all: Vec<_> = self.changes.nodes.values().map(|known| known.config.borrow()).collect();
+        *kafka_node.config.borrow_mut() = config;
+        let all: Vec<_> =
+            self.changes.nodes.values().map(|kafka_node| kafka_node.config.borrow()).collect();
         let configs = all.iter().filter_map(|config| Some(&config.as_ref().ok()?.0));
         self.history.kafka.limits.replace_topic_defaults(configs);
     }

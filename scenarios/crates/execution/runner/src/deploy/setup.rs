@@ -40,42 +40,53 @@ impl SetupPhase {
 
     /// Advances to the next phase if the current one is complete.
     pub(crate) fn advance(&mut self, now: Instant, deployment: &Deployment) -> Option<SetupStep> {
-        let has_exited = |node: NodeId| deployment.world.exit_of(node).is_some();
         let creators = &deployment.admin_tools.topic_creators;
-        let round =
-            |first: usize| creators.iter().skip(first).take(creators.len().div_ceil(ROUNDS_MAX));
         let next = match *self {
             Self::Done => return None,
             Self::WaitingForBrokers => {
-                let kafka = &deployment.history.kafka;
-                let is_settled = |node: &NodeId| {
-                    let is_observed = kafka.broker_on(*node).is_some();
-                    // A KRaft broker opens its ports only after it has been unfenced.
-                    let listens = deployment.history.raft.replica(*node).is_none()
-                        || kafka.broker_on(*node).is_some_and(|broker| broker.is_serving);
-                    !is_observed
-                        || deployment.new_nodes.contains(node)
-                        || kafka.is_registered(*node) && listens
-                        || has_exited(*node)
-                };
-                let timeout = Instant::ZERO + BROKER_START_TIMEOUT;
-                let awaits_kraft = deployment.begins_after_copy
-                    && kafka.migration.as_ref().is_some_and(|migration| !migration.is_dual_writing);
-                if now < timeout && (awaits_kraft || !deployment.brokers.iter().all(is_settled)) {
+                if now < Instant::ZERO + BROKER_START_TIMEOUT && is_starting(deployment) {
                     return None;
                 }
                 0
             }
-            Self::CreatingTopics(first) if round(first).all(|node| has_exited(*node)) => {
-                first + round(first).count()
+            Self::CreatingTopics(first) => {
+                let tools = round(creators, first);
+                if tools.iter().any(|tool| deployment.world.exit_of(*tool).is_none()) {
+                    return None;
+                }
+                first + tools.len()
             }
-            Self::CreatingTopics(_) => return None,
         };
         if next == creators.len() {
             *self = Self::Done;
             return Some(SetupStep::StartClients);
         }
         *self = Self::CreatingTopics(next);
-        Some(SetupStep::CreateTopics(round(next).copied().collect()))
+        Some(SetupStep::CreateTopics(round(creators, next).to_vec()))
     }
+}
+
+/// The topic creators of the round that begins at this index.
+fn round(creators: &[NodeId], first: usize) -> &[NodeId] {
+    let end = first + creators.len().div_ceil(ROUNDS_MAX);
+    &creators[first..end.min(creators.len())]
+}
+
+fn is_starting(deployment: &Deployment) -> bool {
+    let migration = deployment.history.kafka.migration.as_ref();
+    let awaits_kraft = deployment.begins_after_copy
+        && migration.is_some_and(|migration| !migration.is_dual_writing);
+    awaits_kraft || deployment.brokers.iter().any(|node| is_awaited(*node, deployment))
+}
+
+/// Whether a broker is expected to serve clients soon, but does not yet.
+fn is_awaited(node: NodeId, deployment: &Deployment) -> bool {
+    let Deployment { history, world, new_nodes, .. } = deployment;
+    let Some(broker) = history.kafka.broker_on(node) else { return false };
+    if new_nodes.contains(&node) || world.exit_of(node).is_some() {
+        return false;
+    }
+    // A KRaft broker opens its ports only after it has been unfenced.
+    let listens = history.raft.replica(node).is_none() || broker.is_serving;
+    !listens || !history.kafka.is_registered(node)
 }

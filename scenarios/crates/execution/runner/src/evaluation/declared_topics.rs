@@ -37,14 +37,17 @@ impl DeclaredTopics {
 
     /// Returns the reasons why the run is inconclusive.
     pub fn finish(mut self, plan: &Plan, deployment: &Deployment) -> Vec<InconclusiveReason> {
-        let is_missing = |topic: &&Topic| {
-            !plan.best_effort_topics.iter().any(|name| topic.name == *name)
+        let mut missing = Vec::new();
+        for (index, topic) in plan.topics.iter().enumerate() {
+            if !self.attempted.contains(&index)
+                && !plan.best_effort_topics.iter().any(|name| topic.name == *name)
                 && difference(topic, &deployment.history.kafka).is_some()
-        };
-        let left = (0..plan.topics.len()).filter(|index| !self.attempted.contains(index));
-        let mut missing = left.map(|index| &plan.topics[index]).filter(is_missing);
-        if let Some(Topic { name, .. }) = missing.next() {
-            let which = match missing.count() {
+            {
+                missing.push(&topic.name);
+            }
+        }
+        if let [name, others @ ..] = &missing[..] {
+            let which = match others.len() {
                 0 => format!("topic `{name}` was"),
                 more => format!("topic `{name}` and {more} more were"),
             };
@@ -56,7 +59,7 @@ impl DeclaredTopics {
 
 /// Describes how the actual topic differs from the declared topic, if it does.
 fn difference(topic: &Topic, kafka: &KafkaState) -> Option<String> {
-    let Some(actual) = kafka.topics.get(topic.name.as_str()).filter(|known| known.exists) else {
+    let Some(actual) = kafka.topics.get(topic.name.as_str()).filter(|actual| actual.exists) else {
         return Some("does not exist when the clients start".to_owned());
     };
     let declared = topic.partitions;
@@ -78,8 +81,10 @@ fn difference(topic: &Topic, kafka: &KafkaState) -> Option<String> {
             _ => {}
         }
     }
-    let mut config = topic.config.iter();
-    let (key, value) =
-        config.find(|(key, value)| kafka.topic_config(&topic.name, key) != Some(value.trim()))?;
-    Some(format!("lacks {key}={value}"))
+    for (key, value) in &topic.config {
+        if kafka.topic_config(&topic.name, key) != Some(value.trim()) {
+            return Some(format!("lacks {key}={value}"));
+        }
+    }
+    None
 }

@@ -7,7 +7,7 @@ use history::{History, NodeEvent};
 use invariants::{
     ALL_INVARIANTS, InvariantFailure, InvariantSet, KnownCauses, REAL_RUN_INVARIANTS,
 };
-use machine::{Duration, Instant, SortedSet};
+use machine::{Duration, Instant, SortedMap, SortedSet};
 use report::run::{
     AllowedLoss, AllowedMetadataLoss, ExemptPeriod, Expectation, InconclusiveKind,
     InconclusiveReason,
@@ -287,9 +287,10 @@ impl Evaluator {
     /// Marks the run as inconclusive if a client that was due at `start` missed part of the
     /// scenario because its topics did not exist until `at`.
     pub fn note_late_start(&mut self, start: Instant, at: Instant, plan: &Plan, log: &RunLog) {
-        let is_scripted =
-            |id: &String| plan.steps.iter().any(|step| step.id == *id && !step.is_best_effort);
-        if let Some(step) = log.steps.iter().find(|step| is_scripted(&step.id))
+        let first_scripted = log.steps.iter().find(|executed| {
+            plan.steps.iter().any(|step| step.id == executed.id && !step.is_best_effort)
+        });
+        if let Some(step) = first_scripted
             && start.max(Instant::from_micros(step.at.micros())) + LATE_START < at
         {
             let message = format!(
@@ -337,10 +338,14 @@ impl Evaluator {
                 }
             }
         }
-        inconclusive.extend(self.late_start.take());
+        if let Some(reason) = self.late_start.take() {
+            inconclusive.push(reason);
+        }
         inconclusive.dedup();
         inconclusive.extend(self.finish_guests(plan, deployment));
-        inconclusive.extend(undecided_recovery);
+        if let Some(reason) = undecided_recovery {
+            inconclusive.push(reason);
+        }
         let exemptions = self.recovery.exemptions();
         Evaluation { expectations, exemptions, losses, metadata_loss, inconclusive }
     }
@@ -431,12 +436,15 @@ impl Evaluator {
         if !deployment.guests.is_empty() {
             return read_back::exempt_periods(log, deployment, end);
         }
+        // The read-back updates the history, but the report describes the end of the scenario.
         let history_at_end = deployment.history.clone();
         let Self { invariants, known, .. } = self;
         let client = deployment.add_final_read_back();
         let failures = ReadBack { deployment, invariants, known, log }.run(client);
         self.add_failures(failures, end, false, deployment, log);
-        inconclusive.extend(read_back::unexplained_gap(client, deployment, &self.known, log));
+        if let Some(reason) = read_back::unexplained_gap(client, deployment, &self.known, log) {
+            inconclusive.push(reason);
+        }
         let exempt_periods = read_back::exempt_periods(log, deployment, end);
         deployment.history = history_at_end;
         exempt_periods
@@ -472,8 +480,8 @@ fn unfinished_steps(
                 format!("step `{}` was never executed: its trigger did not fire", step.id);
             inconclusive.push(InconclusiveKind::StepNotExecuted.with(message));
         }
-        if let (Some(firings), Some(times)) =
-            (steps.firings.get(&step.id), plan.repetitions.get(&step.id))
+        if let Some(firings) = steps.firings.get(&step.id)
+            && let Some(times) = plan.repetitions.get(&step.id)
             && (firings.len() as u64) < *times
             && step.repetition == 1
             && !step.is_best_effort
@@ -491,13 +499,6 @@ fn unfinished_steps(
 
 /// Returns the initial server properties, and every variant that the steps could produce.
 fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
-    let properties_of = |server: &cluster::Broker| {
-        server
-            .properties
-            .iter()
-            .map(|property| (property.key.clone(), property.value.to_string()))
-            .collect()
-    };
     let mut all = Vec::new();
     for mut server in cluster.brokers.iter().chain(&cluster.controllers).cloned() {
         all.push(properties_of(&server));
@@ -507,4 +508,12 @@ fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
         }
     }
     ServerProperties(all)
+}
+
+fn properties_of(server: &cluster::Broker) -> SortedMap<String, String> {
+    server
+        .properties
+        .iter()
+        .map(|property| (property.key.clone(), property.value.to_string()))
+        .collect()
 }

@@ -96,7 +96,9 @@ impl ExpectationTracker {
         let mut shortfalls = goal_state::shortfalls(view, &nodes);
         // The impact has the exact times of these outages.
         let count = shortfalls.len();
-        shortfalls.retain(|one| !matches!(one.part, GoalPart::Client { is_outage: true, .. }));
+        shortfalls.retain(|shortfall| {
+            !matches!(shortfall.part, GoalPart::Client { is_outage: true, .. })
+        });
         let has_outage = shortfalls.len() < count;
         let last_step_at = self.recovery.last_step_at();
         let absences = outages::absences(view.plan, view.deployment);
@@ -130,7 +132,7 @@ impl ExpectationTracker {
         let end = view.deployment.world.now();
         let state = ClusterState { believed: view, actual: &view.actual(partitions) };
         let mut results = ExpectationResults::default();
-        self.conditions.finish(end, is_complete.then_some(state), &mut results);
+        self.conditions.finish(end, if is_complete { Some(state) } else { None }, &mut results);
         log_results(results, log)
     }
 

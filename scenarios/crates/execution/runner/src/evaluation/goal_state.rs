@@ -173,18 +173,16 @@ impl Shortfalls {
             }
             let isr = view.isr(&partition);
             let replicas = view.replicas(&partition);
-            let back: Vec<_> = replicas.iter().filter(|name| nodes.contains(*name)).collect();
-            // A broker that is not required to recover may still lead, if nothing is wrong with it.
-            let can_lead = |name: &String| {
-                let faults = &view.deployment.history.faults;
-                nodes.contains(name) || faults.active_on(view.deployment.nodes[name]).count() == 0
-            };
-            if let Some(leader) = view.partition_leader(&partition).filter(can_lead) {
-                // A follower of an idle partition stays in the ISR without fetching.
-                let follows =
-                    |name: &String| isr.contains(name) && is_connected(name, &leader, view);
-                for replica in back.into_iter().filter(|name| !follows(name)) {
+            if let Some(leader) = view.partition_leader(&partition)
+                && can_lead(&leader, view.deployment, nodes)
+            {
+                let leader = view.deployment.nodes[&leader];
+                for replica in replicas.iter().filter(|name| nodes.contains(*name)) {
                     let node = view.deployment.nodes[replica];
+                    // A follower of an idle partition stays in the ISR without fetching.
+                    if isr.contains(replica) && view.deployment.are_connected(node, leader) {
+                        continue;
+                    }
                     let text = message!("goal-in-sync", "{replica} is not in sync for {partition}");
                     let anomaly = Anomaly::NotInIsr(node, partition.clone());
                     self.add("replica-not-in-sync", Some(anomaly), text);
@@ -236,12 +234,13 @@ impl Shortfalls {
     fn compare_migration(&mut self, view: &ClusterView<'_>) {
         let history = &view.deployment.history;
         let Some(migration) = &history.kafka.migration else { return };
-        let is_late = |(_, since): (_, Instant)| since + DUAL_WRITE_TIME < history.now;
+        let is_late =
+            migration.unwritten.is_some_and(|(_, since)| since + DUAL_WRITE_TIME < history.now);
         let text = match migration.phase(&history.kafka.metadata) {
             MigrationPhase::Copying => {
                 phrase!("goal-dual-write", "the migration has not reached the dual-write phase")
             }
-            MigrationPhase::DualWrite if migration.unwritten.is_some_and(is_late) => {
+            MigrationPhase::DualWrite if is_late => {
                 phrase!(
                     "goal-dual-write-behind",
                     "ZooKeeper does not receive the changes from KRaft"
@@ -321,18 +320,15 @@ impl Shortfalls {
     }
 }
 
-fn is_connected(node: &str, other: &str, view: &ClusterView<'_>) -> bool {
-    let Deployment { world, nodes, .. } = view.deployment;
-    let [host, other] = [node, other].map(|name| world.host_of(nodes[name]));
-    world.reachable(host, other) && world.reachable(other, host)
+/// A broker that is not required to recover may still lead, if nothing is wrong with it.
+fn can_lead(broker: &str, deployment: &Deployment, nodes: &SortedSet<String>) -> bool {
+    nodes.contains(broker)
+        || deployment.history.faults.active_on(deployment.nodes[broker]).count() == 0
 }
 
 /// Returns `true` if a network partition separates a client from all participating nodes.
 fn is_partitioned(client: NodeId, view: &ClusterView<'_>, nodes: &SortedSet<String>) -> bool {
-    let world = &view.deployment.world;
-    let own = world.host_of(client);
-    let mut hosts = nodes.iter().map(|name| world.host_of(view.deployment.nodes[name]));
-    !hosts.any(|host| world.reachable(own, host) && world.reachable(host, own))
+    !nodes.iter().any(|name| view.deployment.are_connected(client, view.deployment.nodes[name]))
 }
 
 /// Whether a running producer has completed all its batches. A Java client has no view, so the
@@ -361,23 +357,13 @@ pub(crate) fn undetected_fault(
 ) -> Option<String> {
     let Deployment { history, world, clients, .. } = view.deployment;
     let limits = &history.kafka.limits;
-    let lag_time = limits.replica_lag_max.1.saturating_mul(3).divided_by(2);
+    // A leader checks its followers every half `replica.lag.time.max.ms`.
+    let (_, longest_lag) = limits.replica_lag_max;
+    let lag_time = longest_lag.saturating_mul(3).divided_by(2);
     let detection_time = limits.max_failover_time().max(lag_time);
-    let is_recent = |since: Instant| history.now < since + detection_time;
     let servers: Vec<NodeId> = nodes.iter().map(|name| view.deployment.nodes[name]).collect();
-    let involved = || servers.iter().chain(clients).copied();
-    let severs_link = |node: NodeId, kind: FaultKind| match kind {
-        FaultKind::Cut(host)
-        | FaultKind::Latency(host, _)
-        | FaultKind::BadLink(host)
-        | FaultKind::Filtered(host, _) => {
-            involved().any(|other| other == node)
-                && involved().any(|other| world.host_of(other) == host)
-                && !world.has_good_link(world.host_of(node), host)
-        }
-        _ => false,
-    };
-    for fault in history.faults.active().filter(|fault| is_recent(fault.from)) {
+    let involved = [&servers[..], clients].concat();
+    for fault in history.faults.active().filter(|fault| history.now < fault.from + detection_time) {
         let name = world.name_of(fault.node);
         let is_lost_broker = !nodes.contains(name)
             && history.kafka.is_registered(fault.node)
@@ -385,11 +371,35 @@ pub(crate) fn undetected_fault(
                 fault.kind,
                 FaultKind::Down | FaultKind::PowerLoss | FaultKind::Paused | FaultKind::Cut(_)
             );
-        if is_lost_broker || severs_link(fault.node, fault.kind) {
+        if is_lost_broker || severs_link(fault.node, fault.kind, &involved, view.deployment) {
             return Some(name.to_owned());
         }
     }
+    if history.now >= from + detection_time {
+        return None;
+    }
     // The history has no interval for a stalled or failing disk.
-    let unhealthy = servers.iter().find(|node| is_recent(from) && !world.is_healthy(**node));
+    let unhealthy = servers.iter().find(|node| !world.is_healthy(**node));
     unhealthy.map(|node| world.name_of(*node).to_owned())
+}
+
+/// Whether a fault on `node` impairs a link between two of the `involved` nodes.
+fn severs_link(
+    node: NodeId,
+    kind: FaultKind,
+    involved: &[NodeId],
+    deployment: &Deployment,
+) -> bool {
+    let world = &deployment.world;
+    match kind {
+        FaultKind::Cut(host)
+        | FaultKind::Latency(host, _)
+        | FaultKind::BadLink(host)
+        | FaultKind::Filtered(host, _) => {
+            involved.contains(&node)
+                && involved.iter().any(|other| world.host_of(*other) == host)
+                && !world.has_good_link(world.host_of(node), host)
+        }
+        _ => false,
+    }
 }

@@ -21,7 +21,8 @@ pub(crate) struct MetadataLoss {
 
 impl MetadataLoss {
     pub fn new(plan: &Plan) -> Self {
-        Self { allowed: plan.expectations.allows_metadata_loss.then(AllowedMetadataLoss::default) }
+        let is_allowed = plan.expectations.allows_metadata_loss;
+        Self { allowed: if is_allowed { Some(AllowedMetadataLoss::default()) } else { None } }
     }
 
     /// Returns the failure, unless the scenario allows it.
@@ -72,7 +73,9 @@ impl MetadataLoss {
             let invariant = metadata_loss::invariant_for(wipe.store);
             let failure =
                 InvariantFailure::new(invariant, FailureReason::named("quorum-wiped"), message);
-            failures.extend(self.evaluate(failure, at, history).map(|failure| (failure, at)));
+            if let Some(failure) = self.evaluate(failure, at, history) {
+                failures.push((failure, at));
+            }
         }
         (self.allowed.take(), failures)
     }

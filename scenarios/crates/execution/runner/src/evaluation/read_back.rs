@@ -47,6 +47,7 @@ impl ReadBack<'_> {
         {
             found = self.read_again(client);
         }
+        // A broker may merely lag, so a stale response counts only if every retry repeats it.
         let mut outdated = self.invariants.take_stale_responses();
         while self.should_continue(&mut found, &mut failures) && !outdated.is_empty() {
             let history = &self.deployment.history;
@@ -153,10 +154,11 @@ impl ReadBack<'_> {
                     failures.extend(found);
                     log.read_back = Some(contents.to_string());
                     if let Some(site) = &deployment.application.site {
-                        let own =
-                            contents.logs.iter().filter(|(name, _)| site.uses_topic(&name.topic));
-                        log.application_logs
-                            .extend(own.map(|(name, fetched)| (name.clone(), fetched.clone())));
+                        for (name, fetched) in &contents.logs {
+                            if site.uses_topic(&name.topic) {
+                                log.application_logs.insert(name.clone(), fetched.clone());
+                            }
+                        }
                     }
                     if !contents.is_empty() {
                         let unread = log.unread.get_or_insert_with(|| contents.unread_partitions());
@@ -210,18 +212,20 @@ pub(crate) fn unexplained_gap(
             let leader = kafka.broker(partition.confirmed_leader?);
             let anomaly = Anomaly::NoLeader(name.clone());
             // A new leader serves no offsets until it has committed a record (KIP-207).
-            let can_replicate = |node| {
+            let can_replicate = partition.isr.iter().all(|member| {
+                let node = kafka.broker(*member).node;
                 can_serve(node)
                     && (node == leader.node || world.has_healthy_connection(node, leader.node))
-            };
-            let is_readable =
-                partition.isr.iter().all(|member| can_replicate(kafka.broker(*member).node))
-                    && partition.isr.len() >= kafka.effective_min_isr(partition)
-                    && !partition.may_be_corrupt
-                    && !kafka.topics_to_be_deleted.contains(&name.topic)
-                    && known.explain(&anomaly, history, &world).is_none();
-            let leader = &leader.name;
-            is_readable.then(|| format!("{name} could not be read back from its leader {leader}"))
+            });
+            let is_readable = can_replicate
+                && partition.isr.len() >= kafka.effective_min_isr(partition)
+                && !partition.may_be_corrupt
+                && !kafka.topics_to_be_deleted.contains(&name.topic)
+                && known.explain(&anomaly, history, &world).is_none();
+            if !is_readable {
+                return None;
+            }
+            Some(format!("{name} could not be read back from its leader {}", leader.name))
         })?,
     };
     Some(InconclusiveKind::ReadBackFailed.with(message))
@@ -237,28 +241,19 @@ pub(crate) fn exempt_periods(
     const LOG_INVARIANTS: [&str; 3] =
         ["log-has-what-was-written", "compaction-keeps-latest", "exactly-once"];
     const GROUP_INVARIANTS: [&str; 1] = ["group-offsets-as-committed"];
-    let not_read = |subject: Option<String>, invariants: &[&'static str]| {
-        let reason = "the data could not be read back after the run";
-        let mut exempt_period = ExemptPeriod::new(
-            "not-read-back",
-            reason,
-            duration(end.as_micros()),
-            invariants.to_vec(),
-        );
-        exempt_period.subject = subject;
-        exempt_period
-    };
     let Some(partitions) = &log.unread else {
-        return vec![not_read(None, &[&LOG_INVARIANTS[..], &GROUP_INVARIANTS].concat())];
+        return vec![not_read(None, &[&LOG_INVARIANTS[..], &GROUP_INVARIANTS].concat(), end)];
     };
-    let mut all: Vec<_> =
-        partitions.iter().map(|name| not_read(Some(name.to_string()), &LOG_INVARIANTS)).collect();
+    let mut all = Vec::new();
+    for name in partitions {
+        all.push(not_read(Some(name.to_string()), &LOG_INVARIANTS, end));
+    }
     let kafka = &deployment.history.kafka;
-    let is_up = |leader| deployment.world.is_up(kafka.broker(leader).node);
     for group in kafka.readers.iter().filter(|reader| reader.is_group) {
-        let stored_in = kafka.offsets_partition(&group.name);
-        if stored_in.is_some_and(|partition| !partition.confirmed_leader.is_some_and(is_up)) {
-            all.push(not_read(Some(group.name.to_string()), &GROUP_INVARIANTS));
+        let Some(partition) = kafka.offsets_partition(&group.name) else { continue };
+        let coordinator = partition.confirmed_leader.map(|leader| kafka.broker(leader).node);
+        if !coordinator.is_some_and(|node| deployment.world.is_up(node)) {
+            all.push(not_read(Some(group.name.to_string()), &GROUP_INVARIANTS, end));
         }
     }
     if !log.undecided_invariants.is_empty() {
@@ -272,4 +267,12 @@ pub(crate) fn exempt_periods(
         ));
     }
     all
+}
+
+fn not_read(subject: Option<String>, invariants: &[&'static str], end: Instant) -> ExemptPeriod {
+    let reason = "the data could not be read back after the run";
+    let from = duration(end.as_micros());
+    let mut period = ExemptPeriod::new("not-read-back", reason, from, invariants.to_vec());
+    period.subject = subject;
+    period
 }

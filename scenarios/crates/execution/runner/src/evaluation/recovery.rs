@@ -13,6 +13,7 @@ use report::failure_id::FailureReason;
 use report::run::{ExemptPeriod, InconclusiveKind, InconclusiveReason};
 use report::time::duration;
 use scenario::plan::Plan;
+use scenario::time::TimePoint;
 
 use crate::deploy::Deployment;
 use crate::evaluation::goal_state::{CHECK_INTERVAL, Shortfall, describe};
@@ -29,7 +30,7 @@ pub(crate) struct RecoveryTracker {
     /// [`Instant::NEVER`] if the scenario has no recovery phase, or once it has been violated.
     next_check_at: Instant,
     /// `None` until the window starts. A repeated step restarts the window.
-    attempt: Option<Attempt>,
+    attempt: Option<RecoveryAttempt>,
     /// The run may not end before its last client has started.
     last_start: Instant,
     ends_run: bool,
@@ -37,14 +38,14 @@ pub(crate) struct RecoveryTracker {
 
 /// The recovery progress within one window.
 #[derive(Debug, Default)]
-struct Attempt {
+struct RecoveryAttempt {
     from: Instant,
     checked_at: Instant,
     goal: OwedRecovery,
     /// When the goal state was reached, if it currently holds.
     reached_at: Option<Instant>,
-    /// The start and the last observation of the latest stable period.
-    stable: Option<(Instant, Instant)>,
+    /// When the goal state was last seen to be stable.
+    stable_at: Option<Instant>,
     is_decided: bool,
     is_violated: bool,
 }
@@ -78,26 +79,29 @@ impl RecoveryTracker {
         view: &ClusterView<'_>,
         known: &KnownCauses,
     ) -> Vec<(Option<Attribution>, InvariantFailure)> {
-        let is_open = self.next_check_at != Instant::NEVER;
-        let Some(phase) = view.plan.expectations.recovery_phase.as_ref().filter(|_| is_open) else {
+        if self.next_check_at == Instant::NEVER {
+            return Vec::new();
+        }
+        let Some(phase) = &view.plan.expectations.recovery_phase else {
             return Vec::new();
         };
         let recovery = &phase.goal;
         self.next_check_at = now + CHECK_INTERVAL;
-        let time = |moment| view.plan.time_of(moment, |step| view.last_fired_at(step));
-        let Some(from) = time(&recovery.within.from).filter(|from| *from <= now) else {
+        let Some(from) = time_of(&recovery.within.from, view).filter(|from| *from <= now) else {
             return Vec::new();
         };
-        let to = time(&recovery.within.to).unwrap_or(Instant::NEVER);
+        let to = time_of(&recovery.within.to, view).unwrap_or(Instant::NEVER);
         self.attempt.take_if(|attempt| attempt.from != from);
-        let attempt = self.attempt.get_or_insert_with(|| Attempt { from, ..Attempt::default() });
+        let attempt = self
+            .attempt
+            .get_or_insert_with(|| RecoveryAttempt { from, ..RecoveryAttempt::default() });
         if attempt.is_decided {
             return Vec::new();
         }
         let goal = OwedRecovery::compare(view, recovery.nodes.resolve(view), from, known);
         attempt.observe(goal, to, view);
         self.ends_run = recovery.ends_run
-            && attempt.stable.is_some_and(|(_, seen_at)| seen_at == now)
+            && attempt.stable_at == Some(now)
             && (attempt.is_decided || !attempt.goal.has_old_transaction)
             && now > self.last_start + STABLE_TIME;
         if !attempt.is_violated {
@@ -137,16 +141,12 @@ impl RecoveryTracker {
     }
 }
 
-impl Attempt {
+impl RecoveryAttempt {
     /// Updates the attempt with a new observation. `to` is the end of the window.
     fn observe(&mut self, goal: OwedRecovery, to: Instant, view: &ClusterView<'_>) {
         let now = view.deployment.history.now;
-        let has_step_after = |at: Instant| {
-            let steps = view.plan.steps.iter().filter(|step| !step.is_best_effort);
-            steps.filter_map(|step| view.last_fired_at(&step.id)).any(|fired| fired > at)
-        };
         // The impact of a later step does not count as a failure to recover from earlier steps.
-        if self.stable.is_some_and(|(_, seen_at)| has_step_after(seen_at)) {
+        if self.stable_at.is_some_and(|seen_at| has_step_after(seen_at, view)) {
             self.is_decided = true;
             return;
         }
@@ -154,26 +154,26 @@ impl Attempt {
         self.checked_at = now;
         if self.goal.no_quorum.is_some() {
             self.reached_at = None;
-            self.stable = None;
+            self.stable_at = None;
             self.is_decided = now >= to;
         } else if self.goal.shortfalls.is_empty() {
             let since = *self.reached_at.get_or_insert(now);
             if since + STABLE_TIME <= now && self.goal.undetected_fault.is_none() {
-                self.stable = Some((since, now));
+                self.stable_at = Some(now);
                 self.is_decided = now >= to;
             }
         } else {
             let was_reached = self.reached_at.take().is_some();
-            self.stable.take_if(|(_, seen_at)| now > *seen_at + RELAPSE_TIME_MAX);
-            self.is_decided = now >= to && self.stable.is_none();
-            self.is_violated = self.is_decided && !(was_reached && has_step_after(to));
+            self.stable_at.take_if(|seen_at| now > *seen_at + RELAPSE_TIME_MAX);
+            self.is_decided = now >= to && self.stable_at.is_none();
+            self.is_violated = self.is_decided && !(was_reached && has_step_after(to, view));
         }
     }
 
     fn why_undecided(&self) -> Option<String> {
         let OwedRecovery { shortfalls, no_quorum, undetected_fault, .. } = &self.goal;
         let at = self.checked_at;
-        if self.is_violated || self.stable.is_some() {
+        if self.is_violated || self.stable_at.is_some() {
             return None;
         }
         let why = if let Some(why) = no_quorum {
@@ -191,6 +191,16 @@ impl Attempt {
     }
 }
 
+fn time_of(point: &TimePoint, view: &ClusterView<'_>) -> Option<Instant> {
+    view.plan.time_of(point, |step| view.last_fired_at(step))
+}
+
+/// Whether a step that is not best-effort has fired after this time.
+fn has_step_after(at: Instant, view: &ClusterView<'_>) -> bool {
+    let steps = view.plan.steps.iter().filter(|step| !step.is_best_effort);
+    steps.filter_map(|step| view.last_fired_at(&step.id)).any(|fired| fired > at)
+}
+
 fn violations(
     shortfalls: &[Shortfall],
     within: Duration,
@@ -206,11 +216,12 @@ fn violations(
             Attribution::find(anomaly, &subjects.unwrap_or_default(), known, deployment);
         by_cause.entry(attribution).or_default().push(shortfall);
     }
-    let failure = |(cause, shortfalls): (_, Vec<&Shortfall>)| {
+    let mut violations = Vec::new();
+    for (cause, shortfalls) in by_cause {
         let reason = FailureReason::named(shortfalls[0].reason);
         let texts = describe(shortfalls);
         let message = message!("not-recovered", "not recovered after {within}: {@texts}");
-        (cause, InvariantFailure::new(&RECOVERY, reason, message))
-    };
-    by_cause.into_iter().map(failure).collect()
+        violations.push((cause, InvariantFailure::new(&RECOVERY, reason, message)));
+    }
+    violations
 }

@@ -149,19 +149,25 @@ fn exemption(
     causes: &KnownCauses,
 ) -> Option<(ExemptionReason, String)> {
     let topics = &view.deployment.history.kafka.topics;
-    let is_lost = |id: &BrokerId| !is_participating(*id, view.deployment, nodes);
     match part {
         GoalPart::Leader(partition) if !has_candidate(partition, view, nodes) => {
             Some((ExemptionReason::LastReplicaLost, partition.to_string()))
         }
         GoalPart::Deletion(topic) => {
-            let is_blocked = topics.get(topic.as_str())?.assignment.values().flatten().any(is_lost);
-            is_blocked.then(|| (ExemptionReason::ReplicasLost, topic.clone()))
+            let mut replicas = topics.get(topic.as_str())?.assignment.values().flatten();
+            if replicas.all(|id| is_participating(*id, view.deployment, nodes)) {
+                return None;
+            }
+            Some((ExemptionReason::ReplicasLost, topic.clone()))
         }
         GoalPart::Reassignment(partition) => {
             let target = topics.get(&partition.topic)?.target_replicas(partition.partition);
-            let is_blocked = target.iter().any(is_lost) || degraded.contains(partition);
-            is_blocked.then(|| (ExemptionReason::ReplicasLost, partition.to_string()))
+            if target.iter().all(|id| is_participating(*id, view.deployment, nodes))
+                && !degraded.contains(partition)
+            {
+                return None;
+            }
+            Some((ExemptionReason::ReplicasLost, partition.to_string()))
         }
         GoalPart::Transaction(id) => Some((transaction_exemption(id, view, degraded)?, id.clone())),
         GoalPart::Client { name, service, .. } => {
@@ -181,9 +187,15 @@ fn has_candidate(
     let replicas = view.replicas(partition);
     let mut elr = view.elr(partition, false);
     elr.retain(|broker| replicas.contains(broker));
-    let choices = [[view.isr(partition), elr].concat(), view.elr(partition, true), replicas];
-    let candidates = choices.into_iter().find(|names| !names.is_empty());
-    candidates.iter().flatten().any(|name| nodes.contains(name))
+    let mut candidates = view.isr(partition);
+    candidates.extend(elr);
+    if candidates.is_empty() {
+        candidates = view.elr(partition, true);
+    }
+    if candidates.is_empty() {
+        candidates = replicas;
+    }
+    candidates.iter().any(|name| nodes.contains(name))
 }
 
 fn transaction_exemption(
@@ -197,10 +209,12 @@ fn transaction_exemption(
     if log.is_some_and(|log| log.taints().any(|taint| taint.until >= changed_at)) {
         return Some(ExemptionReason::LostRecords);
     }
-    let mut needed = kafka.partitions_of_transaction(id).into_iter();
-    needed
-        .any(|key| degraded.contains(&kafka.partition(key).name))
-        .then_some(ExemptionReason::ReplicasLost)
+    for key in kafka.partitions_of_transaction(id) {
+        if degraded.contains(&kafka.partition(key).name) {
+            return Some(ExemptionReason::ReplicasLost);
+        }
+    }
+    None
 }
 
 fn is_participating(broker: BrokerId, deployment: &Deployment, nodes: &SortedSet<String>) -> bool {

@@ -22,16 +22,16 @@ pub(crate) fn evaluate_losses(
     log: &mut RunLog,
 ) -> Vec<AllowedLoss> {
     let allowed = &plan.expectations.allowed_losses;
-    let allowed_loss = |loss: &scenario::expect::LossEntry| {
-        AllowedLoss::new(loss.topic.clone(), loss.exception.keyword().to_owned())
-    };
-    let mut losses: Vec<AllowedLoss> = allowed.iter().map(allowed_loss).collect();
+    let mut losses = Vec::new();
+    for entry in allowed {
+        losses.push(AllowedLoss::new(entry.topic.clone(), entry.exception.keyword().to_owned()));
+    }
     for (mut failure, loss) in invariants.permissible_losses() {
         log.allowed_violations.insert(failure.invariant.name);
-        let is_allowed = |entry: &scenario::expect::LossEntry| {
+        let index = allowed.iter().position(|entry| {
             *entry.topic == *loss.topic && loss.cause.is_allowed_by(entry.exception)
-        };
-        if let Some(index) = allowed.iter().position(is_allowed) {
+        });
+        if let Some(index) = index {
             losses[index].records = losses[index].records.max(loss.records);
         } else if application.is_none_or(|application| !application.is_result_topic(&loss.topic)) {
             let allowance = format!(
@@ -64,13 +64,16 @@ pub(crate) fn evaluate_admin_steps(
         let name = view.deployment.world.name_of(*node);
         let client = view.deployment.history.kafka.client_on(*node);
         let result = client.and_then(|client| client.admin.results.get(name));
-        let exit = admin.expect_exit.map(|exit| {
-            (format!("exits {exit}"), result.is_some_and(|result| result.exit_code == exit))
-        });
-        let output = admin.expected_output.iter().map(|text| {
-            (format!("prints `{text}`"), result.is_some_and(|result| result.output.contains(text)))
-        });
-        for (what, held) in exit.into_iter().chain(output) {
+        let mut checks = Vec::new();
+        if let Some(exit) = admin.expect_exit {
+            let held = result.is_some_and(|result| result.exit_code == exit);
+            checks.push((format!("exits {exit}"), held));
+        }
+        for text in &admin.expected_output {
+            let held = result.is_some_and(|result| result.output.contains(text));
+            checks.push((format!("prints `{text}`"), held));
+        }
+        for (what, held) in checks {
             let explanation = match result {
                 None if !was_executed => "the step was never executed".to_owned(),
                 None => "the admin tool did not finish".to_owned(),

@@ -42,11 +42,12 @@ impl ChangeTimes<'_> {
     /// The time of the last entry about a partition or of the first step on its leader, whichever
     /// is later.
     pub fn of(&self, partition: &ObservedPartition, kafka: &KafkaState) -> Instant {
-        let own = self.last_of_partitions.get(partition.name.to_string().as_str()).copied();
+        let last_entry_at =
+            self.last_of_partitions.get(partition.name.to_string().as_str()).copied();
         let leader = partition.state.as_ref().and_then(|state| kafka.broker_by_id(state.leader));
         let step = leader.and_then(|leader| {
             self.steps.iter().find(|step| step.targets.contains(&kafka.broker(leader).name))
         });
-        own.max(step.map(|step| Instant::from_micros(step.at))).unwrap_or(self.last)
+        last_entry_at.max(step.map(|step| Instant::from_micros(step.at))).unwrap_or(self.last)
     }
 }

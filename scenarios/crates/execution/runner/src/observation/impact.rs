@@ -73,16 +73,18 @@ impl PartitionLog {
             } else {
                 continue;
             };
-            let continued = self.open.get(&index).filter(|(before, _)| *before == state);
-            open.insert(
-                index,
-                continued.copied().unwrap_or_else(|| (state, times.of(partition, kafka))),
-            );
+            let since = match self.open.get(&index) {
+                Some(&(before, since)) if before == state => since,
+                _ => times.of(partition, kafka),
+            };
+            open.insert(index, (state, since));
         }
         for (index, period) in std::mem::replace(&mut self.open, open) {
             if self.open.get(&index) != Some(&period) {
                 let to = times.of(&kafka.partitions[index], kafka);
-                self.ended.extend(outage(index, period, Some(to), history));
+                if let Some(outage) = outage(index, period, Some(to), history) {
+                    self.ended.push(outage);
+                }
             }
         }
     }
@@ -102,14 +104,14 @@ impl PartitionLog {
                 continue;
             }
             let successor = kafka.broker_by_id(state.leader).map(|key| kafka.broker(key));
-            let is_handover = successor.is_some_and(|one| {
-                one.is_serving && world.is_up(one.node) && !isolated.contains(&one.node)
-            });
+            let is_handover = successor.is_some_and(|broker| can_serve(broker, &isolated, world));
             let is_overdue = self.open.get(&index).is_some_and(|(state, since)| {
                 *state == PartitionState::Offline
                     && *since + OUTAGE_MIN.divided_by(2) <= history.now
             });
-            count += u64::from(!is_handover || is_overdue);
+            if !is_handover || is_overdue {
+                count += 1;
+            }
         }
         count
     }
@@ -131,8 +133,10 @@ impl PartitionLog {
     fn finish(mut self, history: &History, impact: &mut Impact) {
         // Partitions that were healthy throughout have never been sampled.
         let kafka = &history.kafka;
-        for (_, partition) in kafka.active_partitions().filter(|(_, one)| one.state.is_some()) {
-            self.note_in_sync_replicas(partition, partition.isr.len(), kafka);
+        for (_, partition) in kafka.active_partitions() {
+            if partition.state.is_some() {
+                self.note_in_sync_replicas(partition, partition.isr.len(), kafka);
+            }
         }
         let mut all = self.ended;
         all.extend(
@@ -140,7 +144,7 @@ impl PartitionLog {
         );
         all.sort_by_key(|outage| outage.from);
         // A partition that was unavailable had no margin, whatever its ISR was.
-        let spare = self.fewest_spare_replicas.filter(|_| all.is_empty());
+        let spare = if all.is_empty() { self.fewest_spare_replicas } else { None };
         impact.margin.in_sync_replicas = spare.and_then(|spare| spare.try_into().ok());
         impact.partitions = all;
     }
@@ -170,17 +174,22 @@ fn has_running_leader(
     kafka: &KafkaState,
     world: &dyn WorldQuery,
 ) -> bool {
-    let can_serve = |broker: &ObservedBroker| {
-        broker.is_serving && world.is_up(broker.node) && !isolated.contains(&broker.node)
-    };
-    partition.confirmed_leader.is_some_and(|leader| can_serve(kafka.broker(leader)))
-        || kafka.brokers.iter().zip(&partition.replicas).any(|(broker, replica)| {
-            let is_elected = partition.state.as_ref().is_some_and(|one| one.leader == broker.id);
-            replica.exists
-                && replica.role == ReplicaRole::Leading
-                && can_serve(broker)
-                && (is_elected || !was_offline)
-        })
+    if let Some(leader) = partition.confirmed_leader
+        && can_serve(kafka.broker(leader), isolated, world)
+    {
+        return true;
+    }
+    kafka.brokers.iter().zip(&partition.replicas).any(|(broker, replica)| {
+        let is_elected = partition.state.as_ref().is_some_and(|state| state.leader == broker.id);
+        replica.exists
+            && replica.role == ReplicaRole::Leading
+            && can_serve(broker, isolated, world)
+            && (is_elected || !was_offline)
+    })
+}
+
+fn can_serve(broker: &ObservedBroker, isolated: &[NodeId], world: &dyn WorldQuery) -> bool {
+    broker.is_serving && world.is_up(broker.node) && !isolated.contains(&broker.node)
 }
 
 /// Returns `None` if the period is still too short to count as an outage.
@@ -218,32 +227,42 @@ pub(crate) fn of(
             }
         }
     }
-    let sized = plan.topics.iter().flat_map(|topic| {
-        let sized = topic.sizes.iter().filter(|(_, bytes)| **bytes > 0);
-        sized.map(|(number, _)| TopicPartition::new(&*topic.name, *number))
-    });
-    let lost: SortedSet<_> =
-        sized.filter(|name| history.transfers.has_lost_old_data(name)).collect();
+    let mut lost = SortedSet::new();
+    for topic in &plan.topics {
+        for (&number, &bytes) in &topic.sizes {
+            let name = TopicPartition::new(&*topic.name, number);
+            if bytes > 0 && history.transfers.has_lost_old_data(&name) {
+                lost.insert(name);
+            }
+        }
+    }
     impact.lost_old_data = lost.iter().map(ToString::to_string).collect();
     impact.lost_metadata = history.has_lost_metadata();
     impact.metadata_has_intact_copy = kafka.migration.is_none() && history.raft.has_intact_copy();
-    let unverified =
-        kafka.active_partitions().map(|(_, partition)| partition).filter(|partition| {
-            !topic_names::is_internal(&partition.name.topic)
-                && kafka.may_have_lost_records(partition)
-        });
-    impact.may_have_lost = unverified.map(|partition| partition.name.to_string()).collect();
-    let clients = clients.iter().filter(|client| !plan.expectations.is_probe(&client.id));
-    let readers = readers.iter().filter(|reader| !plan.expectations.is_probe(&reader.name));
-    for client in clients.clone().filter(|client| client.never_arrived > 0) {
-        let topic = client.topic.clone().unwrap_or_default();
-        *impact.never_stored.entry(topic).or_default() += client.never_arrived;
+    for (_, partition) in kafka.active_partitions() {
+        if !topic_names::is_internal(&partition.name.topic)
+            && kafka.may_have_lost_records(partition)
+        {
+            impact.may_have_lost.push(partition.name.to_string());
+        }
     }
-    let producers = clients.filter(|client| client.offered > 0);
-    let reprocessed = kafka.clients.iter().map(|client| kafka.reprocessed_records(client.node));
-    impact.duplicated = producers.map(|client| client.duplicated).chain(reprocessed).sum();
-    impact.skipped = readers.clone().map(|reader| reader.skipped).sum();
-    impact.redelivered = readers.map(|reader| reader.redelivered).sum();
+    for client in clients.iter().filter(|client| !plan.expectations.is_probe(&client.id)) {
+        if client.never_arrived > 0 {
+            let topic = client.topic.clone().unwrap_or_default();
+            *impact.never_stored.entry(topic).or_default() += client.never_arrived;
+        }
+        let is_producer = client.offered > 0;
+        if is_producer {
+            impact.duplicated += client.duplicated;
+        }
+    }
+    for client in &kafka.clients {
+        impact.duplicated += kafka.reprocessed_records(client.node);
+    }
+    for reader in readers.iter().filter(|reader| !plan.expectations.is_probe(&reader.name)) {
+        impact.skipped += reader.skipped;
+        impact.redelivered += reader.redelivered;
+    }
     partitions.finish(history, &mut impact);
     impact.lowest_redundancy.clone_from(&kafka.lowest_redundancy);
     impact.isr_shrinks = kafka.partitions.iter().map(|partition| partition.isr_shrinks).sum();
@@ -263,13 +282,10 @@ fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
     for (topic, records) in &kafka.lost.with_metadata {
         *counts.entry((topic, LossCause::ExternalDamage.keyword())).or_default() += records;
     }
-    let loss = |((topic, cause), records): ((&str, &str), u64)| {
-        RecordLoss::new(
-            topic.to_owned(),
-            topic_names::is_internal(topic),
-            cause.to_owned(),
-            records,
-        )
-    };
-    counts.into_iter().map(loss).collect()
+    let mut losses = Vec::new();
+    for ((topic, cause), records) in counts {
+        let is_internal = topic_names::is_internal(topic);
+        losses.push(RecordLoss::new(topic.to_owned(), is_internal, cause.to_owned(), records));
+    }
+    losses
 }

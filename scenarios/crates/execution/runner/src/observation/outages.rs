@@ -10,7 +10,7 @@ use report::run_data::symptom_phrase;
 use report::time::{Period, duration};
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::client::ClientWorkload;
-use scenario::plan::Plan;
+use scenario::plan::{Client, Plan};
 use world::NodeId;
 
 use crate::deploy::Deployment;
@@ -27,6 +27,22 @@ pub struct ClientService {
     topic: Option<String>,
 }
 
+impl ClientService {
+    fn new(client: &Client, node: NodeId, service: Service) -> Self {
+        let keyword = match service {
+            Service::Operations => client.work.keyword(),
+            Service::Session => "session",
+        };
+        Self {
+            name: format!("{keyword}({})", client.id),
+            node,
+            service,
+            work: work_of(&client.work),
+            topic: client.work.topic().map(str::to_owned),
+        }
+    }
+}
+
 pub(crate) fn work_of(workload: &ClientWorkload) -> Work {
     match workload {
         ClientWorkload::Produce(_) => Work::Produce,
@@ -40,15 +56,9 @@ pub(crate) fn work_of(workload: &ClientWorkload) -> Work {
 pub fn services(plan: &Plan, nodes: &[NodeId]) -> Vec<ClientService> {
     let mut services = Vec::new();
     for (client, &node) in plan.clients.iter().zip(nodes) {
-        let work = work_of(&client.work);
-        let mut add = |keyword: &str, service| {
-            let name = format!("{keyword}({})", client.id);
-            let topic = client.work.topic().map(str::to_owned);
-            services.push(ClientService { name, node, service, work, topic });
-        };
-        add(client.work.keyword(), Service::Operations);
-        if work == Work::ZooKeeper {
-            add("session", Service::Session);
+        services.push(ClientService::new(client, node, Service::Operations));
+        if work_of(&client.work) == Work::ZooKeeper {
+            services.push(ClientService::new(client, node, Service::Session));
         }
     }
     services
@@ -91,7 +101,9 @@ pub fn observed(plan: &Plan, deployment: &Deployment) -> (Vec<Outage>, Vec<Timel
             let stretch = observed.longest_stretch(history.now);
             let length = to.unwrap_or(history.now).duration_since(from);
             let is_intermittent = stretch + OUTAGE_MIN < length;
-            outage.longest_stretch = is_intermittent.then(|| duration(stretch.as_micros()));
+            if is_intermittent {
+                outage.longest_stretch = Some(duration(stretch.as_micros()));
+            }
             outage.client = deployment.world.name_of(*node).to_owned();
             let group = history.kafka.client_on(*node).and_then(|client| client.group.as_deref());
             outage.group = group.map(str::to_owned);
@@ -117,18 +129,27 @@ pub(crate) fn absences(plan: &Plan, deployment: &Deployment) -> Vec<(String, Per
                 && deployment.clients.contains(&fault.node)
         })
         .collect();
-    let clients = || plan.clients.iter().zip(&deployment.clients);
     let mut absences = Vec::new();
     for fault in &faults {
-        let (client, _) = clients().find(|(_, node)| **node == fault.node).expect("it is a client");
+        let index = deployment.clients.iter().position(|node| *node == fault.node);
+        let client = &plan.clients[index.expect("the fault is on a client")];
+        // The absence ends as soon as any client with this role runs, including this one.
         let mut back_at = Instant::NEVER;
-        for (peer, node) in clients().filter(|(peer, _)| role(&peer.work) == role(&client.work)) {
-            let own = faults.iter().filter(|one| one.node == *node && one.from <= fault.from);
-            let runs_from = own.map(|one| one.to).chain(peer.start).max().unwrap_or_default();
+        for (peer, node) in plan.clients.iter().zip(&deployment.clients) {
+            if !have_same_role(&peer.work, &client.work) {
+                continue;
+            }
+            let mut runs_from = peer.start.unwrap_or_default();
+            for other in &faults {
+                if other.node == *node && other.from <= fault.from {
+                    runs_from = runs_from.max(other.to);
+                }
+            }
             back_at = back_at.min(runs_from);
         }
         if fault.from < back_at {
-            let to = (back_at <= history.now).then(|| duration(back_at.as_micros()));
+            let to =
+                if back_at <= history.now { Some(duration(back_at.as_micros())) } else { None };
             absences
                 .push((client.id.clone(), Period { from: duration(fault.from.as_micros()), to }));
         }
@@ -147,7 +168,8 @@ pub(crate) fn missed_faults(plan: &Plan, deployment: &Deployment) -> Vec<(String
         }
         for fault in deployment.history.faults.between(Instant::ZERO, start) {
             if fault.to <= start {
-                let [from, to] = [fault.from, fault.to].map(|at| duration(at.as_micros()));
+                let from = duration(fault.from.as_micros());
+                let to = duration(fault.to.as_micros());
                 missed.push((client.id.clone(), Period { from, to: Some(to) }));
             }
         }
@@ -162,16 +184,19 @@ pub(crate) fn last_used_at(plan: &Plan, deployment: &Deployment) -> Option<Insta
     let mut last = None;
     for (client, node) in plan.clients.iter().zip(&deployment.clients) {
         if !plan.expectations.is_probe(&client.id) {
-            let observed = history.kafka.client_on(*node);
-            last = last.max(observed.map_or(Some(history.now), |one| one.waits.last_success_at()));
+            let used_at = match history.kafka.client_on(*node) {
+                Some(observed) => observed.waits.last_success_at(),
+                None => Some(history.now),
+            };
+            last = last.max(used_at);
         }
     }
     last
 }
 
 /// Clients with the same role can stand in for each other.
-fn role(work: &ClientWorkload) -> (&str, Option<&str>, Option<&str>) {
-    (work.keyword(), work.topic(), work.group())
+fn have_same_role(a: &ClientWorkload, b: &ClientWorkload) -> bool {
+    a.keyword() == b.keyword() && a.topic() == b.topic() && a.group() == b.group()
 }
 
 /// If the operation of an outage never succeeded, returns its last error as a suffix, which may be
@@ -183,7 +208,8 @@ pub(crate) fn error_without_success(
 ) -> Option<Message> {
     let history = &deployment.history;
     let mut services = services(plan, &deployment.clients).into_iter();
-    let ClientService { node, service, .. } = services.find(|one| one.name == outage.operation)?;
+    let ClientService { node, service, .. } =
+        services.find(|service| service.name == outage.operation)?;
     if history.wait_log(node, service).is_some_and(|log| log.has_ever_worked()) {
         return None;
     }
@@ -208,23 +234,23 @@ fn partitions_of(observed: &ClientOutage, history: &History) -> Vec<String> {
 }
 
 fn timeline_entries(outage: &Outage, observed: &ClientOutage) -> Vec<TimelineEntry> {
-    let entry = |at: Instant, step, message| TimelineEntry {
-        step,
+    let message = message!(
+        "outage-starts",
+        "becomes unavailable ({@symptom})",
+        symptom = symptom_phrase(outage.symptom)
+    );
+    let mut entries = vec![timeline_entry(outage, observed.from, message)];
+    if let Some(to) = observed.to {
+        let length = Duration::from_millis(to.at.duration_since(observed.from).as_millis());
+        let message = message!("outage-ends", "recovers after {length}");
+        entries.push(TimelineEntry { step: to.step, ..timeline_entry(outage, to.at, message) });
+    }
+    entries
+}
+
+fn timeline_entry(outage: &Outage, at: Instant, message: Message) -> TimelineEntry {
+    TimelineEntry {
         partition: outage.partitions.first().cloned(),
         ..TimelineEntry::new(at.as_micros(), TimelineKind::Outage, &outage.operation, message)
-    };
-    let begins = entry(
-        observed.from,
-        0,
-        message!(
-            "outage-starts",
-            "becomes unavailable ({@symptom})",
-            symptom = symptom_phrase(outage.symptom)
-        ),
-    );
-    let ends = observed.to.map(|to| {
-        let length = Duration::from_millis(to.at.duration_since(observed.from).as_millis());
-        entry(to.at, to.step, message!("outage-ends", "recovers after {length}"))
-    });
-    [begins].into_iter().chain(ends).collect()
+    }
 }

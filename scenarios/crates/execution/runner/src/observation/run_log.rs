@@ -40,10 +40,12 @@ impl Attribution {
         deployment: &Deployment,
     ) -> Option<Self> {
         let world = SimWorldQuery(&deployment.world);
-        let known =
-            anomaly.and_then(|anomaly| causes.explain(anomaly, &deployment.history, &world));
-        let consequence = || causes.consequence_of(anomaly, subjects, &deployment.history);
-        known.map(Self::Known).or_else(|| consequence().map(Self::Consequence))
+        if let Some(anomaly) = anomaly
+            && let Some(issue) = causes.explain(anomaly, &deployment.history, &world)
+        {
+            return Some(Self::Known(issue));
+        }
+        causes.consequence_of(anomaly, subjects, &deployment.history).map(Self::Consequence)
     }
 }
 
@@ -77,9 +79,9 @@ pub(crate) struct RunLog {
     pub undecided_invariants: SortedSet<&'static str>,
     /// The contents of the application's topics, from the latest read-back.
     pub application_logs: SortedMap<TopicPartition, FetchedLog>,
-    /// The last observed reason why a KRaft cluster had no active controller. The outer option is
-    /// `None` until the cluster has had one.
-    controller_problem: Option<Option<Message>>,
+    has_had_controller: bool,
+    /// Why a KRaft cluster has lost its active controller, as last reported.
+    controller_problem: Option<Message>,
 }
 
 impl RunLog {
@@ -87,7 +89,7 @@ impl RunLog {
         let mut servers = deployment.history.servers.values();
         let skips_sync = servers.any(|server| server.ensemble_config.skips_sync);
         Self {
-            unlogged: is_logged.then(Vec::new),
+            unlogged: if is_logged { Some(Vec::new()) } else { None },
             accepted_issues: plan.expectations.known.clone(),
             // Neither protocol is safe while its members disagree about who votes, or do not sync.
             is_faithful: plan.is_faithful() && !plan.changes_voter_lists() && !skips_sync,
@@ -130,7 +132,10 @@ impl RunLog {
 
     /// Adds an entry whose simulation step is already set.
     pub(crate) fn add_to_timeline(&mut self, entry: TimelineEntry) {
-        if let (Some(unlogged), None) = (&mut self.unlogged, entry.logger) {
+        // An entry with a logger comes from a node, and the recorder has logged it already.
+        if let Some(unlogged) = &mut self.unlogged
+            && entry.logger.is_none()
+        {
             unlogged.push(entry.clone());
         }
         self.timeline.add(entry);
@@ -151,7 +156,8 @@ impl RunLog {
             return;
         }
         let problem = view.why_no_controller();
-        if self.controller_problem.as_ref().map_or(problem.is_some(), |known| *known == problem) {
+        self.has_had_controller |= problem.is_none();
+        if !self.has_had_controller || self.controller_problem == problem {
             return;
         }
         if let Some(why) = &problem {
@@ -162,7 +168,7 @@ impl RunLog {
                 message!("no-active-controller", "no active controller: {@why}"),
             );
         }
-        self.controller_problem = Some(problem);
+        self.controller_problem = problem;
     }
 
     /// Marks the steps that had no effect, so that they are not treated as faults or as the cause
@@ -239,7 +245,7 @@ impl RunLog {
         if self.has_panicked || alike.count() >= VIOLATIONS_PER_INVARIANT {
             return;
         }
-        let step = is_event.then(|| self.timeline.current_step());
+        let step = if is_event { Some(self.timeline.current_step()) } else { None };
         let partition = anomaly.as_ref().and_then(Anomaly::partition).map(ToString::to_string);
         let trail = self.timeline.lead_up(step, at.as_micros(), partition.as_deref(), TRAIL_LENGTH);
         let preceding_steps =
@@ -247,7 +253,9 @@ impl RunLog {
         let entry =
             TimelineEntry::new(at.as_micros(), TimelineKind::Violation, invariant, message.clone());
         self.add_to_timeline(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
-        self.other_violations += usize::from(kind.known().is_none() && !is_accepted);
+        if kind.known().is_none() && !is_accepted {
+            self.other_violations += 1;
+        }
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
         let at = duration(at.as_micros());
         let message = message.to_string();

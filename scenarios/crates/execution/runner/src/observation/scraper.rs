@@ -35,7 +35,8 @@ impl ScrapeOptions {
     /// Enough detail for a chart of the whole run.
     pub fn for_charts(plan: &Plan) -> Self {
         // An application's run usually ends long before its `duration`.
-        let length = plan.application.as_ref().map_or(plan.duration, |_| APPLICATION_RUN_LENGTH);
+        let length =
+            if plan.application.is_some() { APPLICATION_RUN_LENGTH } else { plan.duration };
         let steps = length.as_micros().div_ceil(SCRAPES_PER_RUN * INTERVAL_STEP.as_micros());
         let partitions: i32 = plan.topics.iter().map(|topic| topic.partitions).sum();
         Self {
@@ -61,7 +62,7 @@ pub(crate) fn scrape_node(
         machine.scrape(&mut scrape);
     }
     if scrape.is_catching_up
-        && let Some(lag) = scrape.samples.iter_mut().find(|it| it.metric == Metric::MaxLag)
+        && let Some(lag) = scrape.samples.iter_mut().find(|sample| sample.metric == Metric::MaxLag)
     {
         lag.value = true_max_lag(node, deployment);
     }
@@ -80,13 +81,19 @@ pub(crate) fn scrape_node(
 /// The most records by which a follower on this broker is behind its leader's high watermark.
 fn true_max_lag(node: NodeId, deployment: &Deployment) -> i64 {
     let kafka = &deployment.history.kafka;
-    let broker = kafka.brokers.iter().position(|broker| broker.node == node);
-    let lag = |partition: &ObservedPartition| {
-        let replica = partition.replicas.get(broker?)?;
-        let end = served_high_watermark(partition, deployment)?;
-        matches!(replica.role, ReplicaRole::Following(_)).then(|| end - replica.log.end().0)
+    let Some(broker) = kafka.brokers.iter().position(|broker| broker.node == node) else {
+        return 0;
     };
-    kafka.active_partitions().filter_map(|(_, partition)| lag(partition)).fold(0, i64::max)
+    let mut max_lag = 0;
+    for (_, partition) in kafka.active_partitions() {
+        if let Some(replica) = partition.replicas.get(broker)
+            && matches!(replica.role, ReplicaRole::Following(_))
+            && let Some(end) = served_high_watermark(partition, deployment)
+        {
+            max_lag = max_lag.max(end - replica.log.end().0);
+        }
+    }
+    max_lag
 }
 
 /// The metrics of danielqsj/kafka_exporter, which is a client: it omits a series if the broker that
@@ -115,13 +122,14 @@ fn scrape_kafka_exporter(has_partitions: bool, deployment: &Deployment) -> Vec<S
         }
     }
     for (group, name, offset) in kafka.groups.committed_offsets() {
-        let served = |partition| served_high_watermark(partition, deployment);
-        let latest = |partition| latest_offset(partition, deployment);
-        if kafka.offsets_partition(group).and_then(served).is_none() {
+        // The exporter asks the group's coordinator, which leads this partition.
+        let Some(offsets_partition) = kafka.offsets_partition(group) else { continue };
+        if served_high_watermark(offsets_partition, deployment).is_none() {
             continue;
         }
         let TopicPartition { topic, partition } = name.clone();
-        let end = kafka.find_partition(&topic, partition).and_then(latest);
+        let observed = kafka.find_partition(&topic, partition);
+        let end = observed.and_then(|observed| latest_offset(observed, deployment));
         let labels = MetricLabels::GroupPartition { group: group.clone(), topic, partition };
         scrape.add_labelled(Metric::GroupOffset, labels.clone(), offset.0);
         if let Some(end) = end {
@@ -136,16 +144,20 @@ fn scrape_kafka_exporter(has_partitions: bool, deployment: &Deployment) -> Vec<S
 pub(crate) fn latest_offset(partition: &ObservedPartition, deployment: &Deployment) -> Option<i64> {
     let leader = partition.leader_replica()?;
     let uncommitted = leader.log.containing(leader.high_watermark);
-    let is_behind = uncommitted.is_some_and(|batch| batch.epoch < leader.epoch);
-    served_high_watermark(partition, deployment).filter(|_| !is_behind)
+    if uncommitted.is_some_and(|batch| batch.epoch < leader.epoch) {
+        return None;
+    }
+    served_high_watermark(partition, deployment)
 }
 
 /// The partition's high watermark, if its leader is running and knows that it leads.
 fn served_high_watermark(partition: &ObservedPartition, deployment: &Deployment) -> Option<i64> {
     let node = deployment.history.kafka.node_of(partition.state.as_ref()?.leader)?;
     let replica = partition.leader_replica()?;
-    let serves = deployment.world.is_up(node) && replica.role == ReplicaRole::Leading;
-    serves.then_some(replica.high_watermark.0)
+    if !deployment.world.is_up(node) || replica.role != ReplicaRole::Leading {
+        return None;
+    }
+    Some(replica.high_watermark.0)
 }
 
 /// The value of each series of a metric on these nodes, for a condition.
@@ -161,7 +173,7 @@ pub(crate) fn current_values(
 
 /// The owner of a series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Target {
+enum ScrapeTarget {
     Cluster,
     Node(NodeId),
     /// An index into [`KafkaState::readers`].
@@ -195,7 +207,7 @@ impl SeriesBuilder {
 
 /// What a client's events add to the counts in the history.
 #[derive(Default)]
-struct ClientActivity {
+struct ClientMeasurements {
     retries: i64,
     /// When the first record of each unfinished batch was sent.
     offered_at: SortedMap<(TopicPartition, u64), Instant>,
@@ -206,8 +218,8 @@ struct ClientActivity {
 pub(crate) struct Scraper {
     options: ScrapeOptions,
     metrics: Metrics,
-    series: SortedMap<(Metric, Target), SortedMap<MetricLabels, SeriesBuilder>>,
-    clients: SortedMap<NodeId, ClientActivity>,
+    series: SortedMap<(Metric, ScrapeTarget), SortedMap<MetricLabels, SeriesBuilder>>,
+    clients: SortedMap<NodeId, ClientMeasurements>,
 }
 
 impl Scraper {
@@ -262,15 +274,18 @@ impl Scraper {
     }
 
     pub fn scrape(&mut self, deployment: &Deployment) {
-        let Deployment { servers, controllers, brokers, world, .. } = deployment;
+        let world = &deployment.world;
         let has_partitions = self.options.has_partitions;
-        for node in servers.iter().chain(controllers).chain(brokers) {
+        for node in deployment.cluster_nodes() {
             // A node that a step adds later is not monitored before it first starts.
-            if world.incarnation(*node) > 0 || !deployment.new_nodes.contains(node) {
-                self.add_all(Target::Node(*node), scrape_node(*node, has_partitions, deployment));
+            if world.incarnation(node) > 0 || !deployment.new_nodes.contains(&node) {
+                self.add_all(
+                    ScrapeTarget::Node(node),
+                    scrape_node(node, has_partitions, deployment),
+                );
             }
         }
-        self.add_all(Target::Cluster, scrape_kafka_exporter(has_partitions, deployment));
+        self.add_all(ScrapeTarget::Cluster, scrape_kafka_exporter(has_partitions, deployment));
         for node in deployment.clients.iter().filter(|node| world.incarnation(**node) > 0) {
             self.scrape_client(*node, deployment);
         }
@@ -283,16 +298,17 @@ impl Scraper {
         let Deployment { history, world, .. } = deployment;
         let mut scrape = Scrape::new(Default::default(), false);
         if let Some(client) = history.kafka.client_on(node) {
-            let activity = self.clients.entry(node).or_default();
+            let measurements = self.clients.entry(node).or_default();
             let counts = client.counts;
-            scrape.add(Metric::ClientRetries, activity.retries);
+            scrape.add(Metric::ClientRetries, measurements.retries);
             if client.is_consumer() {
                 scrape.add(Metric::ClientConsumed, counts.read);
             }
             if !client.is_consumer() || client.output_topic.is_some() {
-                let waits = client.pending_batches().map(|batch| batch.offered_at);
-                let waits = waits.map(|since| world.now().duration_since(since));
-                let longest = waits.fold(std::mem::take(&mut activity.longest_wait), Ord::max);
+                let mut longest = std::mem::take(&mut measurements.longest_wait);
+                for batch in client.pending_batches() {
+                    longest = longest.max(world.now().duration_since(batch.offered_at));
+                }
                 scrape.add(Metric::ClientAcknowledged, counts.acknowledged);
                 scrape.add(Metric::ClientFailed, counts.rejected + counts.given_up);
                 scrape.add(Metric::ClientLatency, longest.as_millis());
@@ -301,7 +317,7 @@ impl Scraper {
             scrape.add(Metric::ClientAcknowledged, client.acked);
             scrape.add(Metric::ClientFailed, client.failed);
         }
-        self.add_all(Target::Node(node), scrape.samples);
+        self.add_all(ScrapeTarget::Node(node), scrape.samples);
     }
 
     fn scrape_readers(&mut self, kafka: &KafkaState) {
@@ -310,7 +326,7 @@ impl Scraper {
                 let labels = MetricLabels::Topic(reader.topic.clone());
                 let value = kafka.reader_lag(reader);
                 self.add(
-                    Target::Reader(index),
+                    ScrapeTarget::Reader(index),
                     Sample { metric: Metric::ClientLag, labels, value },
                 );
             }
@@ -323,22 +339,28 @@ impl Scraper {
         let mut scrape = Scrape::new(Default::default(), false);
         scrape.add(Metric::ApplicationAcknowledged, journal.completed_results);
         if let Some(group) = &journal.client.group {
-            let offsets = deployment.history.kafka.groups.committed_offsets();
-            let own = offsets.filter(|(id, ..)| ***id == **group);
-            scrape.add(Metric::ApplicationCommitted, own.map(|(.., offset)| offset.0).sum::<i64>());
+            let mut committed = 0;
+            for (id, _, offset) in deployment.history.kafka.groups.committed_offsets() {
+                if **id == **group {
+                    committed += offset.0;
+                }
+            }
+            scrape.add(Metric::ApplicationCommitted, committed);
         }
         if !journal.fetched_until.is_empty() {
             let ends = journal.fetched_until.values();
             scrape.add(Metric::ApplicationConsumed, ends.map(|end| end.0).sum::<i64>());
         }
-        self.add_all(Target::Application, scrape.samples);
+        self.add_all(ScrapeTarget::Application, scrape.samples);
     }
 
-    fn add_all(&mut self, target: Target, samples: Vec<Sample>) {
-        samples.into_iter().for_each(|sample| self.add(target, sample));
+    fn add_all(&mut self, target: ScrapeTarget, samples: Vec<Sample>) {
+        for sample in samples {
+            self.add(target, sample);
+        }
     }
 
-    fn add(&mut self, target: Target, Sample { metric, labels, value }: Sample) {
+    fn add(&mut self, target: ScrapeTarget, Sample { metric, labels, value }: Sample) {
         let series = self.series.entry((metric, target)).or_default().entry(labels).or_default();
         series.add(self.metrics.scrapes, value);
     }
@@ -354,10 +376,10 @@ impl Scraper {
                 });
             }
             let node = match target {
-                Target::Cluster => "",
-                Target::Node(node) => deployment.world.name_of(node),
-                Target::Reader(index) => &deployment.history.kafka.readers[index].name,
-                Target::Application => {
+                ScrapeTarget::Cluster => "",
+                ScrapeTarget::Node(node) => deployment.world.name_of(node),
+                ScrapeTarget::Reader(index) => &deployment.history.kafka.readers[index].name,
+                ScrapeTarget::Application => {
                     deployment.application.site.as_ref().map_or("", |site| &site.application.name)
                 }
             };

@@ -36,13 +36,12 @@ pub struct DescriptionFilter<'a> {
 impl ClusterView<'_> {
     /// Describes the current state. A partition is shown only if a selected node has a replica.
     pub fn describe(&self, filter: &DescriptionFilter<'_>) -> ClusterDescription {
-        let is_shown = |partition: &TopicPartition| {
-            (filter.has_partition)(partition)
-                && self.replicas(partition).iter().any(|broker| (filter.has_node)(broker))
-        };
         ClusterDescription {
             nodes: summary::final_state(self.plan, self.deployment),
-            topics: summary::describe_topics(self.deployment, &is_shown),
+            topics: summary::describe_topics(self.deployment, &|partition| {
+                (filter.has_partition)(partition)
+                    && self.replicas(partition).iter().any(|broker| (filter.has_node)(broker))
+            }),
             quorum: quorum(self.deployment),
             groups: groups(self.deployment, filter),
             replicas: replicas(self.deployment, filter),
@@ -58,31 +57,41 @@ fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
+fn comma_separated(ids: &[BrokerId]) -> String {
+    Vec::from_iter(ids.iter().map(BrokerId::to_string)).join(",")
+}
+
 fn quorum(deployment: &Deployment) -> Table {
     let Deployment { history, world, controllers, brokers, .. } = deployment;
+    let columns = ["NodeId", "DirectoryId", "LogEndOffset", "Lag", "Status"];
+    if history.kafka.metadata_owner() != MetadataOwner::KRaft {
+        return table(&columns, Vec::new());
+    }
     let raft = &history.raft;
     let leader = raft.leader(&SimWorldQuery(world));
     let leader_end = leader.and_then(|node| raft.replica(node)).map(|replica| replica.log_end.0);
     let voters = raft.voters();
-    let is_kraft = history.kafka.metadata_owner() == MetadataOwner::KRaft;
-    let rows = controllers.iter().chain(brokers).filter(|_| is_kraft).filter_map(|node| {
-        let replica = raft.replica(*node)?;
-        let status = match voters.contains(node) {
-            _ if leader == Some(*node) => "Leader",
-            true => "Follower",
-            false => "Observer",
+    let mut rows = Vec::new();
+    for node in controllers.iter().chain(brokers) {
+        let Some(replica) = raft.replica(*node) else { continue };
+        let status = if leader == Some(*node) {
+            "Leader"
+        } else if voters.contains(node) {
+            "Follower"
+        } else {
+            "Observer"
         };
         let lag = leader_end.map(|end| end - replica.log_end.0);
         let directory = replica.directory_id.to_string();
-        Some(vec![
+        rows.push(vec![
             replica.id.to_string(),
             directory,
             replica.log_end.to_string(),
             or_dash(lag),
             status.to_owned(),
-        ])
-    });
-    table(&["NodeId", "DirectoryId", "LogEndOffset", "Lag", "Status"], rows.collect())
+        ]);
+    }
+    table(&columns, rows)
 }
 
 fn groups(deployment: &Deployment, filter: &DescriptionFilter<'_>) -> Table {
@@ -114,7 +123,8 @@ fn groups(deployment: &Deployment, filter: &DescriptionFilter<'_>) -> Table {
 
 fn replicas(deployment: &Deployment, filter: &DescriptionFilter<'_>) -> Table {
     let kafka: &KafkaState = &deployment.history.kafka;
-    let mut partitions = Vec::from_iter(kafka.active_partitions().map(|(_, known)| &known.name));
+    let mut partitions =
+        Vec::from_iter(kafka.active_partitions().map(|(_, partition)| &partition.name));
     partitions.retain(|name| (filter.has_partition)(name));
     partitions.sort();
     let mut rows = Vec::new();
@@ -128,8 +138,6 @@ fn replicas(deployment: &Deployment, filter: &DescriptionFilter<'_>) -> Table {
                 ReplicaRole::Following(leader) if leader.is_some() => format!("follows {leader}"),
                 ReplicaRole::Following(_) | ReplicaRole::None => "no leader".to_owned(),
             };
-            let ids =
-                |isr: &[BrokerId]| Vec::from_iter(isr.iter().map(BrokerId::to_string)).join(",");
             rows.push(vec![
                 name.to_string(),
                 broker.name.clone(),
@@ -138,7 +146,7 @@ fn replicas(deployment: &Deployment, filter: &DescriptionFilter<'_>) -> Table {
                 replica.log_start.to_string(),
                 replica.high_watermark.to_string(),
                 replica.log.end().to_string(),
-                or_dash(replica.isr.as_deref().map(ids)),
+                or_dash(replica.isr.as_deref().map(comma_separated)),
             ]);
         }
     }

@@ -81,8 +81,12 @@ impl RunObserver<'_> {
     }
 
     fn log(&mut self, record: &Record<'_>) {
-        self.on_log.iter_mut().for_each(|on_log| on_log(record));
-        self.logger.iter().for_each(|logger| logger.log(record));
+        if let Some(on_log) = &mut self.on_log {
+            on_log(record);
+        }
+        if let Some(logger) = &self.logger {
+            logger.log(record);
+        }
     }
 
     /// Whether the simulation must record every step's input and outputs.
@@ -116,18 +120,22 @@ impl<'w> Recorder<'w> {
         cluster: &Cluster,
         deployment: &Deployment,
     ) -> Self {
-        let new_trace =
-            || Trace::new(Vec::new(), plan.seed).expect("writing to memory cannot fail");
+        let mut trace = None;
+        if observer.trace.is_some() {
+            trace = Some(Trace::new(Vec::new(), plan.seed).expect("writing to memory cannot fail"));
+        }
+        let mut recording = None;
+        if observer.builds_recording {
+            recording = Some(RecordingBuilder::new(plan, cluster, deployment));
+        }
         let scraper = observer.scrapes.map(|options| Box::new(Scraper::new(options)));
         Self {
             next_scrape_at: scraper.as_ref().map_or(Instant::NEVER, |scraper| scraper.next_at()),
             scraper,
             requests: observer.requests.clone().map(|filter| RequestRecorder::new(filter).into()),
             records_io: observer.needs_io(),
-            trace: observer.trace.is_some().then(new_trace),
-            recording: observer
-                .builds_recording
-                .then(|| RecordingBuilder::new(plan, cluster, deployment)),
+            trace,
+            recording,
             traffic: observer.traffic.map(|window| Box::new(TrafficRecorder::new(window))),
             next_progress_at: Instant::ZERO,
             observer,
@@ -225,12 +233,13 @@ impl<'w> Recorder<'w> {
     ) {
         let node = deployment.nodes.get(&entry.node);
         let peer = entry.peer.as_ref().and_then(|name| deployment.nodes.get(name));
-        let component =
-            match [node, peer].map(|one| one.is_some_and(|one| deployment.servers.contains(one))) {
-                [true, _] => Component::QuorumPeer,
-                [false, true] => Component::ZooKeeperClient,
-                [false, false] => Component::NetworkClient,
-            };
+        let component = if node.is_some_and(|node| deployment.servers.contains(node)) {
+            Component::QuorumPeer
+        } else if peer.is_some_and(|peer| deployment.servers.contains(peer)) {
+            Component::ZooKeeperClient
+        } else {
+            Component::NetworkClient
+        };
         self.log_entries(log);
         self.observer.log(&Record {
             at: Some(Instant::from_micros(entry.at)),

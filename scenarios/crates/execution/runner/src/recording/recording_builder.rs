@@ -30,10 +30,13 @@ use crate::observation::cluster_view::{SimWorldQuery, active_controller};
 const SAMPLES: u64 = 400;
 /// After this many samples, a run is sampled only at regular intervals.
 const SAMPLES_MAX: usize = 4_000;
+const SAMPLE_INTERVAL_MIN: Duration = Duration::from_millis(1);
+/// The end time of a network partition that has not been healed.
+const NOT_HEALED: u64 = u64::MAX;
 
 pub(crate) struct RecordingBuilder {
     recording: Recording,
-    roles: Vec<NodeRole>,
+    roles: Vec<RecordedRole>,
     /// The KRaft controller nodes in [`Recording::servers`].
     controllers: Vec<NodeId>,
     clients: Vec<NodeId>,
@@ -44,7 +47,7 @@ pub(crate) struct RecordingBuilder {
     destinations: SortedMap<(usize, TopicPartition), usize>,
     sample_interval: Duration,
     next_sample_at: Instant,
-    /// The length of [`history::KafkaState::registration_history`].
+    /// The length of [`history::KafkaState::registrations.history`].
     registrations: usize,
     /// The action of each entry in [`Recording::steps`].
     actions: Vec<ActionKind>,
@@ -52,7 +55,7 @@ pub(crate) struct RecordingBuilder {
 
 /// A node's role, with its index in the recording.
 #[derive(Clone, Copy)]
-enum NodeRole {
+enum RecordedRole {
     Other,
     Server(usize),
     Broker(usize),
@@ -61,54 +64,29 @@ enum NodeRole {
 impl RecordingBuilder {
     pub(crate) fn new(plan: &Plan, cluster: &Cluster, deployment: &Deployment) -> Self {
         let Deployment { world, history, .. } = deployment;
-        let mut roles = vec![NodeRole::Other; world.nodes().count()];
-        let host = |node: NodeId| world.host_of(node).0;
+        let mut roles = vec![RecordedRole::Other; world.nodes().count()];
         let mut servers = Vec::new();
-        let server = |node: NodeId, id| Server {
-            name: world.name_of(node).to_owned(),
-            id,
-            host: host(node),
-            state: Default::default(),
-            epoch: Default::default(),
-            is_voter: Default::default(),
-            zxid: Default::default(),
-            log_end: Default::default(),
-            committed: Default::default(),
-        };
         let is_kraft = history.kafka.metadata_owner() == MetadataOwner::KRaft;
         let controllers: Vec<NodeId> = if is_kraft {
             plan.servers.iter().map(|name| deployment.nodes[name]).collect()
         } else {
             deployment.controllers.clone()
         };
+        let mut ensembles = Vec::new();
         if !is_kraft {
             for (node, observed) in history.servers.iter() {
-                roles[node.0 as usize] = NodeRole::Server(servers.len());
-                servers.push(server(*node, observed.sid.0));
+                roles[node.0 as usize] = RecordedRole::Server(servers.len());
+                servers.push(new_server(*node, observed.sid.0, world));
+            }
+            for index in 0..history.ensembles.len() {
+                ensembles.push(new_ensemble(index, history));
             }
         }
         let first_controller = servers.len();
         for node in &controllers {
             let id = history.raft.replica(*node).map_or(0, |replica| replica.id.0.unsigned_abs());
-            servers.push(server(*node, id.into()));
+            servers.push(new_server(*node, id.into(), world));
         }
-        let ensemble = |index: usize| {
-            let members = history.servers.values().enumerate();
-            Ensemble {
-                servers: members
-                    .filter(|(_, server)| server.ensemble == index)
-                    .map(|(at, _)| at)
-                    .collect(),
-                voters: history.voters(index).len(),
-                is_kraft: false,
-                state: Default::default(),
-            }
-        };
-        let mut ensembles: Vec<_> = if is_kraft {
-            Vec::new()
-        } else {
-            (0..history.ensembles.len()).map(ensemble).collect()
-        };
         if is_kraft || !controllers.is_empty() {
             ensembles.push(Ensemble {
                 servers: (first_controller..servers.len()).collect(),
@@ -119,11 +97,11 @@ impl RecordingBuilder {
         }
         let mut brokers = Vec::new();
         for broker in &history.kafka.brokers {
-            roles[broker.node.0 as usize] = NodeRole::Broker(brokers.len());
+            roles[broker.node.0 as usize] = RecordedRole::Broker(brokers.len());
             brokers.push(Broker {
                 name: broker.name.clone(),
                 id: broker.id.0,
-                host: host(broker.node),
+                host: world.host_of(broker.node).0,
                 state: Default::default(),
                 registered: Default::default(),
                 connected: Default::default(),
@@ -135,7 +113,7 @@ impl RecordingBuilder {
             operation: format!("{}({})", client.work.keyword(), client.id),
             name: client.id.clone(),
             start: client.start.map_or(0, |start| start.as_micros()),
-            host: host(*node),
+            host: world.host_of(*node).0,
             topic: client.work.topic().map(str::to_owned),
             sends: Vec::new(),
             done: Default::default(),
@@ -144,10 +122,10 @@ impl RecordingBuilder {
             assigned: Default::default(),
             expected: Vec::new(),
         });
-        let instance = |node: &NodeId| Instance {
+        let instances = deployment.application.instances.iter().map(|node| Instance {
             name: world.name_of(*node).to_owned(),
             state: Track::default(),
-        };
+        });
         let zones = cluster
             .nodes_by_zone()
             .into_iter()
@@ -163,7 +141,7 @@ impl RecordingBuilder {
             controller: Default::default(),
             partitions: Vec::new(),
             clients: clients.collect(),
-            instances: deployment.application.instances.iter().map(instance).collect(),
+            instances: instances.collect(),
             steps: Vec::new(),
             cuts: Vec::new(),
             samples: Vec::new(),
@@ -197,15 +175,15 @@ impl RecordingBuilder {
     ) {
         let mut is_sampled = false;
         // Guest programs are added after the roles are assigned, so they have no entry.
-        let role = self.roles.get(node.0 as usize).copied().unwrap_or(NodeRole::Other);
+        let role = self.roles.get(node.0 as usize).copied().unwrap_or(RecordedRole::Other);
         match (event, role) {
-            (NodeEvent::ZooKeeper(_), NodeRole::Server(index)) => {
+            (NodeEvent::ZooKeeper(_), RecordedRole::Server(index)) => {
                 if let Some(server) = state.servers.get(&node) {
                     self.record_server(now, index, node, server, state, world);
                 }
                 self.record_registrations(now, state.kafka.controller(), state);
             }
-            (NodeEvent::Broker(event), NodeRole::Broker(index)) => {
+            (NodeEvent::Broker(event), RecordedRole::Broker(index)) => {
                 if let BrokerEvent::Session(event) = event {
                     let Broker { connected, session_timeout_ms, .. } =
                         &mut self.recording.brokers[index];
@@ -269,24 +247,8 @@ impl RecordingBuilder {
         world: &World<Node>,
     ) {
         let at = now.as_micros();
-        let cuts = &mut self.recording.cuts;
-        let is_open = |cut: &&mut Cut| cut.until == u64::MAX;
-        match fault {
-            Some(Fault::Cut { from: HostId(from), to: HostId(to) }) => {
-                let from = *from;
-                let to = *to;
-                if !cuts.iter_mut().filter(is_open).any(|cut| (cut.from, cut.to) == (from, to)) {
-                    cuts.push(Cut { from, to, at, until: u64::MAX });
-                }
-            }
-            Some(Fault::Heal { from: HostId(from), to: HostId(to) }) => {
-                let healed = |cut: &&mut Cut| (cut.from, cut.to) == (*from, *to);
-                cuts.iter_mut().filter(is_open).filter(healed).for_each(|cut| cut.until = at);
-            }
-            Some(Fault::HealAll) => {
-                cuts.iter_mut().filter(is_open).for_each(|cut| cut.until = at);
-            }
-            _ => {}
+        if let Some(fault) = fault {
+            self.record_cuts(at, fault);
         }
         if self.recording.is_kraft || !self.controllers.is_empty() {
             self.record_controllers(now, state, world);
@@ -317,6 +279,30 @@ impl RecordingBuilder {
             }
         }
         self.sample(now, state);
+    }
+
+    fn record_cuts(&mut self, at: u64, fault: &Fault) {
+        let cuts = &mut self.recording.cuts;
+        let mut open = cuts.iter_mut().filter(|cut| cut.until == NOT_HEALED);
+        match *fault {
+            Fault::Cut { from: HostId(from), to: HostId(to) } => {
+                let is_new = !open.any(|cut| cut.from == from && cut.to == to);
+                if is_new {
+                    cuts.push(Cut { from, to, at, until: NOT_HEALED });
+                }
+            }
+            Fault::Heal { from: HostId(from), to: HostId(to) } => {
+                for cut in open.filter(|cut| cut.from == from && cut.to == to) {
+                    cut.until = at;
+                }
+            }
+            Fault::HealAll => {
+                for cut in open {
+                    cut.until = at;
+                }
+            }
+            _ => {}
+        }
     }
 
     /// Records that a scenario step was executed.
@@ -366,12 +352,12 @@ impl RecordingBuilder {
         to: BrokerId,
     ) {
         let Some(client) = self.clients.iter().position(|node| *node == client) else { return };
-        let known = self.destinations.entry((client, partition.clone())).or_insert_with(|| {
+        let index = self.destinations.entry((client, partition.clone())).or_insert_with(|| {
             let sends = &mut self.recording.clients[client].sends;
             sends.push(Destination { partition: partition.to_string(), to: Track::default() });
             sends.len() - 1
         });
-        self.recording.clients[client].sends[*known].to.set(now.as_micros(), to.0);
+        self.recording.clients[client].sends[*index].to.set(now.as_micros(), to.0);
     }
 
     fn record_assignment(
@@ -381,17 +367,11 @@ impl RecordingBuilder {
         event: &KafkaClientEvent,
         state: &History,
     ) {
-        let is_eager = || {
-            state
-                .kafka
-                .client_on(client)
-                .is_some_and(|observed| observed.config.protocol == GroupProtocol::Eager)
-        };
         let (partitions, are_revoked) = match event {
             KafkaClientEvent::PartitionsAssigned { partitions, .. } => (&partitions[..], false),
             KafkaClientEvent::PartitionsRevoked { partitions, .. } => (&partitions[..], true),
             // An eager consumer releases all its partitions before it joins.
-            KafkaClientEvent::JoinGroupSent { .. } if is_eager() => (&[][..], false),
+            KafkaClientEvent::JoinGroupSent { .. } if is_eager(client, state) => (&[][..], false),
             _ => return,
         };
         let Some(client) = self.clients.iter().position(|node| *node == client) else { return };
@@ -432,11 +412,11 @@ impl RecordingBuilder {
         } else {
             ServerState::Down
         };
-        let known = &mut self.recording.servers[index];
-        known.epoch.set(at, server.current_epoch.0);
-        known.is_voter.set(at, state.voters(server.ensemble).contains(server.sid));
-        if known.state.last() != Some(&current) {
-            known.state.set(at, current);
+        let recorded = &mut self.recording.servers[index];
+        recorded.epoch.set(at, server.current_epoch.0);
+        recorded.is_voter.set(at, state.voters(server.ensemble).contains(server.sid));
+        if recorded.state.last() != Some(&current) {
+            recorded.state.set(at, current);
             self.record_ensemble(now, server.ensemble, state, world);
         }
     }
@@ -467,7 +447,8 @@ impl RecordingBuilder {
         let at = now.as_micros();
         let raft = &state.raft;
         let voters = raft.voters();
-        for (known, node) in
+        // The controllers are the last of the recording's servers.
+        for (recorded, node) in
             self.recording.servers.iter_mut().rev().zip(self.controllers.iter().rev())
         {
             let replica = raft.replica(*node);
@@ -479,9 +460,9 @@ impl RecordingBuilder {
                 Some(RaftRole::Follower) => ServerState::Following,
                 Some(_) => ServerState::Looking,
             };
-            known.state.set(at, current);
-            known.is_voter.set(at, voters.contains(node));
-            known
+            recorded.state.set(at, current);
+            recorded.is_voter.set(at, voters.contains(node));
+            recorded
                 .epoch
                 .set(at, replica.and_then(|replica| replica.epoch.0.try_into().ok()).unwrap_or(0));
         }
@@ -503,29 +484,31 @@ impl RecordingBuilder {
     fn record_broker(&mut self, now: Instant, index: usize, state: &History, world: &World<Node>) {
         let broker = &state.kafka.brokers[index];
         let at = now.as_micros();
-        let known = &mut self.recording.brokers[index];
+        let recorded = &mut self.recording.brokers[index];
         let has_process = world.machine(broker.node).is_some();
-        if !(has_process && broker.is_alive) && known.state.last() != Some(&BrokerState::Down) {
+        if !(has_process && broker.is_alive) && recorded.state.last() != Some(&BrokerState::Down) {
             let replicas =
                 self.recording.partitions.iter_mut().flat_map(|partition| &mut partition.replicas);
-            replicas
-                .filter(|replica| replica.broker == index)
-                .for_each(|replica| replica.role.set(at, None));
+            for replica in replicas.filter(|replica| replica.broker == index) {
+                replica.role.set(at, None);
+            }
         }
-        known.state.set(
-            at,
-            match (world.is_up(broker.node), has_process && broker.is_alive) {
-                (_, false) => BrokerState::Down,
-                (false, true) => BrokerState::Paused,
-                _ if broker.is_stopping => BrokerState::Stopping,
-                _ if broker.is_serving => BrokerState::Serving,
-                _ => BrokerState::Starting,
-            },
-        );
+        let current = if !has_process || !broker.is_alive {
+            BrokerState::Down
+        } else if !world.is_up(broker.node) {
+            BrokerState::Paused
+        } else if broker.is_stopping {
+            BrokerState::Stopping
+        } else if broker.is_serving {
+            BrokerState::Serving
+        } else {
+            BrokerState::Starting
+        };
+        recorded.state.set(at, current);
         if !has_process {
-            known.connected.set(at, false);
+            recorded.connected.set(at, false);
         }
-        known
+        recorded
             .controller_epoch
             .set(at, state.kafka.active_epoch_on(broker.node).map(|epoch| epoch.0));
     }
@@ -543,9 +526,9 @@ impl RecordingBuilder {
         self.recording.controller.set(at, controller.map(|id| id.0));
         if self.registrations != kafka.registrations.history.len() {
             self.registrations = kafka.registrations.history.len();
-            for (known, broker) in self.recording.brokers.iter_mut().zip(&kafka.brokers) {
-                known.id = broker.id.0;
-                known.registered.set(at, kafka.is_id_registered(broker.id));
+            for (recorded, broker) in self.recording.brokers.iter_mut().zip(&kafka.brokers) {
+                recorded.id = broker.id.0;
+                recorded.registered.set(at, kafka.is_id_registered(broker.id));
             }
         }
     }
@@ -576,22 +559,22 @@ impl RecordingBuilder {
         let at = now.as_micros();
         match change {
             StateChange::PartitionStateChanged { partition, now: zk, .. } => {
-                let known = self.partition(*partition, state);
+                let recorded = self.partition(*partition, state);
                 let isr = zk.isr.iter().map(|id| id.0).collect();
                 let elr = &state.kafka.partition(*partition).elr;
                 let elr = elr.iter().map(|key| state.kafka.broker(*key).id.0).collect();
                 let leader = zk.leader.0;
                 let epoch = zk.leader_epoch.0;
-                known.state.set(at, Some(PartitionState { leader, epoch, isr, elr }));
+                recorded.state.set(at, Some(PartitionState { leader, epoch, isr, elr }));
                 self.record_service(now, partition.index(), state, world);
                 true
             }
             StateChange::TopicRemoved(topic) => {
-                for (known, partition) in
+                for (recorded, partition) in
                     self.recording.partitions.iter_mut().zip(&state.kafka.partitions)
                 {
                     if partition.name.topic == *topic {
-                        known.state.set(at, None);
+                        recorded.state.set(at, None);
                     }
                 }
                 false
@@ -635,8 +618,8 @@ impl RecordingBuilder {
             }
             StateChange::AckSent { at: key, last, .. } => {
                 let replica = (key.partition.index(), key.broker.index());
-                let known = self.acknowledged.entry(replica).or_insert(0);
-                *known = (*known).max(last.0 + 1);
+                let recorded = self.acknowledged.entry(replica).or_insert(0);
+                *recorded = (*recorded).max(last.0 + 1);
                 false
             }
             StateChange::RecordsLost { .. } => true,
@@ -657,8 +640,8 @@ impl RecordingBuilder {
     }
 
     fn partition(&mut self, key: PartitionKey, state: &History) -> &mut Partition {
-        let known = self.recording.partitions.len();
-        for partition in state.kafka.partitions.iter().skip(known) {
+        let recorded = self.recording.partitions.len();
+        for partition in state.kafka.partitions.iter().skip(recorded) {
             let name = partition.name.to_string();
             self.recording.partitions.push(Partition { name, ..Partition::default() });
         }
@@ -688,27 +671,29 @@ impl RecordingBuilder {
     pub(crate) fn sample(&mut self, now: Instant, state: &History) {
         let at = now.as_micros();
         while self.next_sample_at <= now {
-            self.next_sample_at += self.sample_interval.max(Duration::from_millis(1));
+            self.next_sample_at += self.sample_interval.max(SAMPLE_INTERVAL_MIN);
         }
         if self.recording.samples.last() != Some(&at) {
             self.recording.samples.push(at);
         }
         let sample = self.recording.samples.len() - 1;
-        for (known, server) in self.recording.servers.iter_mut().zip(state.servers.values()) {
+        for (recorded, server) in self.recording.servers.iter_mut().zip(state.servers.values()) {
             let zxid = i64::try_from(server.last_zxid().0).unwrap_or(i64::MAX);
-            known.zxid.set(sample, zxid);
-            let count = |zxid| server.history.count_up_to(zxid) as i64;
-            known.log_end.set(sample, count(server.last_zxid()));
-            known.committed.set(sample, count(server.last_processed));
+            recorded.zxid.set(sample, zxid);
+            recorded.log_end.set(sample, server.history.count_up_to(server.last_zxid()) as i64);
+            recorded
+                .committed
+                .set(sample, server.history.count_up_to(server.last_processed) as i64);
         }
-        for (known, node) in
+        // The controllers are the last of the recording's servers.
+        for (recorded, node) in
             self.recording.servers.iter_mut().rev().zip(self.controllers.iter().rev())
         {
             let replica = state.raft.replica(*node);
             let end = replica.map_or(0, |replica| replica.log_end.0);
-            known.zxid.set(sample, end);
-            known.log_end.set(sample, end);
-            known.committed.set(
+            recorded.zxid.set(sample, end);
+            recorded.log_end.set(sample, end);
+            recorded.committed.set(
                 sample,
                 replica.and_then(|replica| replica.high_watermark).map_or(0, |offset| offset.0),
             );
@@ -726,8 +711,8 @@ impl RecordingBuilder {
             client.done.set(sample, i64::try_from(done).unwrap_or(i64::MAX));
         }
         let partitions = self.recording.partitions.iter_mut().zip(&state.kafka.partitions);
-        for (number, (known, partition)) in partitions.enumerate() {
-            for replica in &mut known.replicas {
+        for (number, (recorded, partition)) in partitions.enumerate() {
+            for replica in &mut recorded.replicas {
                 let Some(seen) = partition.replicas.get(replica.broker) else { continue };
                 replica.log_end.set(sample, seen.log.end().0);
                 replica.high_watermark.set(sample, seen.high_watermark.0);
@@ -753,9 +738,9 @@ impl RecordingBuilder {
         for cut in &mut recording.cuts {
             cut.until = cut.until.min(recording.end);
         }
-        for (known, partition) in recording.partitions.iter_mut().zip(&state.kafka.partitions) {
-            known.is_internal = broker::topic_names::is_internal(&partition.name.topic);
-            known.min_insync_replicas = state.kafka.effective_min_isr(partition);
+        for (recorded, partition) in recording.partitions.iter_mut().zip(&state.kafka.partitions) {
+            recorded.is_internal = broker::topic_names::is_internal(&partition.name.topic);
+            recorded.min_insync_replicas = state.kafka.effective_min_isr(partition);
         }
         for loss in state.kafka.losses() {
             let partition = state.kafka.partitions.iter().position(|partition| {
@@ -772,6 +757,7 @@ impl RecordingBuilder {
                 });
             }
         }
+        // Until here, partitions must have the same indices as in the history.
         recording.partitions.sort_by_key(|partition| partition.is_internal);
         for ExpectedOutageWindow { service, from, to } in expected {
             if let Some(client) =
@@ -780,11 +766,44 @@ impl RecordingBuilder {
                 client.expected.push((from.as_micros(), to.as_micros().min(recording.end)));
             }
         }
+        assert_eq!(recording.steps.len(), self.actions.len(), "every step has its action");
         for index in 0..recording.steps.len() {
             recording.steps[index].until = end_of_step(&recording, &self.actions, index);
         }
         recording
     }
+}
+
+fn new_server(node: NodeId, id: u64, world: &World<Node>) -> Server {
+    Server {
+        name: world.name_of(node).to_owned(),
+        id,
+        host: world.host_of(node).0,
+        state: Default::default(),
+        epoch: Default::default(),
+        is_voter: Default::default(),
+        zxid: Default::default(),
+        log_end: Default::default(),
+        committed: Default::default(),
+    }
+}
+
+fn new_ensemble(index: usize, history: &History) -> Ensemble {
+    let mut servers = Vec::new();
+    for (position, server) in history.servers.values().enumerate() {
+        if server.ensemble == index {
+            servers.push(position);
+        }
+    }
+    let voters = history.voters(index).len();
+    Ensemble { servers, voters, is_kraft: false, state: Track::default() }
+}
+
+fn is_eager(client: NodeId, history: &History) -> bool {
+    history
+        .kafka
+        .client_on(client)
+        .is_some_and(|client| client.config.protocol == GroupProtocol::Eager)
 }
 
 fn step_kind(action: &ActionKind) -> StepKind {
@@ -821,34 +840,49 @@ fn end_of_step(recording: &Recording, actions: &[ActionKind], index: usize) -> u
     if let ActionKind::Request { lasts, .. } = actions[index] {
         return step.at.saturating_add(lasts.as_micros()).min(recording.end);
     }
-    let repaired = |name: &String| {
-        let instances =
-            recording.instances.iter().map(|instance| (&instance.name, &instance.state));
-        let clients = recording.clients.iter().map(|client| (&client.name, &client.state));
-        if let Some((_, state)) = instances.chain(clients).find(|(known, _)| *known == name) {
-            return end_of(state, |state| *state != ClientState::Running, step.at, recording.end);
-        }
-        let server = recording.servers.iter().find(|server| server.name == *name);
-        let broker = recording.brokers.iter().find(|broker| broker.name == *name);
-        let is_down = |state: &_| matches!(state, ServerState::Down | ServerState::Paused);
-        let server =
-            server.and_then(|server| end_of(&server.state, is_down, step.at, recording.end));
-        let is_down = |state: &_| matches!(state, BrokerState::Down | BrokerState::Paused);
-        server.or(broker.and_then(|broker| end_of(&broker.state, is_down, step.at, recording.end)))
-    };
     let undo = actions[index].undo();
     let mut later = recording.steps.iter().zip(actions).skip(index + 1);
     let undone =
         later.find(|(other, action)| undo.as_ref() == Some(action) && other.nodes == step.nodes);
     match step.kind {
         StepKind::Repair | StepKind::Command => step.at,
-        StepKind::Process => step.nodes.iter().filter_map(repaired).max().unwrap_or(step.at),
+        StepKind::Process => {
+            let ends =
+                step.nodes.iter().filter_map(|name| end_of_downtime(recording, name, step.at));
+            ends.max().unwrap_or(step.at)
+        }
         StepKind::Network => {
             let cuts = recording.cuts.iter().filter(|cut| cut.at == step.at);
             cuts.map(|cut| cut.until).max().unwrap_or(step.at)
         }
         StepKind::Condition => undone.map_or(recording.end, |(other, _)| other.at),
     }
+}
+
+/// When a node ran again after it was first down or paused at or after `from`.
+fn end_of_downtime(recording: &Recording, name: &str, from: u64) -> Option<u64> {
+    let end = recording.end;
+    if let Some(instance) = recording.instances.iter().find(|instance| instance.name == name) {
+        return end_of(&instance.state, |state| *state != ClientState::Running, from, end);
+    }
+    if let Some(client) = recording.clients.iter().find(|client| client.name == name) {
+        return end_of(&client.state, |state| *state != ClientState::Running, from, end);
+    }
+    if let Some(server) = recording.servers.iter().find(|server| server.name == name)
+        && let Some(until) = end_of(&server.state, is_server_down, from, end)
+    {
+        return Some(until);
+    }
+    let broker = recording.brokers.iter().find(|broker| broker.name == name)?;
+    end_of(&broker.state, is_broker_down, from, end)
+}
+
+fn is_server_down(state: &ServerState) -> bool {
+    matches!(state, ServerState::Down | ServerState::Paused)
+}
+
+fn is_broker_down(state: &BrokerState) -> bool {
+    matches!(state, BrokerState::Down | BrokerState::Paused)
 }
 
 /// Returns the end of the first matching state at or after `from`, or `None` if there is no such
@@ -859,8 +893,10 @@ fn end_of<T: PartialEq>(
     from: u64,
     end: u64,
 ) -> Option<u64> {
-    let later = track.intervals(end).filter(|(_, to, _)| *to > from);
-    let mut later = later.skip_while(|(.., state)| !is_wanted(state)).peekable();
-    later.peek()?;
-    Some(later.find(|(.., state)| !is_wanted(state)).map_or(end, |(since, ..)| since))
+    let mut later = track.intervals(end).filter(|(_, to, _)| *to > from);
+    later.find(|(.., state)| is_wanted(state))?;
+    match later.find(|(.., state)| !is_wanted(state)) {
+        Some((since, ..)) => Some(since),
+        None => Some(end),
+    }
 }

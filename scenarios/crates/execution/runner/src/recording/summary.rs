@@ -2,7 +2,7 @@
 
 use cluster::Cluster;
 use history::MetadataOwner;
-use history::kafka::{KafkaState, PartitionSummary, Reader, ReaderCounts};
+use history::kafka::{KafkaState, Reader, ReaderCounts, TopicSummary};
 use invariants::{Exemption, ExemptionReason, InvariantSet, OpenCondition, Scope};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::{BrokerId, TopicPartition};
@@ -106,24 +106,32 @@ fn broker_table(deployment: &Deployment) -> Table {
     let partitions: Vec<_> =
         kafka.describe_topics().into_iter().flat_map(|topic| topic.partitions).collect();
     let rows = deployment.brokers.iter().map(|node| {
-        let known = kafka.broker_on(*node);
-        let id = known.map_or(BrokerId::NONE, |broker| broker.id);
+        let observed = kafka.broker_on(*node);
+        let id = observed.map_or(BrokerId::NONE, |broker| broker.id);
         // If two brokers have the same id, the registered one is shown.
-        let counts = kafka.node_of(id) == Some(*node);
-        let is_serving = known.is_some_and(|broker| broker.is_serving);
+        let owns_id = kafka.node_of(id) == Some(*node);
+        let is_serving = observed.is_some_and(|broker| broker.is_serving);
         let is_controller = kafka.active_epoch_on(*node).is_some();
         let state = match (world.is_up(*node), world.exit_of(*node)) {
-            (true, _) if known.is_none() => "in another cluster".to_owned(),
+            (true, _) if observed.is_none() => "in another cluster".to_owned(),
             (true, _) if !is_serving => "starting".to_owned(),
             (true, _) if is_controller => "controller".to_owned(),
             (true, _) => "serving".to_owned(),
             (false, Some((code, _))) => format!("exited {code}"),
             (false, None) => "down".to_owned(),
         };
-        let count = |role: &dyn Fn(&PartitionSummary) -> bool| {
-            partitions.iter().filter(|partition| counts && role(partition)).count().to_string()
-        };
-        let registered = if counts && kafka.is_id_registered(id) {
+        let mut leads = 0;
+        let mut follows = 0;
+        if owns_id {
+            for partition in &partitions {
+                if partition.leader == id {
+                    leads += 1;
+                } else if partition.replicas.contains(&id) {
+                    follows += 1;
+                }
+            }
+        }
+        let registered = if owns_id && kafka.is_id_registered(id) {
             "yes"
         } else if deployment.history.raft.replica(*node).is_some() && kafka.is_fenced(id) {
             "fenced"
@@ -135,8 +143,8 @@ fn broker_table(deployment: &Deployment) -> Table {
             if id == BrokerId::NONE { "-".to_owned() } else { id.to_string() },
             state,
             registered.to_owned(),
-            count(&|partition| partition.leader == id),
-            count(&|partition| partition.leader != id && partition.replicas.contains(&id)),
+            leads.to_string(),
+            follows.to_string(),
         ]
     });
     Table { columns: columns.map(str::to_owned).to_vec(), rows: rows.collect() }
@@ -144,89 +152,92 @@ fn broker_table(deployment: &Deployment) -> Table {
 
 /// Returns the operation counts and wait times of each client.
 pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
+    let clients = plan.clients.iter().zip(&deployment.clients);
+    clients.map(|(client, node)| client_summary(client, *node, deployment)).collect()
+}
+
+/// The length of a wait, or zero if there is none.
+fn age(since: Option<Instant>, now: Instant) -> std::time::Duration {
+    duration(now.duration_since(since.unwrap_or(now)).as_micros())
+}
+
+fn client_summary(client: &Client, node: NodeId, deployment: &Deployment) -> ClientSummary {
     let state = &deployment.history;
     let now = deployment.world.now();
-    let age =
-        |since: Option<Instant>| duration(now.duration_since(since.unwrap_or(now)).as_micros());
-    let summary = |(client, node): (&Client, &NodeId)| {
-        let mut summary = ClientSummary::default();
-        summary.operation = format!("{}({})", client.work.keyword(), client.id);
-        summary.id = client.id.to_string();
-        summary.topic = client.work.topic().map(str::to_owned);
-        summary.work = Some(crate::observation::outages::work_of(&client.work));
-        if let Some(known) = state.kafka.client_on(*node) {
-            let counts = known.counts;
-            let oldest = known.pending_batches().map(|batch| batch.offered_at).min();
-            summary.counts_records = true;
-            summary.offered = counts.offered;
-            summary.acknowledged = counts.acknowledged;
-            summary.rejected = counts.rejected;
-            summary.given_up = counts.given_up;
-            summary.expired = counts.expired;
-            for (failure, records) in &known.producer.failed_records {
-                let exception = failure.producer_exception(deployment.release);
-                *summary.exceptions.entry(exception).or_default() += records;
-            }
-            summary.stranded = counts.stranded;
-            summary.waiting = known.pending_records();
-            summary.oldest_waiting = age(oldest);
-            summary.never_arrived = state.kafka.never_arrived(known, now);
-            summary.lost = counts.lost;
-            summary.read = counts.read;
-            summary.duplicated = counts.duplicated;
-            summary.longest_wait = duration(known.longest_wait(now).as_micros());
-            return summary;
+    let mut summary = ClientSummary::default();
+    summary.operation = format!("{}({})", client.work.keyword(), client.id);
+    summary.id = client.id.to_string();
+    summary.topic = client.work.topic().map(str::to_owned);
+    summary.work = Some(crate::observation::outages::work_of(&client.work));
+    if let Some(observed) = state.kafka.client_on(node) {
+        let counts = observed.counts;
+        let oldest = observed.pending_batches().map(|batch| batch.offered_at).min();
+        summary.counts_records = true;
+        summary.offered = counts.offered;
+        summary.acknowledged = counts.acknowledged;
+        summary.rejected = counts.rejected;
+        summary.given_up = counts.given_up;
+        summary.expired = counts.expired;
+        for (failure, records) in &observed.producer.failed_records {
+            let exception = failure.producer_exception(deployment.release);
+            *summary.exceptions.entry(exception).or_default() += records;
         }
-        let known = state.clients.get(node);
-        let pending = known.map_or(0, |known| known.pending.len() as u64);
-        let (done, failed) = known.map_or((0, 0), |known| (known.acked, known.failed));
-        summary.offered = done + failed + pending;
-        summary.acknowledged = done;
-        summary.given_up = failed;
+        summary.stranded = counts.stranded;
+        summary.waiting = observed.pending_records();
+        summary.oldest_waiting = age(oldest, now);
+        summary.never_arrived = state.kafka.never_arrived(observed, now);
+        summary.lost = counts.lost;
+        summary.read = counts.read;
+        summary.duplicated = counts.duplicated;
+        summary.longest_wait = duration(observed.longest_wait(now).as_micros());
+    } else if let Some(observed) = state.clients.get(&node) {
+        let pending = observed.pending.len() as u64;
+        summary.offered = observed.acked + observed.failed + pending;
+        summary.acknowledged = observed.acked;
+        summary.given_up = observed.failed;
         summary.waiting = pending;
-        summary.oldest_waiting = age(known.and_then(|known| known.waiting_since()));
-        summary.longest_wait =
-            duration(known.map_or(0, |known| known.longest_wait(now).as_micros()));
-        summary
-    };
-    plan.clients.iter().zip(&deployment.clients).map(summary).collect()
+        summary.oldest_waiting = age(observed.waiting_since(), now);
+        summary.longest_wait = duration(observed.longest_wait(now).as_micros());
+    }
+    summary
 }
 
 /// Returns the record accounting for each consumer or group that has started.
 pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
-    let summary = |reader: &Reader| {
-        let ReaderCounts { committed, read, skipped, unread, unnoticed } =
-            kafka.reader_counts(reader);
-        assert_eq!(
-            committed,
-            read + skipped + unread,
-            "the record counts of {} must add up",
-            reader.name
-        );
-        let mut summary = ReaderSummary::default();
-        summary.name = reader.name.to_string();
-        summary.is_group = reader.is_group;
-        summary.topic = reader.topic.to_string();
-        summary.resets_to_end = reader.resets_to_end;
-        summary.committed = committed;
-        summary.read = read;
-        summary.skipped = skipped;
-        summary.unread = unread;
-        summary.unnoticed = unnoticed;
-        // A group that consumes several topics has a single redelivery count, which is reported
-        // with its first topic.
-        let mut readers = kafka.readers.iter().filter(|other| other.is_group && other.has_started);
-        if readers
-            .find(|other| other.name == reader.name)
-            .is_some_and(|first| std::ptr::eq(first, reader))
-        {
-            let redelivered = kafka.group_metric(&reader.name, GroupMetric::Redelivered);
-            summary.redelivered = redelivered.unwrap_or(0);
-            summary.offsets_expired = kafka.groups.have_offsets_expired(&reader.name);
-        }
-        summary
-    };
-    kafka.readers.iter().filter(|reader| reader.has_started).map(summary).collect()
+    let started = kafka.readers.iter().filter(|reader| reader.has_started);
+    started.map(|reader| reader_summary(reader, kafka)).collect()
+}
+
+fn reader_summary(reader: &Reader, kafka: &KafkaState) -> ReaderSummary {
+    let ReaderCounts { committed, read, skipped, unread, unnoticed } = kafka.reader_counts(reader);
+    assert_eq!(
+        committed,
+        read + skipped + unread,
+        "the record counts of {} must add up",
+        reader.name
+    );
+    let mut summary = ReaderSummary::default();
+    summary.name = reader.name.to_string();
+    summary.is_group = reader.is_group;
+    summary.topic = reader.topic.to_string();
+    summary.resets_to_end = reader.resets_to_end;
+    summary.committed = committed;
+    summary.read = read;
+    summary.skipped = skipped;
+    summary.unread = unread;
+    summary.unnoticed = unnoticed;
+    // A group that consumes several topics has a single redelivery count, which is reported
+    // with its first topic.
+    let mut readers = kafka.readers.iter().filter(|other| other.is_group && other.has_started);
+    if readers
+        .find(|other| other.name == reader.name)
+        .is_some_and(|first| std::ptr::eq(first, reader))
+    {
+        let redelivered = kafka.group_metric(&reader.name, GroupMetric::Redelivered);
+        summary.redelivered = redelivered.unwrap_or(0);
+        summary.offsets_expired = kafka.groups.have_offsets_expired(&reader.name);
+    }
+    summary
 }
 
 fn to_report(
@@ -250,13 +261,14 @@ fn to_report(
 /// Returns the invariant exemptions that were applied.
 pub fn exemptions(invariants: &InvariantSet, deployment: &Deployment) -> Vec<ExemptPeriod> {
     let used = invariants.used_exemptions().into_iter();
-    used.map(|(invariant, one)| to_report(one, vec![invariant], deployment)).collect()
+    used.map(|(invariant, exemption)| to_report(exemption, vec![invariant], deployment)).collect()
 }
 
 /// Returns the periods during which invariants were not evaluated.
 pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec<ExemptPeriod> {
-    let summary = |(exemption, invariants)| {
-        let mut summary = to_report(&exemption, invariants, deployment);
+    let mut all = Vec::new();
+    for (exemption, names) in invariants.exempt_periods() {
+        let mut summary = to_report(&exemption, names, deployment);
         let Exemption { reason, subject, to, .. } = exemption;
         // Exemptions for faulted nodes are routine, except for a node that is still slow at the end
         // of the run, because that node appears to be participating.
@@ -264,9 +276,12 @@ pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec
         let stays_slow = to.is_none()
             && matches!(subject, Scope::Node(node) if world.is_up(node) && !world.is_healthy(node));
         summary.is_routine = reason == ExemptionReason::Faulted && !stays_slow;
-        summary
-    };
-    let inconclusive = |(invariant, open): (_, OpenCondition)| {
+        all.push(summary);
+    }
+    for (invariant, skip) in invariants.skips() {
+        all.push(to_report(skip, vec![invariant], deployment));
+    }
+    for (invariant, open) in invariants.open_conditions() {
         let (name, reason) = if open.is_blocked {
             (
                 "time-limit-paused",
@@ -279,12 +294,8 @@ pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec
         let mut summary = ExemptPeriod::new(name, reason, from, vec![invariant]);
         summary.subject = Some(open.subject);
         summary.is_routine = invariants.evaluated().all(|evaluated| evaluated != invariant);
-        summary
-    };
-    let skipped = |(invariant, skip)| to_report(skip, vec![invariant], deployment);
-    let intervals =
-        invariants.exempt_periods().into_iter().map(summary).chain(invariants.skips().map(skipped));
-    let mut all: Vec<_> = intervals.chain(invariants.open_conditions().map(inconclusive)).collect();
+        all.push(summary);
+    }
     all.dedup();
     all
 }
@@ -311,15 +322,15 @@ pub fn invariants(
     allowed: &SortedSet<&str>,
 ) -> InvariantResults {
     let evaluated: Vec<_> = invariants.evaluated().collect();
-    let violations = || run.violations.iter().chain(&run.accepted);
-    let gaps = || run.exemptions.iter().chain(&run.exempt_periods).filter(|gap| !gap.is_routine);
     let mut results = InvariantResults::default();
     for name in invariant_list::invariants().map(|invariant| invariant.name) {
-        if violations().any(|violation| violation.invariant == name) || allowed.contains(name) {
+        let mut violations = run.violations.iter().chain(&run.accepted);
+        let mut gaps = run.exemptions.iter().chain(&run.exempt_periods);
+        if violations.any(|violation| violation.invariant == name) || allowed.contains(name) {
             results.violated.push(name);
         } else if !evaluated.contains(&name) {
             results.not_evaluated.push(name);
-        } else if gaps().any(|gap| gap.invariants.contains(&name)) {
+        } else if gaps.any(|gap| !gap.is_routine && gap.invariants.contains(&name)) {
             results.partly_evaluated.push(name);
         } else {
             results.held.push(name);
@@ -336,51 +347,54 @@ pub fn describe_topics(
     let kafka = &deployment.history.kafka;
     let mut topics = kafka.describe_topics();
     topics.sort_by_key(|topic| broker::topic_names::is_internal(&topic.name));
-    let reassignment_of = |topic: &str, partition: i32| {
-        let change = kafka.topics.get(topic)?.reassignments.get(&partition)?;
-        let is_described = deployment.release.tools.describes_reassignments;
-        is_described.then(|| (change.adding.clone(), change.removing.clone()))
-    };
-    let described: Vec<_> = topics
-        .into_iter()
-        .map(|topic| TopicDescription {
-            topic: topic.name.clone(),
-            id: kafka.metadata.topics.get(&*topic.name).map(|image| image.id).unwrap_or_default(),
-            configs: topic.config.into_iter().collect(),
-            partitions: topic
-                .partitions
-                .into_iter()
-                .map(|partition| PartitionDescription {
-                    partition: partition.number,
-                    leader: Some(partition.leader),
-                    replicas: partition.replicas,
-                    isr: partition.isr,
-                    reassignment: reassignment_of(&topic.name, partition.number),
-                    elr: kafka
-                        .metadata
-                        .topics
-                        .get(&*topic.name)
-                        .and_then(|image| image.partition(partition.number))
-                        .map(|state| (state.elr.clone(), state.last_known_elr.clone())),
-                })
-                .collect(),
-        })
-        .collect();
     let mut text = String::new();
-    for topic in described {
+    for topic in topics {
+        let topic = topic_description(topic, deployment);
         // The first line describes the topic, and each further line one partition.
         let whole = describe::topics(deployment.release, std::slice::from_ref(&topic));
         let mut lines = whole.split_inclusive('\n');
         let heading = lines.next().unwrap_or_default();
-        let shown = lines.zip(&topic.partitions).filter(|(_, partition)| {
-            is_shown(&TopicPartition::new(&*topic.topic, partition.partition))
-        });
-        let shown: String = shown.map(|(line, _)| line).collect();
+        let mut shown = String::new();
+        for (line, partition) in lines.zip(&topic.partitions) {
+            if is_shown(&TopicPartition::new(&*topic.topic, partition.partition)) {
+                shown.push_str(line);
+            }
+        }
         if !shown.is_empty() || topic.partitions.is_empty() {
             text.extend([heading, &shown]);
         }
     }
     text
+}
+
+fn topic_description(topic: TopicSummary, deployment: &Deployment) -> TopicDescription {
+    let kafka = &deployment.history.kafka;
+    let image = kafka.metadata.topics.get(&*topic.name);
+    let mut partitions = Vec::new();
+    for partition in topic.partitions {
+        let mut reassignment = None;
+        if deployment.release.tools.describes_reassignments
+            && let Some(observed) = kafka.topics.get(&*topic.name)
+            && let Some(change) = observed.reassignments.get(&partition.number)
+        {
+            reassignment = Some((change.adding.clone(), change.removing.clone()));
+        }
+        let state = image.and_then(|image| image.partition(partition.number));
+        partitions.push(PartitionDescription {
+            partition: partition.number,
+            leader: Some(partition.leader),
+            replicas: partition.replicas,
+            isr: partition.isr,
+            reassignment,
+            elr: state.map(|state| (state.elr.clone(), state.last_known_elr.clone())),
+        });
+    }
+    TopicDescription {
+        topic: topic.name,
+        id: image.map(|image| image.id).unwrap_or_default(),
+        configs: topic.config.into_iter().collect(),
+        partitions,
+    }
 }
 
 /// Statistics about the simulation. The caller adds the CPU time and memory.
@@ -396,10 +410,11 @@ pub fn statistics(end: Instant, events: u64) -> Statistics {
 pub(crate) fn warnings(cluster: &Cluster, deployment: &Deployment) -> Vec<String> {
     let mut warnings: Vec<String> = Vec::new();
     // Another engine reports the versions that it runs.
-    let findings = cluster.findings.iter().filter(|_| deployment.processes.external.is_none());
-    for finding in findings.filter(|finding| finding.rule.is_approximated_version()) {
-        if !warnings.contains(&finding.message) {
-            warnings.push(finding.message.clone());
+    if deployment.processes.external.is_none() {
+        for finding in &cluster.findings {
+            if finding.rule.is_approximated_version() && !warnings.contains(&finding.message) {
+                warnings.push(finding.message.clone());
+            }
         }
     }
     let servers = deployment.history.servers.values();

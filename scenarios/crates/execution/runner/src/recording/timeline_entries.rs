@@ -72,9 +72,9 @@ pub(crate) fn of_connect_failure(
     reason: CloseReason,
     deployment: &Deployment,
 ) -> TimelineEntry {
-    let Deployment { world, servers, controllers, brokers, .. } = deployment;
+    let world = &deployment.world;
     let host = world.destination(node, address).map(|(host, _)| host);
-    let mut peers = [&servers[..], controllers, brokers].concat();
+    let mut peers = Vec::from_iter(deployment.cluster_nodes());
     peers.retain(|peer| Some(world.host_of(*peer)) == host && *peer != node);
     let has_since_opened =
         reason == CloseReason::Refused && world.listener_at(node, address).is_some();
@@ -114,9 +114,8 @@ fn is_unavailable(
         let is_stopping = history.kafka.broker_on(peer).is_some_and(|broker| broker.is_stopping);
         return is_stopping || !history.has_started(peer);
     }
-    let [own_host, host] = [node, peer].map(|node| world.host_of(node));
+    let host = world.host_of(peer);
     let mut faults = history.faults.active_on(node);
-    !world.reachable(own_host, host)
-        || !world.reachable(host, own_host)
+    !deployment.are_connected(node, peer)
         || faults.any(|fault| matches!(fault, FaultKind::Latency(to, _) if to == host))
 }

@@ -60,12 +60,26 @@ const SETTLE_TIME: Duration = Duration::from_secs(1);
 const INPUTS_MAX: u64 = 1_000_000;
 /// Baselines use a moderate rate, so that they show which results a backlog must have too.
 const BASELINE_RATE_MAX: u64 = 100;
+/// How much longer than its input a baseline run may last.
+const BASELINE_SPARE_TIME: Duration = Duration::from_secs(3_600);
+/// HTTP requests with different keys may be reordered too, as if they were in this many partitions.
+const HTTP_INPUT_PARTITIONS: usize = 3;
 
 /// The baselines of one application on one cluster, keyed by its `keys` setting and input ids.
 #[derive(Default)]
 pub struct BaselineCache(Mutex<BTreeMap<BaselineKey, Arc<Expected>>>);
 
-type BaselineKey = (Option<u64>, Vec<u64>);
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct BaselineKey {
+    keys: Option<u64>,
+    inputs: Vec<u64>,
+}
+
+impl BaselineKey {
+    fn new(site: &RunSetup, input_ids: &[u64]) -> Self {
+        Self { keys: site.application.keys, inputs: Expected::inputs_for(site, input_ids) }
+    }
+}
 
 impl BaselineCache {
     fn get(&self, key: &BaselineKey) -> Option<Arc<Expected>> {
@@ -95,7 +109,7 @@ pub struct ApplicationOptions {
 type BaselineRunner = dyn Fn(&Plan, &Cluster, ApplicationOptions) -> Result<Observation, String>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Phase {
+enum AppPhase {
     Starting,
     Working,
     CatchingUp,
@@ -116,7 +130,7 @@ pub(crate) struct ApplicationRun {
     plan: Plan,
     cluster: Cluster,
     options: ApplicationOptions,
-    phase: Phase,
+    phase: AppPhase,
     /// When the current phase started.
     since: Instant,
     /// The ids that the input producer's current process sends, and how many it has sent.
@@ -142,13 +156,13 @@ impl ApplicationRun {
         cluster: &Cluster,
         options: ApplicationOptions,
     ) -> Self {
-        site.process_cache.replace(options.processes.clone().filter(|_| !options.is_exact));
+        site.process_cache.replace(if options.is_exact { None } else { options.processes.clone() });
         Self {
             site,
             plan: plan.clone(),
             cluster: cluster.clone(),
             options,
-            phase: Phase::Starting,
+            phase: AppPhase::Starting,
             since: Instant::ZERO,
             sequence: Arc::default(),
             offered: 0,
@@ -168,7 +182,7 @@ impl ApplicationRun {
     }
 
     pub fn is_done(&self) -> bool {
-        self.phase == Phase::Done
+        self.phase == AppPhase::Done
     }
 
     pub fn on_feeder_event(&mut self, event: &KafkaClientEvent) {
@@ -177,10 +191,11 @@ impl ApplicationRun {
                 let id = self.sequence[self.offered];
                 self.offered += 1;
                 self.site.journal.borrow_mut().add_input(id);
-                let is_transactional = self.site.application.has_transactional_input;
-                let list =
-                    if is_transactional { &mut self.in_transaction } else { &mut self.committed };
-                list.push(id);
+                if self.site.application.has_transactional_input {
+                    self.in_transaction.push(id);
+                } else {
+                    self.committed.push(id);
+                }
             }
             KafkaClientEvent::TransactionEnded { result: TransactionResult::Commit, .. } => {
                 self.committed.append(&mut self.in_transaction);
@@ -205,43 +220,18 @@ impl ApplicationRun {
             last_step_at: timeline.last_step_at.max(call_fault_end.map(|end| end.min(now))),
             ..*timeline
         };
-        let is_faulted = !timeline.is_over
-            && (timeline.has_pending_steps
-                || deployment
-                    .application
-                    .instances
-                    .iter()
-                    .any(|node| SimWorldQuery(world).has_request_fault(*node)));
-        let next = match self.phase {
-            _ if self.site.journal.borrow().problem.is_some() => Some(Phase::Done),
-            Phase::Starting => self.after_start(timeline, deployment),
-            Phase::Working => {
-                (!is_faulted && self.has_worked(timeline, deployment)).then_some(Phase::CatchingUp)
-            }
-            Phase::CatchingUp if timeline.last_step_at > Some(self.since) => Some(Phase::Working),
-            Phase::CatchingUp => {
-                self.has_caught_up_or_stalled(deployment).then_some(Phase::Stopping)
-            }
-            Phase::Stopping | Phase::Done => {
-                let has_exited = deployment
-                    .application
-                    .instances
-                    .iter()
-                    .all(|node| world.machine(*node).is_none());
-                (has_exited || now > self.since + STOP_TIMEOUT).then_some(Phase::Done)
-            }
+        let next = self.next_phase(timeline, deployment);
+        let mut faults = match next {
+            Some(phase) => self.enter(phase, deployment),
+            None => Vec::new(),
         };
-        let mut faults = next.map(|phase| self.enter(phase, deployment)).unwrap_or_default();
-        if self.phase == Phase::CatchingUp && !timeline.has_pending_steps {
+        if self.phase == AppPhase::CatchingUp && !timeline.has_pending_steps {
             // Restart stopped instances now, so that neither a step nor the crash backoff uses up
             // the application's recovery time.
-            for node in deployment
-                .application
-                .instances
-                .iter()
-                .copied()
-                .filter(|node| world.machine(*node).is_none())
-            {
+            for &node in &deployment.application.instances {
+                if world.machine(node).is_some() {
+                    continue;
+                }
                 if containers.is_stopped(node) || next.is_some() && containers.is_waiting(node) {
                     faults.push(Fault::Restart { node });
                 }
@@ -250,12 +240,53 @@ impl ApplicationRun {
         faults
     }
 
-    fn enter(&mut self, phase: Phase, deployment: &Deployment) -> Vec<Fault> {
+    /// Returns `None` if the current phase continues.
+    fn next_phase(
+        &mut self,
+        timeline: &TimelineProgress,
+        deployment: &Deployment,
+    ) -> Option<AppPhase> {
+        if self.site.journal.borrow().problem.is_some() {
+            return Some(AppPhase::Done);
+        }
+        let world = &deployment.world;
+        let instances = &deployment.application.instances;
+        match self.phase {
+            AppPhase::Starting => return self.after_start(timeline, deployment),
+            AppPhase::Working => {
+                let is_faulted = !timeline.is_over
+                    && (timeline.has_pending_steps
+                        || instances
+                            .iter()
+                            .any(|&node| SimWorldQuery(world).has_request_fault(node)));
+                if !is_faulted && self.has_worked(timeline, deployment) {
+                    return Some(AppPhase::CatchingUp);
+                }
+            }
+            AppPhase::CatchingUp => {
+                if timeline.last_step_at > Some(self.since) {
+                    return Some(AppPhase::Working);
+                }
+                if self.has_caught_up_or_stalled(deployment) {
+                    return Some(AppPhase::Stopping);
+                }
+            }
+            AppPhase::Stopping | AppPhase::Done => {
+                let has_exited = instances.iter().all(|node| world.machine(*node).is_none());
+                if has_exited || world.now() > self.since + STOP_TIMEOUT {
+                    return Some(AppPhase::Done);
+                }
+            }
+        }
+        None
+    }
+
+    fn enter(&mut self, phase: AppPhase, deployment: &Deployment) -> Vec<Fault> {
         let previous = std::mem::replace(&mut self.phase, phase);
         self.since = deployment.world.now();
         let instances = deployment.application.instances.iter().copied();
         match phase {
-            Phase::Working if previous == Phase::Starting => {
+            AppPhase::Working if previous == AppPhase::Starting => {
                 self.initial_partitions = self.input_partitions(deployment);
                 let application = &self.site.application;
                 let rate = application.records_per_second;
@@ -264,9 +295,9 @@ impl ApplicationRun {
                 let ids = self.options.inputs.clone().unwrap_or_else(|| self.next_ids(count));
                 self.feed(ids, Duration::from_secs(1).divided_by(rate), deployment)
             }
-            Phase::Starting | Phase::Working => Vec::new(),
-            Phase::CatchingUp if self.options.inputs.is_some() => Vec::new(),
-            Phase::CatchingUp => {
+            AppPhase::Starting | AppPhase::Working => Vec::new(),
+            AppPhase::CatchingUp if self.options.inputs.is_some() => Vec::new(),
+            AppPhase::CatchingUp => {
                 self.in_transaction.clear();
                 let count = match deployment.application.feeder {
                     Some(_) => self.input_partitions(deployment) as u64,
@@ -274,13 +305,13 @@ impl ApplicationRun {
                 };
                 self.feed(self.next_ids(count), FINAL_REQUEST_INTERVAL, deployment)
             }
-            Phase::Stopping => {
+            AppPhase::Stopping => {
                 self.site.journal.borrow_mut().stopped_at = Some(self.since);
                 self.site.http_load.borrow_mut().queue.clear();
                 self.blocker = self.find_blocker(deployment);
                 instances.map(|node| Fault::Stop { node }).collect()
             }
-            Phase::Done => instances
+            AppPhase::Done => instances
                 .chain(deployment.application.feeder)
                 .map(|node| Fault::Kill { node })
                 .collect(),
@@ -294,12 +325,12 @@ impl ApplicationRun {
 
     /// Replaces the remaining input. `interval` is the time between HTTP requests.
     fn feed(&mut self, ids: Arc<[u64]>, interval: Duration, deployment: &Deployment) -> Vec<Fault> {
-        let is_final = self.phase == Phase::CatchingUp;
+        let is_final = self.phase == AppPhase::CatchingUp;
         if self.site.application.http_input.is_some() {
             let mut load = self.site.http_load.borrow_mut();
             load.queue = ids.iter().copied().collect();
             load.interval = interval;
-            load.first_final_id = ids.first().copied().filter(|_| is_final);
+            load.first_final_id = if is_final { ids.first().copied() } else { None };
             return Vec::new();
         }
         self.sequence = ids.clone();
@@ -316,7 +347,7 @@ impl ApplicationRun {
         &mut self,
         timeline: &TimelineProgress,
         deployment: &Deployment,
-    ) -> Option<Phase> {
+    ) -> Option<AppPhase> {
         let application = &self.site.application;
         let journal = self.site.journal.borrow();
         let now = deployment.world.now();
@@ -348,11 +379,11 @@ impl ApplicationRun {
                  scenario's `duration`"
             )
         } else if is_ready {
-            return Some(Phase::Working);
+            return Some(AppPhase::Working);
         } else if timeline.has_pending_steps && timeline.last_step_at.is_some() {
             return None;
         } else if timeline.last_step_at.is_some() && !journal.client.requests.is_empty() {
-            return has_timed_out.then_some(Phase::Working);
+            return if has_timed_out { Some(AppPhase::Working) } else { None };
         } else if let Some((_, code)) = journal.processes.iter().find_map(|process| process.exit) {
             format!("exited with code {code} before it had {work}")
         } else if journal.client.requests.is_empty()
@@ -375,7 +406,7 @@ impl ApplicationRun {
             return None;
         };
         self.problem = Some(problem);
-        Some(Phase::Done)
+        Some(AppPhase::Done)
     }
 
     fn has_worked(&self, timeline: &TimelineProgress, deployment: &Deployment) -> bool {
@@ -416,9 +447,9 @@ impl ApplicationRun {
         let now = world.now();
         let mut timeout = application.recovers_within;
         if !application.has_input() {
-            let has_finished = |node: &NodeId| matches!(world.exit_of(*node), Some((0, _)));
+            let instances = &deployment.application.instances;
             let has_recovered = journal.last_result_at > Some(self.since)
-                || deployment.application.instances.iter().all(has_finished);
+                || instances.iter().all(|node| matches!(world.exit_of(*node), Some((0, _))));
             self.has_stalled = !has_recovered && now > self.since + timeout;
             return has_recovered || self.has_stalled;
         }
@@ -454,7 +485,7 @@ impl ApplicationRun {
         }
         self.compared_at = now;
         self.compared_activity = activity;
-        let key = (application.keys, Expected::inputs_for(&site, &self.committed));
+        let key = BaselineKey::new(&site, &self.committed);
         self.options.baselines.get(&key).is_some_and(|expected| expected.is_met(&site))
     }
 
@@ -556,10 +587,9 @@ impl ApplicationRun {
 
     fn missing_topics(&self) -> Vec<String> {
         let client = &self.site.journal.borrow().client;
-        let is_legal = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
         let missing = client.topics.difference(&client.created_topics).filter(|name| {
             !name.is_empty()
-                && name.chars().all(is_legal)
+                && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
                 && !topic_names::is_internal(name)
                 && self.cluster.topics.iter().all(|topic| topic.name != **name)
         });
@@ -567,24 +597,24 @@ impl ApplicationRun {
     }
 
     fn baseline_plan(&self, input: &BaselineInput) -> Plan {
-        let own = &self.site.application;
+        let original = &self.site.application;
         let records = input.ids.len() as u64;
-        let rate = own.records_per_second.min(BASELINE_RATE_MAX);
+        let rate = original.records_per_second.min(BASELINE_RATE_MAX);
         let rate = if input.is_varied { (rate * 2).div_ceil(3) } else { rate };
         // Without a group, each instance may be responsible for its own partitions.
         let has_group = self.site.journal.borrow().client.group.is_some();
         let application = Application {
-            instances: if has_group { 1 } else { own.instances },
+            instances: if has_group { 1 } else { original.instances },
             records: Some(records),
             records_per_second: rate,
             has_transactional_input: false,
             first_effect_takes: None,
             call_fault: None,
-            ..own.clone()
+            ..original.clone()
         };
         Plan {
-            seed: self.plan.seed.wrapping_add(input.is_varied.into()),
-            duration: Duration::from_secs(3_600 + records / rate),
+            seed: if input.is_varied { self.plan.seed.wrapping_add(1) } else { self.plan.seed },
+            duration: Duration::from_secs(records / rate) + BASELINE_SPARE_TIME,
             application: Some(application),
             steps: Vec::new(),
             guests: Vec::new(),
@@ -599,8 +629,8 @@ impl ApplicationRun {
         run_baseline: &BaselineRunner,
     ) -> Result<Arc<Expected>, String> {
         let site = &self.site;
-        let key = (site.application.keys, Expected::inputs_for(site, &observation.input_ids()));
-        if key.1.is_empty() {
+        let key = BaselineKey::new(site, &observation.input_ids());
+        if key.inputs.is_empty() {
             return Err("no input record could be produced".to_owned());
         }
         if let Some(expected) = self.options.baselines.get(&key) {
@@ -616,10 +646,12 @@ impl ApplicationRun {
             run_baseline(&plan, &self.cluster, options)
                 .map_err(|why| format!("in a fault-free baseline run, {why}"))
         };
-        // HTTP requests with different keys may be reordered too.
-        let partitions =
-            if site.application.input.is_some() { self.initial_partitions.max(1) } else { 3 };
-        let expected = Arc::new(Expected::learn(site, &key.1, partitions, &run)?);
+        let partitions = if site.application.input.is_some() {
+            self.initial_partitions.max(1)
+        } else {
+            HTTP_INPUT_PARTITIONS
+        };
+        let expected = Arc::new(Expected::learn(site, &key.inputs, partitions, &run)?);
         self.options.baselines.insert(key, expected.clone());
         Ok(expected)
     }
@@ -652,8 +684,8 @@ impl ApplicationRun {
             blocker: self.blocker,
         };
         let mut output_verdict = verdict::evaluate(&self.site, &ending);
-        if let (Some(fault), None) =
-            (&self.site.application.call_fault, &output_verdict.report.call_fault)
+        if let Some(fault) = &self.site.application.call_fault
+            && output_verdict.report.call_fault.is_none()
         {
             output_verdict.inconclusive.push(format!("the call was never made: {fault}"));
         }

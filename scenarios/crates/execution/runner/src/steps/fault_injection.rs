@@ -20,61 +20,44 @@ pub fn faults_of(
     plan: &Plan,
     deployment: &Deployment,
 ) -> Vec<Fault> {
-    let id = |name: &String| deployment.nodes.get(name).copied();
-    let nodes: Vec<NodeId> = targets.iter().filter_map(id).collect();
-    let others: Vec<NodeId> = peers.iter().filter_map(id).collect();
-    let rest = || -> Vec<NodeId> {
-        deployment.world.nodes().filter(|node| !nodes.contains(node)).collect()
-    };
-    let host = |node: &NodeId| deployment.world.host_of(*node);
-    // Creates a fault for every link from one side to the other, and for the reverse links if
-    // `both` is set. Nodes on the same host cannot be disconnected.
-    let links =
-        |from: &[NodeId], to: &[NodeId], both: bool, make: &dyn Fn(HostId, HostId) -> Fault| {
-            let mut faults = Vec::new();
-            for from in from.iter().map(host) {
-                for to in to.iter().map(host).filter(|to| *to != from) {
-                    faults.push(make(from, to));
-                    if both {
-                        faults.push(make(to, from));
-                    }
-                }
-            }
-            faults
-        };
-    let each = |make: &dyn Fn(NodeId) -> Fault| -> Vec<Fault> {
-        nodes.iter().map(|node| make(*node)).collect()
-    };
+    let nodes = deployment.nodes_named(targets);
+    let links = Links::between(&nodes, &deployment.nodes_named(peers), deployment);
     match action {
-        ActionKind::Kill => each(&|node| Fault::Kill { node }),
-        ActionKind::Stop => each(&|node| Fault::Stop { node }),
-        ActionKind::Start | ActionKind::AddMembers { .. } => each(&|node| Fault::Restart { node }),
+        ActionKind::Kill => on_each(&nodes, |node| Fault::Kill { node }),
+        ActionKind::Stop => on_each(&nodes, |node| Fault::Stop { node }),
+        ActionKind::Start | ActionKind::AddMembers { .. } => {
+            on_each(&nodes, |node| Fault::Restart { node })
+        }
         // `StepEffects` defers each start until the process has exited.
         ActionKind::Restart => {
-            [each(&|node| Fault::Stop { node }), each(&|node| Fault::Restart { node })].concat()
+            let mut faults = on_each(&nodes, |node| Fault::Stop { node });
+            faults.extend(on_each(&nodes, |node| Fault::Restart { node }));
+            faults
         }
-        ActionKind::Pause => each(&|node| Fault::Pause { node }),
-        ActionKind::Resume => each(&|node| Fault::Resume { node }),
+        ActionKind::Pause => on_each(&nodes, |node| Fault::Pause { node }),
+        ActionKind::Resume => on_each(&nodes, |node| Fault::Resume { node }),
         ActionKind::PowerLoss => {
             let together = plan.nodes_on_same_hosts(targets);
-            let hosts = together.iter().filter_map(id).map(|node| deployment.world.host_of(node));
-            let mut hosts: Vec<HostId> = hosts.collect();
+            let mut hosts = hosts_of(&deployment.nodes_named(&together), deployment);
             hosts.sort();
             hosts.dedup();
             hosts.into_iter().map(|host| Fault::PowerLoss { host }).collect()
         }
         ActionKind::Wipe => {
-            let kill_and_wipe =
-                |node: &NodeId| [Fault::Kill { node: *node }, Fault::Wipe { node: *node }];
-            nodes.iter().flat_map(kill_and_wipe).collect()
+            nodes.iter().flat_map(|&node| [Fault::Kill { node }, Fault::Wipe { node }]).collect()
         }
         ActionKind::ForceStandalone => {
-            [each(&|node| Fault::Kill { node }), each(&|node| Fault::Restart { node })].concat()
+            let mut faults = on_each(&nodes, |node| Fault::Kill { node });
+            faults.extend(on_each(&nodes, |node| Fault::Restart { node }));
+            faults
         }
-        ActionKind::Partition { one_way } => {
-            links(&nodes, &others, !one_way, &|from, to| Fault::Cut { from, to })
+        ActionKind::Partition { one_way: true } => {
+            links.one_way(|from, to| Fault::Cut { from, to })
         }
-        ActionKind::Heal => links(&nodes, &others, true, &|from, to| Fault::Heal { from, to }),
+        ActionKind::Partition { one_way: false } => {
+            links.both_ways(|from, to| Fault::Cut { from, to })
+        }
+        ActionKind::Heal => links.both_ways(|from, to| Fault::Heal { from, to }),
         ActionKind::HealAll => vec![Fault::HealAll],
         ActionKind::Admin(_)
         | ActionKind::Roll(_)
@@ -82,47 +65,90 @@ pub fn faults_of(
         | ActionKind::Nothing
         | ActionKind::SetRate { .. }
         | ActionKind::Request { .. } => Vec::new(),
-        ActionKind::Isolate => links(&nodes, &rest(), true, &|from, to| Fault::Cut { from, to }),
-        ActionKind::Reconnect => links(&nodes, &rest(), true, &|from, to| Fault::Heal { from, to }),
+        ActionKind::Isolate => {
+            Links::around(&nodes, deployment).both_ways(|from, to| Fault::Cut { from, to })
+        }
+        ActionKind::Reconnect => {
+            Links::around(&nodes, deployment).both_ways(|from, to| Fault::Heal { from, to })
+        }
         ActionKind::Latency { bounds } => {
             let (low, high) = bounds.unwrap_or(DEFAULT_LINK_LATENCY);
-            links(&nodes, &others, true, &|from, to| Fault::Latency { from, to, low, high })
+            links.both_ways(|from, to| Fault::Latency { from, to, low, high })
         }
         ActionKind::PacketLoss { per_million } => {
             let per_million = *per_million;
-            links(&nodes, &others, true, &|from, to| Fault::Loss { from, to, per_million })
+            links.both_ways(|from, to| Fault::Loss { from, to, per_million })
         }
-        ActionKind::CorruptPacket => {
-            links(&nodes, &others, false, &|from, to| Fault::CorruptPacket { from, to })
-        }
-        &ActionKind::Filter { filter, is_on } => {
-            let (filter, is_two_way) = match filter {
-                Filter::Port(port) => (ConnectionFilter::Port(port), false),
-                Filter::Idle(idle) => (ConnectionFilter::Idle(idle), true),
-                Filter::Name => (ConnectionFilter::Name, false),
-            };
-            links(&nodes, &others, is_two_way, &|from, to| Fault::Filter {
-                from,
-                to,
-                filter,
-                is_on,
-            })
-        }
+        ActionKind::CorruptPacket => links.one_way(|from, to| Fault::CorruptPacket { from, to }),
+        &ActionKind::Filter { filter, is_on } => match filter {
+            Filter::Port(port) => {
+                let filter = ConnectionFilter::Port(port);
+                links.one_way(|from, to| Fault::Filter { from, to, filter, is_on })
+            }
+            Filter::Idle(idle) => {
+                let filter = ConnectionFilter::Idle(idle);
+                links.both_ways(|from, to| Fault::Filter { from, to, filter, is_on })
+            }
+            Filter::Name => {
+                let filter = ConnectionFilter::Name;
+                links.one_way(|from, to| Fault::Filter { from, to, filter, is_on })
+            }
+        },
         ActionKind::Disk(action) => {
             let fault = disk_fault(action);
-            each(&|node| Fault::Disk { node, fault: fault.clone() })
+            on_each(&nodes, |node| Fault::Disk { node, fault: fault.clone() })
         }
         ActionKind::ClockJump { by } => {
-            each(&|node| Fault::Clock { node, change: ClockFault::Step { micros: *by } })
+            on_each(&nodes, |node| Fault::Clock { node, change: ClockFault::Step { micros: *by } })
         }
         ActionKind::ClockDrift { ppm } => {
-            each(&|node| Fault::Clock { node, change: ClockFault::Drift { ppm: *ppm } })
+            on_each(&nodes, |node| Fault::Clock { node, change: ClockFault::Drift { ppm: *ppm } })
         }
-        ActionKind::ServiceTime { per_input, per_byte_nanos } => each(&|node| Fault::ServiceTime {
-            node,
-            per_input: *per_input,
-            per_byte_nanos: *per_byte_nanos,
+        ActionKind::ServiceTime { per_input, per_byte_nanos } => on_each(&nodes, |node| {
+            Fault::ServiceTime { node, per_input: *per_input, per_byte_nanos: *per_byte_nanos }
         }),
+    }
+}
+
+fn on_each(nodes: &[NodeId], make: impl Fn(NodeId) -> Fault) -> Vec<Fault> {
+    nodes.iter().copied().map(make).collect()
+}
+
+fn hosts_of(nodes: &[NodeId], deployment: &Deployment) -> Vec<HostId> {
+    nodes.iter().map(|node| deployment.world.host_of(*node)).collect()
+}
+
+/// The links from the hosts on one side of a network fault to those on the other.
+struct Links(Vec<(HostId, HostId)>);
+
+impl Links {
+    fn between(nodes: &[NodeId], peers: &[NodeId], deployment: &Deployment) -> Self {
+        let peer_hosts = hosts_of(peers, deployment);
+        let mut links = Vec::new();
+        for from in hosts_of(nodes, deployment) {
+            for &to in &peer_hosts {
+                // Nodes on the same host cannot be disconnected.
+                if from != to {
+                    links.push((from, to));
+                }
+            }
+        }
+        Self(links)
+    }
+
+    /// The links from `nodes` to all other nodes.
+    fn around(nodes: &[NodeId], deployment: &Deployment) -> Self {
+        let others: Vec<_> =
+            deployment.world.nodes().filter(|node| !nodes.contains(node)).collect();
+        Self::between(nodes, &others, deployment)
+    }
+
+    fn one_way(&self, make: impl Fn(HostId, HostId) -> Fault) -> Vec<Fault> {
+        self.0.iter().map(|&(from, to)| make(from, to)).collect()
+    }
+
+    fn both_ways(&self, make: impl Fn(HostId, HostId) -> Fault) -> Vec<Fault> {
+        self.0.iter().flat_map(|&(from, to)| [make(from, to), make(to, from)]).collect()
     }
 }
 
@@ -145,7 +171,9 @@ impl Isolations {
             ActionKind::Isolate => self.0.extend(hosts),
             ActionKind::HealAll => self.0.clear(),
             ActionKind::Reconnect => {
-                hosts.for_each(|host| _ = self.0.remove(&host));
+                for host in hosts {
+                    self.0.remove(&host);
+                }
                 faults.retain(|fault| match fault {
                     Fault::Heal { from, to } => !self.0.contains(from) && !self.0.contains(to),
                     _ => true,
@@ -188,25 +216,29 @@ pub fn with_fixed_targets(action: &Action, targets: &[String], peers: &[String])
     }
 }
 
-/// Describes the action for the timeline, with the names of all nodes.
-pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]) -> Message {
-    // Brackets show which nodes are on the same side of a link.
-    let side = |names: &[String]| match names {
+/// Brackets show which nodes are on the same side of a link.
+fn side(names: &[String]) -> String {
+    match names {
         [name] => name.clone(),
         _ => format!("[{}]", names.join(", ")),
-    };
+    }
+}
+
+/// Describes the action for the timeline, with the names of all nodes.
+pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]) -> Message {
     let from = side(targets);
-    let nodes = match action {
-        _ if targets.is_empty() => message!("no-node", "no node"),
-        _ if peers.is_empty() => Message::Verbatim(targets.join(", ")),
-        _ if action.is_one_way() => {
-            message!("link-one-way", "{from} to {to}", to = side(peers))
+    let nodes = if targets.is_empty() {
+        message!("no-node", "no node")
+    } else if peers.is_empty() {
+        Message::Verbatim(targets.join(", "))
+    } else if action.is_one_way() {
+        message!("link-one-way", "{from} to {to}", to = side(peers))
+    } else {
+        let mut others = peers.to_vec();
+        if peers.len() > 1 {
+            others.retain(|peer| *peer != from);
         }
-        _ => {
-            let mut others = peers.to_vec();
-            others.retain(|peer| peers.len() == 1 || *peer != from);
-            message!("link-both-ways", "{from} and {to}", to = side(&others))
-        }
+        message!("link-both-ways", "{from} and {to}", to = side(&others))
     };
     action.message(&nodes)
 }

@@ -33,7 +33,9 @@ impl OverlappingFaults {
         now: Instant,
         faults_of: impl FnOnce(&ActionKind) -> Vec<Fault>,
     ) {
-        self.0.iter_mut().for_each(|active| active.end_as_intended(faults, now));
+        for active in &mut self.0 {
+            active.end_as_intended(faults, now);
+        }
         let kind = &step.action.kind;
         // Clock jumps add up, and each `add-members` step has its own nodes.
         let is_independent =

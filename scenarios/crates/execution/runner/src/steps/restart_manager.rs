@@ -100,8 +100,9 @@ impl RestartManager {
                 }
             }
             Fault::PowerLoss { host } => {
-                let nodes = world.nodes().filter(|node| world.host_of(*node) == *host);
-                nodes.for_each(|node| self.stopped(node));
+                for node in world.nodes().filter(|node| world.host_of(*node) == *host) {
+                    self.stopped(node);
+                }
             }
             _ => {}
         }
@@ -136,13 +137,12 @@ impl RestartManager {
         let Deployment { world, history, .. } = deployment;
         let is_running =
             world.incarnation(node) == incarnation && world.would_change(&Fault::Kill { node });
-        let broker = history.kafka.broker_on(node);
-        let broker = broker.filter(|broker| is_running && !broker.is_stopping);
-        let (Some(broker), Some(probe), Some(process)) =
-            (broker, self.liveness_probe, self.probed.get_mut(&node))
-        else {
+        let Some(broker) = history.kafka.broker_on(node) else { return false };
+        if !is_running || broker.is_stopping {
             return false;
-        };
+        }
+        let Some(probe) = self.liveness_probe else { return false };
+        let Some(process) = self.probed.get_mut(&node) else { return false };
         let now = world.now();
         process.has_started |= broker.is_serving;
         if process.has_started
@@ -152,8 +152,10 @@ impl RestartManager {
         {
             process.responded_at = now;
         }
-        let startup_timeout = probe.startup_timeout.filter(|_| !process.has_started);
-        let limit = startup_timeout.unwrap_or(probe.fails_after);
+        let limit = match probe.startup_timeout {
+            Some(timeout) if !process.has_started => timeout,
+            _ => probe.fails_after,
+        };
         let deadline = process.responded_at + limit;
         if now < deadline {
             let next = deadline.min(now + PROBE_INTERVAL);
@@ -214,9 +216,10 @@ impl RestartManager {
             return None;
         }
         let was_stable = now.duration_since(container.started_at) >= STABLE_AFTER;
-        container.pause = match container.pause {
-            pause if was_stable || pause == Duration::ZERO => INITIAL_BACKOFF,
-            pause => pause.saturating_mul(2).min(MAX_BACKOFF),
+        container.pause = if was_stable || container.pause == Duration::ZERO {
+            INITIAL_BACKOFF
+        } else {
+            container.pause.saturating_mul(2).min(MAX_BACKOFF)
         };
         container.restarts += 1;
         container.is_waiting = true;

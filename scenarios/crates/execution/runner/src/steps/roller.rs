@@ -197,6 +197,7 @@ impl Roller {
         match roll.order {
             RollOrder::Listed => {}
             RollOrder::Reverse => all.reverse(),
+            // Voters come first, and within each group the nodes that are not ready.
             RollOrder::ControllerLast => all.sort_by_key(|node| {
                 (!is_voter(*node, deployment), passes_probe(*node, Gate::Ready, deployment))
             }),
@@ -223,10 +224,12 @@ impl Roller {
 
     fn poll(&mut self, now: Instant, deployment: &Deployment) -> Option<RollAction> {
         let Some(&node) = self.remaining.front() else { return Some(RollAction::Done) };
-        let is_down = |node| deployment.world.would_change(&Fault::Restart { node });
         let kind = match &mut self.state {
-            RollerState::Stopping { kill_at } if !is_down(node) => {
-                (*kill_at <= now).then_some(ActionKind::Kill)?
+            RollerState::Stopping { kill_at } if !is_down(node, deployment) => {
+                if now < *kill_at {
+                    return None;
+                }
+                ActionKind::Kill
             }
             RollerState::Stopping { .. } if self.roll.wipes => {
                 self.state = RollerState::Wiped;
@@ -242,7 +245,7 @@ impl Roller {
                 ActionKind::Start
             }
             RollerState::Waiting { last_alive, .. }
-                if is_down(node)
+                if is_down(node, deployment)
                     && self.roll.restarts_crashed
                     && *last_alive + CRASH_BACKOFF <= now =>
             {
@@ -251,11 +254,11 @@ impl Roller {
             }
             state => {
                 if let RollerState::Waiting { last_alive, .. } = state
-                    && !is_down(node)
+                    && !is_down(node, deployment)
                 {
                     *last_alive = now;
                 }
-                let is_busy = now < self.next_check_at || !is_down(self.tool);
+                let is_busy = now < self.next_check_at || !is_down(self.tool, deployment);
                 return if is_busy { None } else { self.check_gate(node, now, deployment) };
             }
         };
@@ -295,6 +298,7 @@ impl Roller {
                 Some(RollAction::Apply(ActionKind::Stop, node))
             }
             (RollerState::AtGate, Some(why)) => {
+                // Another candidate may pass the gate, so this node moves to the end of its round.
                 let round = self.round_size(deployment);
                 self.remaining.make_contiguous()[..round].rotate_left(1);
                 Some(RollAction::Blocked(message!(
@@ -340,23 +344,7 @@ impl Roller {
         let probes_all = is_before && !matches!(gate, Gate::MinIsr | Gate::Replicated);
         let probed = if probes_all { &self.all[..] } else { &[node] };
         if let Some(other) = probed.iter().find(|peer| !passes_probe(**peer, gate, deployment)) {
-            let name = deployment.world.name_of(*other);
-            let failure = deployment
-                .history
-                .kafka
-                .broker_on(*other)
-                .and_then(|broker| broker.startup_failure.as_deref());
-            return GateStatus::Closed(
-                match failure.or(deployment
-                    .world
-                    .exit_of(*other)
-                    .filter(|exit| exit.0 != 0)
-                    .map(|exit| exit.1))
-                {
-                    Some(why) => format!("{name} fails to start: {why}"),
-                    None => format!("{name} is not ready"),
-                },
-            );
+            return GateStatus::Closed(why_not_ready(*other, deployment));
         }
         if self.commands_started > 0
             && let Some(error) = deployment.admin_error(self.tool)
@@ -372,7 +360,7 @@ impl Roller {
         let mut commands = Vec::new();
         let Some(files) = deployment.files_of(node) else { return commands };
         let check = RollCheck {
-            node: BrokerId(files.id().unwrap_or(-1)),
+            node: files.id().map_or(BrokerId::NONE, BrokerId),
             needs_all: gate != Gate::MinIsr,
             defers_controller: self.state == RollerState::AtGate && self.round_size(deployment) > 1,
         };
@@ -384,6 +372,24 @@ impl Roller {
             commands.push(Command::CheckPartitions(RollCheck { defers_controller, ..check }));
         }
         commands
+    }
+}
+
+fn is_down(node: NodeId, deployment: &Deployment) -> bool {
+    deployment.world.would_change(&Fault::Restart { node })
+}
+
+fn why_not_ready(node: NodeId, deployment: &Deployment) -> String {
+    let Deployment { history, world, .. } = deployment;
+    let name = world.name_of(node);
+    if let Some(broker) = history.kafka.broker_on(node)
+        && let Some(why) = &broker.startup_failure
+    {
+        return format!("{name} fails to start: {why}");
+    }
+    match world.exit_of(node) {
+        Some((code, why)) if code != 0 => format!("{name} fails to start: {why}"),
+        _ => format!("{name} is not ready"),
     }
 }
 

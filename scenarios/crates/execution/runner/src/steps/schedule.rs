@@ -32,11 +32,18 @@ pub(crate) enum ScheduledAction {
     RequestFaultEnds,
 }
 
+/// Orders actions by time, then by insertion. Evaluations come last, so that a window that begins
+/// with a step or its end sees the effect.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ScheduleKey {
+    at: Instant,
+    is_evaluation: bool,
+    id: u64,
+}
+
 #[derive(Default)]
 pub(crate) struct Schedule {
-    /// Ordered by time, then by insertion. Evaluations come last, so that a window that begins
-    /// with a step or its end sees the effect.
-    due: SortedMap<(Instant, bool, u64), ScheduledAction>,
+    due: SortedMap<ScheduleKey, ScheduledAction>,
     next_id: u64,
     /// Steps that wait for a condition.
     triggers: SortedMap<usize, ConditionTrigger>,
@@ -67,12 +74,12 @@ impl Schedule {
 
     pub(crate) fn add(&mut self, at: Instant, action: ScheduledAction) {
         let is_evaluation = matches!(action, ScheduledAction::Evaluate);
-        self.due.insert((at, is_evaluation, self.next_id), action);
+        self.due.insert(ScheduleKey { at, is_evaluation, id: self.next_id }, action);
         self.next_id += 1;
     }
 
     pub(crate) fn next_at(&self) -> Option<Instant> {
-        self.due.first_key_value().map(|((at, ..), _)| *at)
+        self.due.first_key_value().map(|(key, _)| key.at)
     }
 
     pub(crate) fn pop(&mut self) -> Option<ScheduledAction> {

@@ -33,7 +33,7 @@ pub(crate) struct Execution<'a> {
 #[derive(Default)]
 pub(crate) struct StepEffects {
     /// The outcome of each executed step, in execution order.
-    outcomes: Vec<Outcome>,
+    outcomes: Vec<ExecutionOutcome>,
     /// For each node, the incarnation that was last asked to stop.
     stopping: SortedMap<NodeId, u64>,
     /// Nodes to start when their process has exited, each with the index of its outcome.
@@ -44,7 +44,7 @@ pub(crate) struct StepEffects {
     changed_nodes: SortedMap<NodeId, usize>,
 }
 
-struct Outcome {
+struct ExecutionOutcome {
     effect: StepEffect,
     /// Whether the run stays conclusive regardless of the effect.
     is_exempted: bool,
@@ -60,6 +60,13 @@ struct Outcome {
     filters: Vec<Fault>,
 }
 
+/// The first problem with a step, and how many of its executions had one.
+struct StepProblem {
+    id: String,
+    first: InconclusiveReason,
+    count: usize,
+}
+
 impl StepEffects {
     /// Determines an action's effect before its faults are applied. Removes from `faults` any
     /// starts that must wait for a process to exit.
@@ -72,7 +79,7 @@ impl StepEffects {
     ) {
         let Execution { action, targets, peers, is_best_effort, is_undo } = *execution;
         let world = &deployment.world;
-        let mut outcome = Outcome {
+        let mut outcome = ExecutionOutcome {
             effect: StepEffect::Full,
             is_exempted: is_best_effort || is_undo,
             has_expectation: false,
@@ -131,19 +138,12 @@ impl StepEffects {
         deployment: &Deployment,
         containers: &RestartManager,
     ) -> StepEffect {
-        let world = &deployment.world;
-        let will_start =
-            |node| containers.is_waiting(node) || self.waiting_starts.contains_key(&node);
-        let changes = |fault: &Fault| match *fault {
-            Fault::Kill { node } | Fault::Stop { node } if will_start(node) => true,
-            Fault::Stop { node } if self.is_stopping(node, deployment) => false,
-            _ => world.would_change(fault),
-        };
         let mut reasons = Vec::new();
         let mut has_changed = false;
         for name in execution.targets {
             let Some(&node) = deployment.nodes.get(name) else { continue };
-            if faults.iter().any(|fault| node_of(fault) == Some(node) && changes(fault)) {
+            let mut on_node = faults.iter().filter(|fault| node_of(fault) == Some(node));
+            if on_node.any(|fault| self.has_effect(fault, deployment, containers)) {
                 has_changed = true;
             } else {
                 let why = self.why_node_is_unchanged(&execution.action.kind, node, deployment);
@@ -151,6 +151,24 @@ impl StepEffects {
             }
         }
         combined_effect(has_changed, &reasons)
+    }
+
+    fn has_effect(
+        &self,
+        fault: &Fault,
+        deployment: &Deployment,
+        containers: &RestartManager,
+    ) -> bool {
+        match *fault {
+            // Even if the node is down, the fault cancels its pending start.
+            Fault::Kill { node } | Fault::Stop { node }
+                if containers.is_waiting(node) || self.has_waiting_start(node) =>
+            {
+                true
+            }
+            Fault::Stop { node } if self.is_stopping(node, deployment) => false,
+            _ => deployment.world.would_change(fault),
+        }
     }
 
     fn why_node_is_unchanged(
@@ -295,15 +313,20 @@ impl StepEffects {
                     Some(format!("{name} was not started with the change; `stop` it first"));
             }
         }
-        let mut reasons: Vec<(String, InconclusiveReason, usize)> = Vec::new();
+        assert_eq!(steps.len(), self.outcomes.len(), "every executed step has an outcome");
+        let world = &deployment.world;
+        let mut problems: Vec<StepProblem> = Vec::new();
         for (step, mut outcome) in steps.iter_mut().zip(self.outcomes) {
-            let is_unused = |fault| !deployment.world.would_change(fault);
-            if !outcome.corruptions.is_empty() && outcome.corruptions.iter().all(is_unused) {
+            // Requesting a bit flip changes nothing while the same one is still pending.
+            if !outcome.corruptions.is_empty()
+                && outcome.corruptions.iter().all(|fault| !world.would_change(fault))
+            {
                 outcome.effect =
                     StepEffect::None("no packet was sent on the link afterwards".to_owned());
             }
-            let is_unused = |fault| deployment.world.is_unused_filter(fault);
-            if !outcome.filters.is_empty() && outcome.filters.iter().all(is_unused) {
+            if !outcome.filters.is_empty()
+                && outcome.filters.iter().all(|fault| world.is_unused_filter(fault))
+            {
                 outcome.effect = StepEffect::None("it affected no connection".to_owned());
             }
             let at = Instant::from_micros(step.at.micros());
@@ -322,22 +345,25 @@ impl StepEffects {
             };
             step.effect = outcome.effect;
             let Some(problem) = problem else { continue };
-            match reasons.iter_mut().find(|(id, ..)| *id == step.id) {
-                Some((.., count)) => *count += 1,
-                None => reasons.push((step.id.clone(), problem, 1)),
+            match problems.iter_mut().find(|earlier| earlier.id == step.id) {
+                Some(earlier) => earlier.count += 1,
+                None => {
+                    problems.push(StepProblem { id: step.id.clone(), first: problem, count: 1 })
+                }
             }
         }
-        let text = |(id, problem, count): (String, InconclusiveReason, usize)| {
+        let mut reasons = Vec::new();
+        for StepProblem { id, first, count } in problems {
             let times =
                 if count > 1 { format!(" (first of {count} occurrences)") } else { String::new() };
             let hint = "set `best-effort = true` to allow this";
-            problem.kind.with(format!("step `{id}` {problem}{times}; {hint}"))
-        };
-        reasons.into_iter().map(text).collect()
+            reasons.push(first.kind.with(format!("step `{id}` {first}{times}; {hint}")));
+        }
+        reasons
     }
 }
 
-impl Outcome {
+impl ExecutionOutcome {
     fn tool_failed(&mut self, why: String) {
         self.effect = StepEffect::Unknown(why);
         self.is_exempted |= self.has_expectation;
@@ -358,11 +384,15 @@ fn effect_on_producers(
     interval: Option<Duration>,
     deployment: &Deployment,
 ) -> StepEffect {
-    let why_unchanged = |name: &String| match deployment.send_interval(name) {
-        None => Some(format!("{name} is not a producer")),
-        current => (current == interval).then(|| format!("{name} already has that rate")),
-    };
-    let reasons: Vec<String> = targets.iter().filter_map(why_unchanged).collect();
+    let mut reasons = Vec::new();
+    for name in targets {
+        let current = deployment.send_interval(name);
+        if current.is_none() {
+            reasons.push(format!("{name} is not a producer"));
+        } else if current == interval {
+            reasons.push(format!("{name} already has that rate"));
+        }
+    }
     combined_effect(reasons.len() < targets.len(), &reasons)
 }
 
@@ -382,8 +412,10 @@ fn has_expectation(admin: &AdminAction) -> bool {
 fn shortfall(selector: &Selector, found: &[String]) -> Option<String> {
     let Selector::Any { count, .. } = selector else { return None };
     let found = found.len() as u64;
-    (found < *count)
-        .then(|| format!("its selector requests {count} nodes but matches only {found}"))
+    if found >= *count {
+        return None;
+    }
+    Some(format!("its selector requests {count} nodes but matches only {found}"))
 }
 
 /// Returns the node that a fault targets, or `None` for host and link faults.
@@ -421,30 +453,42 @@ fn why_links_are_unchanged(action: &Action, has_faults: bool) -> &'static str {
 fn already_done(command: &AdminToolCommand, kafka: &KafkaState) -> Option<&'static str> {
     match command {
         AdminToolCommand::AlterConfig { topic, config } => {
-            let is_set = |(key, value): (&String, &String)| {
-                kafka.topic_config(topic, key) == Some(value.trim())
-            };
-            config.iter().all(is_set).then_some("the topic already has these settings")
+            for (key, value) in config {
+                if kafka.topic_config(topic, key) != Some(value.trim()) {
+                    return None;
+                }
+            }
+            Some("the topic already has these settings")
         }
         AdminToolCommand::ReassignPartitions { topic, replicas, .. } => {
-            let known = kafka.topics.get(topic.as_str()).filter(|known| known.exists)?;
-            let stays = |(number, target): (&i32, &Option<Vec<i32>>)| {
-                let now = kafka.replicas(topic, *number);
-                let is_target = |ids: &Vec<i32>| ids.iter().copied().map(BrokerId).eq(now);
-                !known.reassignments.contains_key(number) && target.as_ref().is_none_or(is_target)
-            };
-            replicas.iter().all(stays).then_some("no replica needs to move")
+            let observed = kafka.topics.get(topic.as_str()).filter(|observed| observed.exists)?;
+            for (number, target) in replicas {
+                if observed.reassignments.contains_key(number) {
+                    return None;
+                }
+                if let Some(ids) = target
+                    && ids.iter().copied().map(BrokerId).ne(kafka.replicas(topic, *number))
+                {
+                    return None;
+                }
+            }
+            Some("no replica needs to move")
         }
         AdminToolCommand::ElectLeaders { partitions, unclean, .. } => {
-            let all =
-                || kafka.active_partitions().map(|(_, partition)| partition.name.clone()).collect();
-            let needs_none = |TopicPartition { topic, partition }: &TopicPartition| {
-                let preferred = kafka.replicas(topic, *partition).first().copied();
-                let leader = kafka.leader(topic, *partition);
-                leader.is_some() && (*unclean || leader == preferred)
+            let partitions = match partitions {
+                Some(listed) => listed.clone(),
+                None => {
+                    kafka.active_partitions().map(|(_, partition)| partition.name.clone()).collect()
+                }
             };
-            let partitions: Vec<_> = partitions.clone().unwrap_or_else(all);
-            partitions.iter().all(needs_none).then_some("no partition needs an election")
+            for TopicPartition { topic, partition } in partitions {
+                let preferred = kafka.replicas(&topic, partition).first().copied();
+                let leader = kafka.leader(&topic, partition);
+                if leader.is_none() || !unclean && leader != preferred {
+                    return None;
+                }
+            }
+            Some("no partition needs an election")
         }
         _ => None,
     }

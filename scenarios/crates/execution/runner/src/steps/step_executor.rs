@@ -103,16 +103,16 @@ impl StepExecutor {
         if let (ActionKind::ForceStandalone, [survivor]) = (&action.kind, &targets[..]) {
             deployment.kraft_nodes.force_standalone(deployment.nodes[survivor]);
         }
-        let faults_of = |kind: &ActionKind| {
-            fault_injection::faults_of(kind, &targets, &peers, plan, deployment)
-        };
-        let requested = faults_of(&action.kind);
+        let requested =
+            fault_injection::faults_of(&action.kind, &targets, &peers, plan, deployment);
         let mut faults = requested.clone();
         self.isolations.apply(&action.kind, &targets, deployment, &mut faults);
         if undo.is_some() {
             self.overlaps.step_undone(step, &requested, &faults, now);
         } else {
-            self.overlaps.step_applied(step, &requested, now, faults_of);
+            self.overlaps.step_applied(step, &requested, now, |kind| {
+                fault_injection::faults_of(kind, &targets, &peers, plan, deployment)
+            });
         }
         let execution = Execution {
             action,
@@ -125,24 +125,22 @@ impl StepExecutor {
         if let Some(change) = &action.change
             && action.kind.starts_processes()
         {
-            for node in targets
-                .iter()
-                .filter_map(|name| deployment.nodes.get(name).copied())
-                .collect::<Vec<_>>()
-            {
+            for node in deployment.nodes_named(&targets) {
                 let is_possible = deployment.change_node(node, change, id);
                 self.effects.node_changed(node, is_possible, deployment);
             }
         }
         if let ActionKind::SetRate { interval } = action.kind {
-            targets.iter().for_each(|name| deployment.set_send_interval(name, interval, plan));
+            for name in &targets {
+                deployment.set_send_interval(name, interval, plan);
+            }
         }
         let mut text = fault_injection::describe_action(&action.kind, &targets, &peers);
         if let Some(change) = &action.change {
             text = change.describe(text);
         }
-        if let (Trigger::OnRequest { pattern, after: Duration::ZERO, .. }, None) =
-            (&step.trigger, undo)
+        if undo.is_none()
+            && let Trigger::OnRequest { pattern, after: Duration::ZERO, .. } = &step.trigger
         {
             text = fault_injection::with_request(&text, &action.kind, pattern, &self.senders[id]);
         }
@@ -180,8 +178,7 @@ impl StepExecutor {
                 }
             }
         }
-        let fired = |id: &str| (id == step.id).then_some(now);
-        for at in ConditionTracker::evaluation_times(plan, fired) {
+        for at in ConditionTracker::evaluation_times(plan, |id| (id == step.id).then_some(now)) {
             schedule.add(at.max(now), ScheduledAction::Evaluate);
         }
     }
@@ -193,7 +190,9 @@ impl StepExecutor {
         log: &mut RunLog,
     ) -> Vec<InconclusiveReason> {
         let mut inconclusive = std::mem::take(&mut self.effects).finish(&mut log.steps, deployment);
-        inconclusive.extend(self.overlaps.finish());
+        if let Some(reason) = self.overlaps.finish() {
+            inconclusive.push(reason);
+        }
         deployment.notices.extend(step_effects::partial_effects(&log.steps));
         log.mark_idle_steps();
         inconclusive

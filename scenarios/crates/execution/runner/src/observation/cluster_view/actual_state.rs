@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use history::faults::FaultKind;
-use history::{MetadataOwner, ObservedServerState, WorldQuery};
+use history::{MetadataOwner, ObservedServerState};
 use world::NodeId;
 
 use super::{SimWorldQuery, active_controller};
@@ -28,18 +28,16 @@ impl<'a> ActualState<'a> {
     pub fn is_absent(&self, broker: NodeId) -> bool {
         let history = &self.deployment.history;
         let observed = history.kafka.broker_on(broker);
-        if observed.is_some_and(|one| !one.is_alive || !one.has_joined()) {
+        if observed.is_some_and(|observed| !observed.is_alive || !observed.has_joined()) {
             return true;
         }
-        let world = SimWorldQuery(&self.deployment.world);
-        let mut others =
-            self.deployment.brokers.iter().filter(|other| **other != broker).peekable();
         let mut faults = history.faults.active_on(broker);
-        faults.any(|fault| matches!(fault, FaultKind::Paused | FaultKind::Cut(_)))
-            && (!world.is_up(broker)
-                || others.peek().is_some()
-                    && others.all(|other| !self.are_connected(broker, *other)))
-            && *self.is_frozen.get_or_init(|| !self.can_change_metadata())
+        if !faults.any(|fault| matches!(fault, FaultKind::Paused | FaultKind::Cut(_))) {
+            return false;
+        }
+        let is_unreachable =
+            !self.deployment.world.is_up(broker) || self.is_partitioned_from_brokers(broker);
+        is_unreachable && *self.is_frozen.get_or_init(|| !self.can_change_metadata())
     }
 
     /// Whether no client can reach this broker.
@@ -48,9 +46,11 @@ impl<'a> ActualState<'a> {
         isolated_brokers(history, &SimWorldQuery(world)).contains(&broker)
     }
 
-    fn are_connected(&self, node: NodeId, other: NodeId) -> bool {
-        let world = SimWorldQuery(&self.deployment.world);
-        world.can_reach(node, other) && world.can_reach(other, node)
+    /// Whether there are other brokers, and this broker is connected to none of them.
+    fn is_partitioned_from_brokers(&self, broker: NodeId) -> bool {
+        let deployment = self.deployment;
+        let mut others = deployment.brokers.iter().filter(|other| **other != broker).peekable();
+        others.peek().is_some() && others.all(|other| !deployment.are_connected(broker, *other))
     }
 
     fn can_change_metadata(&self) -> bool {
@@ -65,8 +65,10 @@ impl<'a> ActualState<'a> {
     /// Whether a node leads a quorum, or can reach the node that does.
     pub fn is_with_quorum(&self, node: NodeId) -> bool {
         let server = self.deployment.history.servers.get(&node);
-        server.is_some_and(|server| server.state == ObservedServerState::Standalone)
-            || self.quorum_leader(node).is_some_and(|leader| self.are_connected(node, leader))
+        if server.is_some_and(|server| server.state == ObservedServerState::Standalone) {
+            return true;
+        }
+        self.quorum_leader(node).is_some_and(|leader| self.deployment.are_connected(node, leader))
     }
 
     /// The leader that has a majority of this node's quorum.
@@ -84,7 +86,7 @@ impl<'a> ActualState<'a> {
         let history = &self.deployment.history;
         let Some(client) = history.clients.get(&client) else { return false };
         let mut sessions =
-            history.ensembles.iter().filter_map(|one| one.sessions.get(&client.session));
+            history.ensembles.iter().filter_map(|ensemble| ensemble.sessions.get(&client.session));
         sessions.any(|(_, closed)| closed.is_some())
     }
 

@@ -122,9 +122,8 @@ impl ClusterView<'_> {
 
     /// Whether the view shows an expired session that its running client does not know of yet.
     fn shows_unnoticed_expiry(&self, client: &str) -> bool {
-        let Some((actual, node)) = self.actual.as_ref().zip(self.node(client)) else {
-            return false;
-        };
+        let Some(actual) = &self.actual else { return false };
+        let Some(node) = self.node(client) else { return false };
         let state = self.zk_client(client).map(|client| client.state);
         matches!(state, Some(SessionState::Connected | SessionState::Disconnected))
             && self.deployment.world.machine(node).is_some()
@@ -175,24 +174,24 @@ impl ClusterView<'_> {
         if self.controller().is_some() {
             return None;
         }
-        let world = SimWorldQuery(&self.deployment.world);
-        let voters = self.state().raft.voters();
-        let up = || voters.iter().copied().filter(|node| world.is_up(*node));
-        let reaches_majority = |node| {
-            2 * up()
-                .filter(|other| world.can_reach(node, *other) && world.can_reach(*other, node))
-                .count()
-                > voters.len()
-        };
-        Some(match (up().count(), voters.len()) {
-            (up, all) if 2 * up <= all => {
-                message!("voters-down", "the quorum has only {up} of {all} voters running")
+        let deployment = self.deployment;
+        let mut voters = self.state().raft.voters();
+        let all = voters.len();
+        voters.retain(|node| deployment.world.is_up(*node));
+        let up = voters.len();
+        if 2 * up <= all {
+            return Some(message!(
+                "voters-down",
+                "the quorum has only {up} of {all} voters running"
+            ));
+        }
+        for &voter in &voters {
+            let reached = voters.iter().filter(|other| deployment.are_connected(voter, **other));
+            if 2 * reached.count() > all {
+                return Some(message!("election-pending", "an election is pending"));
             }
-            _ if !up().any(reaches_majority) => {
-                message!("voters-partitioned", "no voter can reach a majority")
-            }
-            _ => message!("election-pending", "an election is pending"),
-        })
+        }
+        Some(message!("voters-partitioned", "no voter can reach a majority"))
     }
 
     fn zk_client(&self, name: &str) -> Option<&ObservedZkClient> {
@@ -210,8 +209,7 @@ impl ClusterView<'_> {
     /// Maps broker ids to node names. An id that no longer belongs to any node is shown as a
     /// number, because it still counts as a replica.
     fn broker_names(&self, ids: &[BrokerId]) -> Vec<String> {
-        let name = |id: &BrokerId| self.broker_name(*id).unwrap_or_else(|| id.to_string());
-        ids.iter().map(name).collect()
+        ids.iter().map(|id| self.broker_name(*id).unwrap_or_else(|| id.to_string())).collect()
     }
 
     /// A broker's replica of a partition.
@@ -222,16 +220,19 @@ impl ClusterView<'_> {
     /// The ensemble that `zk` refers to in conditions: the largest one, or the first of equally
     /// large ones.
     fn main_ensemble(&self) -> usize {
-        let ensembles = 0..self.state().ensembles.len();
-        let size = |ensemble: &usize| (self.state().members(*ensemble).count(), Reverse(*ensemble));
-        ensembles.max_by_key(size).unwrap_or_default()
+        (0..self.state().ensembles.len())
+            .max_by_key(|&ensemble| (self.state().members(ensemble).count(), Reverse(ensemble)))
+            .unwrap_or_default()
     }
 
     /// Returns the reason why a node's process exited, if it is not running.
     pub(crate) fn exit_reason(&self, name: &str) -> Option<String> {
         let node = self.node(name)?;
         let (code, why) = self.deployment.world.exit_of(node)?;
-        (!self.deployment.world.is_up(node)).then(|| format!("exit {code}, {why}"))
+        if self.deployment.world.is_up(node) {
+            return None;
+        }
+        Some(format!("exit {code}, {why}"))
     }
 
     pub(crate) fn is_being_deleted(&self, topic: &str) -> bool {
@@ -333,16 +334,24 @@ impl ClusterQuery for ClusterView<'_> {
 
     fn is_done(&self, step: &str) -> bool {
         let Deployment { admin_tools, world, unfinished_rolls, .. } = self.deployment;
-        let has_succeeded = |(index, tool): &(usize, NodeId)| {
-            let own = &self.plan.steps[*index];
-            own.id != step
-                || matches!(own.action.kind, ActionKind::Roll(_))
-                || self.plan.left_out.contains(&own.id)
-                || world.exit_of(*tool).is_some_and(|(code, _)| code == 0 || own.is_best_effort)
-        };
-        self.firings.contains_key(step)
-            && !unfinished_rolls.contains_key(step)
-            && admin_tools.of_steps.iter().all(has_succeeded)
+        if !self.firings.contains_key(step) || unfinished_rolls.contains_key(step) {
+            return false;
+        }
+        for &(index, tool) in &admin_tools.of_steps {
+            let planned = &self.plan.steps[index];
+            // A roll's tool only runs health checks, and that of a left-out step never starts.
+            if planned.id != step
+                || matches!(planned.action.kind, ActionKind::Roll(_))
+                || self.plan.left_out.contains(&planned.id)
+            {
+                continue;
+            }
+            let Some((code, _)) = world.exit_of(tool) else { return false };
+            if code != 0 && !planned.is_best_effort {
+                return false;
+            }
+        }
+        true
     }
 
     fn migration_phase(&self) -> Option<MigrationPhase> {
@@ -401,12 +410,11 @@ impl ClusterQuery for ClusterView<'_> {
     }
 
     fn metric_values(&self, metric: Metric, nodes: Option<&[String]>) -> Vec<i64> {
-        let Deployment { servers, controllers, brokers, world, .. } = self.deployment;
-        let all = servers.iter().chain(controllers).chain(brokers).copied();
-        let is_selected = |node: &NodeId| {
+        let world = &self.deployment.world;
+        let selected = self.deployment.cluster_nodes().filter(|node| {
             nodes.is_none_or(|names| names.iter().any(|name| name == world.name_of(*node)))
-        };
-        scraper::current_values(metric, all.filter(is_selected), self.deployment)
+        });
+        scraper::current_values(metric, selected, self.deployment)
     }
 
     fn victims(&self, step: &str) -> Vec<String> {
@@ -432,23 +440,29 @@ impl ClusterQuery for ClusterView<'_> {
     }
 
     fn expirations(&self, client: &str) -> u64 {
-        self.zk_client(client).map_or(0, |client| client.expirations)
-            + u64::from(self.shows_unnoticed_expiry(client))
+        let noticed = self.zk_client(client).map_or(0, |client| client.expirations);
+        if self.shows_unnoticed_expiry(client) { noticed + 1 } else { noticed }
     }
 
     fn server_of(&self, client: &str) -> Option<String> {
         let address = self.zk_client(client)?.server.as_ref()?;
         let host = address.rsplit_once(':').map_or(&**address, |(host, _)| host);
         let world = &self.deployment.world;
-        let is_there = |node: NodeId| world.host_name(world.host_of(node)) == host;
-        let mut servers = self.plan.servers.iter();
-        servers.find(|name| *name == host || self.node(name).is_some_and(is_there)).cloned()
+        let server = self.plan.servers.iter().find(|name| {
+            *name == host
+                || self.node(name).is_some_and(|node| world.host_name(world.host_of(node)) == host)
+        });
+        server.cloned()
     }
 
     fn holds_lock(&self, client: &str) -> bool {
-        let actual = self.actual.as_ref().zip(self.node(client));
-        self.zk_client(client).is_some_and(|client| client.holds_lock)
-            && !actual.is_some_and(|(actual, node)| actual.has_lost_session(node))
+        if !self.zk_client(client).is_some_and(|client| client.holds_lock) {
+            return false;
+        }
+        match (&self.actual, self.node(client)) {
+            (Some(actual), Some(node)) => !actual.has_lost_session(node),
+            _ => true,
+        }
     }
 
     fn acked(&self, client: &str) -> u64 {
@@ -603,12 +617,13 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn is_frozen(&self, broker: &str) -> bool {
-        let known = self.node(broker).and_then(|node| self.kafka().broker_on(node));
-        let is_blocked = |of: &TopicPartition| {
-            self.replica(of, broker).is_some_and(|replica| replica.isr_update_pending)
-        };
-        known.is_some_and(|known| known.has_no_free_handler)
-            || self.partitions().iter().any(is_blocked)
+        let observed = self.node(broker).and_then(|node| self.kafka().broker_on(node));
+        if observed.is_some_and(|observed| observed.has_no_free_handler) {
+            return true;
+        }
+        self.partitions().iter().any(|partition| {
+            self.replica(partition, broker).is_some_and(|replica| replica.isr_update_pending)
+        })
     }
 
     fn consumed_records(&self, client: &str) -> u64 {
@@ -635,12 +650,13 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn lost_records(&self, topic: &str) -> u64 {
-        let losses = self.kafka().losses().iter().filter(|loss| &*loss.topic == topic);
-        let without_copy = self.kafka().losses_without_copy().filter(|(of, _)| *of == topic);
-        let with_metadata = self.kafka().lost.with_metadata.get(topic).copied();
-        let without_copy = without_copy.map(|(_, records)| records);
-        let mut lost =
-            losses.map(|loss| loss.records).chain(without_copy).chain(with_metadata).sum();
+        let mut lost = self.kafka().lost.with_metadata.get(topic).copied().unwrap_or(0);
+        for loss in self.kafka().losses().iter().filter(|loss| &*loss.topic == topic) {
+            lost += loss.records;
+        }
+        for (_, records) in self.kafka().losses_without_copy().filter(|(of, _)| *of == topic) {
+            lost += records;
+        }
         for client in self.plan.clients.iter().filter(|client| client.work.topic() == Some(topic)) {
             if let Some(client) = self.kafka_client(&client.id) {
                 lost += self.kafka().never_arrived(client, self.state().now);
@@ -662,7 +678,9 @@ impl KafkaQuery for ClusterView<'_> {
             for (number, replicas) in topic.assignment.iter() {
                 let adding =
                     topic.reassignments.get(number).map_or(0, |change| change.adding.len());
-                count += u64::from(self.isr_ids(name, *number).len() + adding < replicas.len());
+                if self.isr_ids(name, *number).len() + adding < replicas.len() {
+                    count += 1;
+                }
             }
         }
         count

@@ -10,7 +10,7 @@ use world::NodeId;
 use crate::deploy::Deployment;
 
 #[derive(Debug)]
-struct Member {
+struct CommittingMember {
     group: String,
     name: String,
     /// `auto.commit.interval.ms`
@@ -21,7 +21,7 @@ struct Member {
 
 #[derive(Debug, Default)]
 pub(super) struct CommitLog {
-    members: SortedMap<NodeId, Member>,
+    members: SortedMap<NodeId, CommittingMember>,
     outages: Vec<CommitOutage>,
 }
 
@@ -33,8 +33,12 @@ impl CommitLog {
                 && let Some(group) = consumer.config(&client.id, deployment.release).group
                 && let Some(interval) = group.auto_commit
             {
-                let (group, name) = (group.id.to_string(), client.id.clone());
-                members.insert(*node, Member { group, name, interval, uncommitted_since: None });
+                let group = group.id.to_string();
+                let name = client.id.clone();
+                members.insert(
+                    *node,
+                    CommittingMember { group, name, interval, uncommitted_since: None },
+                );
             }
         }
         Self { members, outages: Vec::new() }
@@ -49,8 +53,10 @@ impl CommitLog {
     /// Records that a member has nothing left to commit, because it has committed, has received a
     /// new assignment or has stopped running.
     pub fn settled(&mut self, node: NodeId, now: Instant) {
-        if let Some(member) = self.members.get_mut(&node) {
-            self.outages.extend(member.end_wait(now, true));
+        if let Some(member) = self.members.get_mut(&node)
+            && let Some(outage) = member.end_wait(now, true)
+        {
+            self.outages.push(outage);
         }
     }
 
@@ -62,21 +68,23 @@ impl CommitLog {
 
     pub fn finish(mut self, end: Instant) -> Vec<CommitOutage> {
         for member in self.members.values_mut() {
-            self.outages.extend(member.end_wait(end, false));
+            if let Some(outage) = member.end_wait(end, false) {
+                self.outages.push(outage);
+            }
         }
         self.outages.sort_by_key(|outage| outage.period.from);
         self.outages
     }
 }
 
-impl Member {
+impl CommittingMember {
     /// Returns an outage if the commit is so late that the next one would have been due as well.
     fn end_wait(&mut self, now: Instant, has_ended: bool) -> Option<CommitOutage> {
         let due = self.uncommitted_since.take()? + self.interval;
         if now <= due + self.interval.max(history::waits::OUTAGE_MIN) {
             return None;
         }
-        let to = has_ended.then(|| duration(now.as_micros()));
+        let to = if has_ended { Some(duration(now.as_micros())) } else { None };
         let period = Period { from: duration(due.as_micros()), to };
         Some(CommitOutage {
             group: self.group.clone(),

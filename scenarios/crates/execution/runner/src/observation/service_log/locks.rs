@@ -11,7 +11,7 @@ use scenario::plan::Plan;
 
 /// The client that acquired a lock last.
 #[derive(Debug)]
-struct Holder {
+struct LockHolder {
     name: String,
     acquired_at: Duration,
     released_at: Option<Duration>,
@@ -21,7 +21,7 @@ struct Holder {
 pub(super) struct LockLog {
     /// The path of each client's lock, including the client's chroot.
     paths: SortedMap<String, String>,
-    holders: SortedMap<String, Holder>,
+    holders: SortedMap<String, LockHolder>,
     pub handovers: Vec<LockHandover>,
 }
 
@@ -39,7 +39,7 @@ impl LockLog {
 
     pub fn acquired(&mut self, client: &str, now: Duration, steps: &[ExecutedStep]) {
         let Some(path) = self.paths.get(client) else { return };
-        let holder = Holder { name: client.to_owned(), acquired_at: now, released_at: None };
+        let holder = LockHolder { name: client.to_owned(), acquired_at: now, released_at: None };
         let former = self.holders.insert(path.clone(), holder);
         let Some(former) = former.filter(|former| former.name != client) else { return };
         // The holder loses the lock before it notices, so the handover starts with the fault.

@@ -61,7 +61,7 @@ impl ServiceLog {
             }
         }
         Self {
-            quorums: (!is_real).then(QuorumLog::default),
+            quorums: if is_real { None } else { Some(QuorumLog::default()) },
             commits: CommitLog::new(plan, deployment),
             locks: LockLog::new(plan),
             steps_of_tools,
@@ -249,16 +249,16 @@ impl ServiceLog {
         now: Instant,
         deployment: &Deployment,
     ) {
-        let Deployment { servers, controllers, brokers, clients, history, .. } = deployment;
-        let is_server = [servers, controllers, brokers].iter().any(|nodes| nodes.contains(&node));
+        let Deployment { clients, history, .. } = deployment;
+        let is_server = deployment.cluster_nodes().any(|server| server == node);
         if !is_server && !clients.contains(&node) {
             return;
         }
         let name = deployment.world.name_of(node);
         let is_startup = is_server && !history.has_started(node);
-        let mut known = self.node_failures.iter_mut();
-        match known.find(|known| known.node == name && known.has_error(error)) {
-            Some(known) if known.is_startup == is_startup => known.count += 1,
+        let mut failures = self.node_failures.iter_mut();
+        match failures.find(|earlier| earlier.node == name && earlier.has_error(error)) {
+            Some(earlier) if earlier.is_startup == is_startup => earlier.count += 1,
             _ => self.node_failures.push(NodeFailure {
                 node: name.to_owned(),
                 at: duration(now.as_micros()),
@@ -305,7 +305,10 @@ fn admin_error(result: &AdminCommandResult) -> String {
 
 /// A process counts as down from its SIGTERM, so a wait within that time is a part of its shutdown.
 fn is_closing(client: NodeId, outage: &Outage, deployment: &Deployment) -> bool {
-    let Some(to) = outage.to.filter(|_| outage.work == Work::Consume) else { return false };
+    if outage.work != Work::Consume {
+        return false;
+    }
+    let Some(to) = outage.to else { return false };
     let from = Instant::from_micros(outage.from.micros());
     let to = Instant::from_micros(to.micros());
     let mut faults = deployment.history.faults.between(to, to);

@@ -48,56 +48,72 @@ impl QuorumLog {
         let history = &deployment.history;
         let world = SimWorldQuery(&deployment.world);
         let is_kraft = history.kafka.metadata_owner() == MetadataOwner::KRaft;
-        let ensembles = (0..history.ensembles.len()).map(Quorum::Ensemble);
         // After a rollback, the controllers' quorum no longer matters.
         if !is_kraft && let Some(mut outage) = self.ongoing.remove(&Quorum::MetadataLog) {
             outage.period.to = Some(duration(now.as_micros()));
-            let is_notable = outage.period.length(duration(now.as_micros())) >= NOTABLE;
-            self.ended.extend(is_notable.then_some(outage));
-        }
-        for quorum in ensembles.chain(is_kraft.then_some(Quorum::MetadataLog)) {
-            let mut leader = match quorum {
-                Quorum::Ensemble(index) => history.leader(index, &world),
-                Quorum::MetadataLog => history.raft.leader(&world),
-            };
-            // Counting the voters allocates, and most samples show no change.
-            let is_known = leader.is_some() && is_undisturbed && history.crashes.is_empty();
-            if !is_known || self.fewest_spare_voters.is_none() {
-                let Some(voters) = count_voters(quorum, leader, deployment) else { continue };
-                let nodes = Vec::from_iter(voters.nodes.iter().map(|name| deployment.nodes[name]));
-                self.has_impaired_voter =
-                    self.has_impaired_voter || has_impaired_voter(&nodes, deployment);
-                if nodes.iter().any(|node| {
-                    deployment.world.incarnation(*node) == 1
-                        && world.is_up(*node)
-                        && is_loading(*node, history)
-                }) {
-                    self.first_started_at = now;
-                }
-                // A leader keeps its followers for a while even if their disks cannot store
-                // anything.
-                if !voters.could_elect
-                    && nodes.iter().any(|node| deployment.world.has_stalled_disk(*node))
-                {
-                    leader = None;
-                }
-                self.note_voters(quorum, voters, leader.is_some(), now, deployment);
-            }
-            if leader.is_some()
-                && let Some(mut outage) = self.ongoing.remove(&quorum)
-            {
-                outage.period.to = Some(duration(now.as_micros()));
-                let is_prompt = if is_undisturbed {
-                    now <= self.first_started_at + UNDISTURBED_ELECTION_MAX
-                } else {
-                    outage.voters.could_elect && now <= self.first_started_at + FIRST_ELECTION_MAX
-                };
-                let is_first_election = outage.period.from < NOTABLE && is_prompt;
-                self.ended.extend((!is_first_election).then_some(outage));
+            if outage.period.length(duration(now.as_micros())) >= NOTABLE {
+                self.ended.push(outage);
             }
         }
-        if !is_kraft && !deployment.brokers.is_empty() {
+        for index in 0..history.ensembles.len() {
+            self.sample_quorum(Quorum::Ensemble(index), now, deployment, is_undisturbed);
+        }
+        if is_kraft {
+            self.sample_quorum(Quorum::MetadataLog, now, deployment, is_undisturbed);
+        } else if !deployment.brokers.is_empty() {
             self.sample_controller(now, history, &world, is_undisturbed);
+        }
+    }
+
+    fn sample_quorum(
+        &mut self,
+        quorum: Quorum,
+        now: Instant,
+        deployment: &Deployment,
+        is_undisturbed: bool,
+    ) {
+        let history = &deployment.history;
+        let world = SimWorldQuery(&deployment.world);
+        let mut leader = match quorum {
+            Quorum::Ensemble(index) => history.leader(index, &world),
+            Quorum::MetadataLog => history.raft.leader(&world),
+        };
+        // Counting the voters allocates, and most samples show no change.
+        let is_known = leader.is_some() && is_undisturbed && history.crashes.is_empty();
+        if !is_known || self.fewest_spare_voters.is_none() {
+            let Some(voters) = count_voters(quorum, leader, deployment) else { return };
+            let nodes = Vec::from_iter(voters.nodes.iter().map(|name| deployment.nodes[name]));
+            self.has_impaired_voter =
+                self.has_impaired_voter || has_impaired_voter(&nodes, deployment);
+            if nodes.iter().any(|node| {
+                deployment.world.incarnation(*node) == 1
+                    && world.is_up(*node)
+                    && is_loading(*node, history)
+            }) {
+                self.first_started_at = now;
+            }
+            // A leader keeps its followers for a while even if their disks cannot store
+            // anything.
+            if !voters.could_elect
+                && nodes.iter().any(|node| deployment.world.has_stalled_disk(*node))
+            {
+                leader = None;
+            }
+            self.note_voters(quorum, voters, leader.is_some(), now, deployment);
+        }
+        if leader.is_some()
+            && let Some(mut outage) = self.ongoing.remove(&quorum)
+        {
+            outage.period.to = Some(duration(now.as_micros()));
+            let is_prompt = if is_undisturbed {
+                now <= self.first_started_at + UNDISTURBED_ELECTION_MAX
+            } else {
+                outage.voters.could_elect && now <= self.first_started_at + FIRST_ELECTION_MAX
+            };
+            let is_first_election = outage.period.from < NOTABLE && is_prompt;
+            if !is_first_election {
+                self.ended.push(outage);
+            }
         }
     }
 
@@ -146,10 +162,9 @@ impl QuorumLog {
                 }
             }
         });
-        let health = |voters: &VoterCounts| (voters.could_elect, voters.up, voters.connected);
         // If restarts add voters, the longer list is what keeps the outage going.
         let is_worse = match voters.configured.cmp(&outage.voters.configured) {
-            Ordering::Equal => health(&voters) < health(&outage.voters),
+            Ordering::Equal => is_less_healthy(&voters, &outage.voters),
             Ordering::Greater => !voters.could_elect,
             Ordering::Less => !voters.could_elect && outage.voters.could_elect,
         };
@@ -177,7 +192,9 @@ impl QuorumLog {
             let is_first_election = is_undisturbed && history.kafka.controller_epoch().0 <= 1;
             let from = duration(since.as_micros());
             let period = Period { from, to: Some(duration(now.as_micros())) };
-            self.controller_outages.extend((!is_first_election).then_some(period));
+            if !is_first_election {
+                self.controller_outages.push(period);
+            }
         }
     }
 
@@ -198,9 +215,10 @@ impl QuorumLog {
         // An impaired or stalled voter may count as connected, so the count is then an upper bound.
         let is_exact = !self.has_impaired_voter
             && impact.stalls.iter().all(|stall| stall.kind != StallKind::QuorumMember);
-        let spare =
-            self.fewest_spare_voters.filter(|spare| has_reserve && (is_exact || *spare == 0));
-        impact.margin.voters = spare.and_then(|spare| spare.try_into().ok());
+        impact.margin.voters = match self.fewest_spare_voters {
+            Some(spare) if has_reserve && (is_exact || spare == 0) => spare.try_into().ok(),
+            _ => None,
+        };
         self.ended.extend(self.ongoing.into_values());
         self.ended.sort_by_key(|outage| outage.period.from);
         impact.quorum_outages = self.ended;
@@ -217,6 +235,10 @@ impl QuorumLog {
             impact.separate_ensembles = ensembles;
         }
     }
+}
+
+fn is_less_healthy(a: &VoterCounts, b: &VoterCounts) -> bool {
+    (a.could_elect, a.up, a.connected) < (b.could_elect, b.up, b.connected)
 }
 
 /// Whether any member has started with a valid configuration.
@@ -253,7 +275,8 @@ fn count_voters(
     let rule = history.voters(index);
     let members = history.members(index).filter(|(_, server)| rule.contains(server.sid));
     let voters: Vec<NodeId> = members.map(|(node, _)| node).collect();
-    let needed = (*rule == Voters::majority(rule.iter())).then(|| majority_of(rule.len()));
+    let is_plain_majority = *rule == Voters::majority(rule.iter());
+    let needed = if is_plain_majority { Some(majority_of(rule.len())) } else { None };
     let is_quorum =
         |set: &[NodeId]| rule.is_quorum(set.iter().map(|node| history.servers[node].sid));
     count(&voters, leader, rule.len(), needed, &is_quorum, deployment)
@@ -316,7 +339,6 @@ fn count(
     if configured == 0 {
         return None;
     }
-    let world = SimWorldQuery(&deployment.world);
     let up: Vec<NodeId> =
         voters.iter().copied().filter(|node| can_vote(*node, deployment)).collect();
     let mut connected = 0;
@@ -324,10 +346,7 @@ fn count(
     let leader = leader.filter(|leader| up.contains(leader));
     for &candidate in up.iter().filter(|node| leader.is_none_or(|leader| leader == **node)) {
         let mut reachable = up.clone();
-        reachable.retain(|&other| {
-            other == candidate
-                || world.can_reach(candidate, other) && world.can_reach(other, candidate)
-        });
+        reachable.retain(|&other| other == candidate || deployment.are_connected(candidate, other));
         connected = connected.max(reachable.len());
         could_elect |= is_quorum(&reachable);
     }

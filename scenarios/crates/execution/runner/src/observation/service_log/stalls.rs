@@ -61,10 +61,11 @@ impl StallLog {
         for (_, partition) in invariants.unsettled_partitions(&deployment.history.kafka) {
             // Without a leader no replica can join, so only the stalls that have begun continue.
             let has_leader = partition.state.as_ref().is_some_and(|state| state.leader.is_some());
-            let replicas = replicas_outside_isr(partition, deployment).into_iter();
-            found.extend(
-                replicas.filter(|replica| has_leader || self.ongoing.contains_key(replica)),
-            );
+            for replica in replicas_outside_isr(partition, deployment) {
+                if has_leader || self.ongoing.contains_key(&replica) {
+                    found.push(replica);
+                }
+            }
         }
         find_operations(deployment, &mut found);
         found.extend(waiting_rolls.iter().map(|step| Stalled::new(StallKind::Roll, step)));

@@ -98,7 +98,7 @@ impl Describer<'_> {
                 }
                 _ => "",
             };
-            (!topic.is_empty()).then_some(topic)
+            if topic.is_empty() { None } else { Some(topic) }
         })
     }
 
@@ -111,9 +111,12 @@ impl Describer<'_> {
         }
     }
 
-    pub fn summarise<'v>(&self, values: impl Iterator<Item = &'v Value>) -> Summary {
+    pub fn summarise(&self, request: &Value, response: Option<&Value>) -> Summary {
         let mut summary = Summary::default();
-        values.for_each(|value| self.add_to_summary(value, None, &mut summary));
+        self.add_to_summary(request, None, &mut summary);
+        if let Some(response) = response {
+            self.add_to_summary(response, None, &mut summary);
+        }
         summary.partitions.sort();
         summary.partitions.dedup();
         summary
@@ -123,7 +126,10 @@ impl Describer<'_> {
         let fields = match value {
             Value::Struct(fields) => fields,
             Value::List(items) => {
-                return items.iter().for_each(|item| self.add_to_summary(item, topic, summary));
+                for item in items {
+                    self.add_to_summary(item, topic, summary);
+                }
+                return;
             }
             _ => return,
         };
@@ -174,7 +180,8 @@ impl Describer<'_> {
             if is_in_heading || is_empty(name, value) {
                 continue;
             }
-            out.push_str(std::mem::replace(&mut separator, " "));
+            out.push_str(separator);
+            separator = " ";
             match (value, self.error_in(name, value)) {
                 (_, Some(error)) => write!(out, "error={error}")?,
                 (Value::Text(setting), _) if *name == "value" => {
@@ -215,7 +222,9 @@ impl Describer<'_> {
             Value::List(items) => {
                 out.push('[');
                 for (index, item) in items.iter().take(LISTED_MAX).enumerate() {
-                    out.push_str(if index == 0 { "" } else { ", " });
+                    if index > 0 {
+                        out.push_str(", ");
+                    }
                     self.write_value(item, topic, out)?;
                 }
                 if items.len() > LISTED_MAX {
@@ -224,11 +233,11 @@ impl Describer<'_> {
                 write!(out, "]")
             }
             Value::Struct(fields) => {
-                let own = self.topic_of(fields);
-                let topic = own.or(topic);
+                let named_topic = self.topic_of(fields);
+                let topic = named_topic.or(topic);
                 match (topic, PARTITION_FIELDS.iter().find_map(|name| fields.get(name))) {
                     (Some(topic), Some(Value::Number(number))) => write!(out, "{topic}-{number}")?,
-                    _ => out.push_str(own.unwrap_or_default()),
+                    _ => out.push_str(named_topic.unwrap_or_default()),
                 }
                 out.push('(');
                 self.write_fields(fields, topic, out)?;

@@ -84,6 +84,14 @@ enum Ending {
     Failure(&'static str),
 }
 
+/// Exchanges with the same key can be merged.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ExchangeKey {
+    sender: NodeId,
+    server: String,
+    api: &'static str,
+}
+
 /// The last exchange between two nodes with one API, which may stand for later ones.
 struct LastExchange {
     index: usize,
@@ -96,7 +104,7 @@ pub(crate) struct RequestRecorder {
     connections: SortedMap<ConnectionEnd, Connection>,
     /// The last known listener at each address, as resolved by each node.
     listeners: SortedMap<(NodeId, Arc<str>), (NodeId, &'static str)>,
-    last_exchanges: SortedMap<(NodeId, String, &'static str), LastExchange>,
+    last_exchanges: SortedMap<ExchangeKey, LastExchange>,
     topics: TopicNames,
 }
 
@@ -152,17 +160,17 @@ impl RequestRecorder {
         let resolved = (key.node, address.clone());
         let listener = world.listener_at(key.node, address);
         let listener = listener.or_else(|| self.listeners.get(&resolved).copied());
-        self.listeners.extend(listener.map(|listener| (resolved, listener)));
+        if let Some(listener) = listener {
+            self.listeners.insert(resolved, listener);
+        }
         // ZooKeeper servers exchange one-way messages with each other, not requests.
         if deployment.servers.contains(&key.node) {
             return;
         }
-        let on_host = || {
-            let (host, _) = world.resolve(world.host_of(key.node), address)?;
-            let mut nodes = world.nodes().filter(|node| world.host_of(*node) == host);
-            nodes.next().filter(|_| nodes.next().is_none())
+        let server = match listener {
+            Some((node, _)) => Some(node),
+            None => only_node_at(key.node, address, deployment),
         };
-        let server = listener.map(|(node, _)| node).or_else(on_host);
         let is_zookeeper = server.is_some_and(|node| deployment.servers.contains(&node));
         let connection = Connection {
             server: server.map_or(&**address, |node| world.name_of(node)).to_owned(),
@@ -277,7 +285,7 @@ impl RequestRecorder {
         }
         let response = if let Ending::Response(body) = ending { Some(&body.value) } else { None };
         let describer = Describer { topics: &self.topics, deployment };
-        let mut summary = describer.summarise([&request.value].into_iter().chain(response));
+        let mut summary = describer.summarise(&request.value, response);
         if !filter.partitions.is_empty()
             && !summary.partitions.iter().any(|partition| filter.selects_partition(partition))
         {
@@ -286,11 +294,11 @@ impl RequestRecorder {
         if let Ending::Failure(reason) = ending {
             summary.errors.push((*reason).to_owned());
         }
-        let is_slow = ended.is_none_or(|at| at.duration_since(sent) > SLOW_RESPONSE);
+        let is_slow = ended.is_none_or(|at| is_slow(sent, at));
         let is_from_client = deployment.clients.contains(&sender);
         let is_routine = !summary.errors.is_empty()
             || request.is_routine(is_from_client) && !summary.has_divergence;
-        let key = (sender, server, request.api);
+        let key = ExchangeKey { sender, server, api: request.api };
         if filter.merges_repeats
             && is_routine
             && let Some(last) = self.last_exchanges.get(&key)
@@ -313,7 +321,7 @@ impl RequestRecorder {
             sent: sent.as_micros(),
             ended: ended.map(Instant::as_micros),
             from: from.to_owned(),
-            to: key.1.clone(),
+            to: key.server.clone(),
             api: request.api,
             version: request.version,
             partitions: summary.partitions,
@@ -336,14 +344,29 @@ impl RequestRecorder {
             let is_alive =
                 world.incarnation(key.node) == key.incarnation && world.machine(key.node).is_some();
             let connection = self.connections.get_mut(&key).expect("the key was just listed");
-            let is_overdue = |sent: Instant| end.duration_since(sent) > SLOW_RESPONSE;
-            connection.frames.decoder.retain_in_flight(|request| is_overdue(request.sent));
-            connection.is_open |= !is_overdue(connection.started);
+            connection.frames.decoder.retain_in_flight(|request| is_slow(request.sent, end));
+            // A recent connection attempt has not failed either.
+            connection.is_open |= !is_slow(connection.started, end);
             let reason = if is_alive { "the run ended" } else { "the sender's process ended" };
             self.closed(key, reason, None, deployment);
         }
         self.log.exchanges.sort_by_key(|exchange| exchange.sent);
         self.log
+    }
+}
+
+fn is_slow(sent: Instant, now: Instant) -> bool {
+    now.duration_since(sent) > SLOW_RESPONSE
+}
+
+/// The node on the host that `client` resolves an address to, unless the host has several.
+fn only_node_at(client: NodeId, address: &str, deployment: &Deployment) -> Option<NodeId> {
+    let world = &deployment.world;
+    let (host, _) = world.resolve(world.host_of(client), address)?;
+    let mut nodes = world.nodes().filter(|node| world.host_of(*node) == host);
+    match (nodes.next(), nodes.next()) {
+        (Some(node), None) => Some(node),
+        _ => None,
     }
 }
 

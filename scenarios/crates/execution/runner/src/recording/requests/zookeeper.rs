@@ -46,7 +46,8 @@ pub(super) fn request(frame: Frame) -> Option<SentRequest> {
             let paths = operations.iter().filter_map(|operation| first_string(&operation.body()));
             Some(("paths", Value::List(paths.map(Value::Text).collect())))
         }
-        _ => first_string(&body).filter(|_| has_path).map(|path| ("path", Value::Text(path))),
+        _ if has_path => first_string(&body).map(|path| ("path", Value::Text(path))),
+        _ => None,
     };
     let body = Body { api, version: None, value: fields(paths) };
     Some(SentRequest { id: Some(header.xid), body, header: None, expects_response: true })
@@ -72,7 +73,9 @@ pub(super) fn response(frame: Frame) -> Option<Value> {
         ]));
     }
     let (header, _) = ReplyHeader::split(frame.bytes).ok()?;
-    let error = (header.err != error_code::OK).then(|| error_code::describe(header.err));
     let zxid = ("zxid", Value::Text(header.zxid.to_string()));
-    Some(fields(error.map(|error| ("error", Value::Text(error))).into_iter().chain([zxid])))
+    if header.err == error_code::OK {
+        return Some(fields([zxid]));
+    }
+    Some(fields([("error", Value::Text(error_code::describe(header.err))), zxid]))
 }

@@ -89,19 +89,21 @@ impl KafkaPort {
 
     /// Returns `None` if the request is not for the metadata log.
     fn raft_request(&mut self, api: QuorumApi, body: &mut Reader) -> Option<Meaning> {
-        let election_message = |kind, name| Meaning::new(kind, Purpose::Votes, name);
         Some(match api {
             QuorumApi::Vote => {
                 let vote = raft::VoteRequest::read(body)?.partition.0?;
                 let kind =
                     if vote.pre_vote { MessageKind::AskPreVote } else { MessageKind::AskVote };
-                election_message(kind, "Vote").with_number(vote.replica_epoch.0)
+                Meaning::new(kind, Purpose::Votes, "Vote").with_number(vote.replica_epoch.0)
             }
             QuorumApi::BeginQuorumEpoch => {
                 let epoch = raft::BeginQuorumEpochRequest::read(body)?.partition.0?.leader_epoch;
-                election_message(MessageKind::NewLeader, "BeginQuorumEpoch").with_number(epoch.0)
+                Meaning::new(MessageKind::NewLeader, Purpose::Votes, "BeginQuorumEpoch")
+                    .with_number(epoch.0)
             }
-            QuorumApi::EndQuorumEpoch => election_message(MessageKind::Resign, "EndQuorumEpoch"),
+            QuorumApi::EndQuorumEpoch => {
+                Meaning::new(MessageKind::Resign, Purpose::Votes, "EndQuorumEpoch")
+            }
             QuorumApi::Fetch => {
                 let offset = raft::RaftFetchRequest::read(body)?.partition.0?.fetch_offset;
                 self.fetch(Some(offset.0), Purpose::Quorum)

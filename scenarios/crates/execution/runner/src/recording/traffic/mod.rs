@@ -24,6 +24,10 @@ const RESTART_MIN: Duration = Duration::from_millis(20);
 /// Follower lag is recorded only if it lasts longer than this, because every follower lags briefly
 /// after each append.
 const LAG_MIN: Duration = Duration::from_secs(1);
+/// The most messages that a browser can render smoothly.
+const RENDERED_MESSAGES_MAX: usize = 30_000;
+/// How often the logs are sampled within one [`TrafficWindow::spacing`].
+const SAMPLES_PER_SPACING: u64 = 4;
 
 /// The part of a run whose traffic is recorded.
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +44,7 @@ pub struct TrafficWindow {
 impl TrafficWindow {
     /// Records every message from `from` onwards, up to a limit that a browser can render smoothly.
     pub fn complete(from: Instant) -> Self {
-        Self { from, messages_max: 30_000, spacing: Duration::ZERO }
+        Self { from, messages_max: RENDERED_MESSAGES_MAX, spacing: Duration::ZERO }
     }
 }
 
@@ -56,11 +60,18 @@ pub(crate) struct TrafficRecorder {
     listeners: SortedMap<(NodeId, Arc<str>), (NodeId, &'static str)>,
     /// The indices of the running countdowns, keyed by owner and then by subject and kind.
     running: SortedMap<NodeId, SortedMap<(NodeId, CountdownKind), usize>>,
-    /// The earliest time at which the next message is recorded, keyed by sender, receiver and
-    /// message type.
-    next_recorded_at: SortedMap<(NodeId, NodeId, usize), Instant>,
+    /// The earliest time at which the next message is recorded.
+    next_recorded_at: SortedMap<MessageFlow, Instant>,
     next_sample_at: Instant,
     tallies: SortedMap<NodeId, Option<Tally>>,
+}
+
+/// The messages of one type on one link.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct MessageFlow {
+    from: NodeId,
+    to: NodeId,
+    message_type: usize,
 }
 
 struct Connection {
@@ -77,8 +88,14 @@ struct Connection {
 struct Stream {
     sent_bytes: usize,
     received_bytes: usize,
-    /// The messages in flight, as (end position in the stream, message index).
-    in_flight: VecDeque<(usize, usize)>,
+    in_flight: VecDeque<MessageInFlight>,
+}
+
+struct MessageInFlight {
+    /// The message has arrived once this many bytes of its stream have.
+    end_position: usize,
+    /// The index in [`Traffic::messages`].
+    index: usize,
 }
 
 impl TrafficRecorder {
@@ -103,7 +120,7 @@ impl TrafficRecorder {
     pub(crate) fn takes_sample(&mut self, now: Instant) -> bool {
         let is_due = self.is_recording(now) && self.next_sample_at <= now;
         if is_due {
-            self.next_sample_at = now + self.window.spacing.divided_by(4);
+            self.next_sample_at = now + self.window.spacing.divided_by(SAMPLES_PER_SPACING);
         }
         is_due
     }
@@ -116,6 +133,7 @@ impl TrafficRecorder {
         if self.traffic.messages.len() >= self.window.messages_max {
             self.traffic.until = self.traffic.until.min(step.at.as_micros() + 1);
         }
+        // Messages that were sent within the window may still arrive after it.
         self.on_input(step, deployment);
         if step.at.as_micros() >= self.traffic.until {
             return;
@@ -167,10 +185,10 @@ impl TrafficRecorder {
                 let stream = &mut self.connections[index].streams[side.other() as usize];
                 stream.received_bytes += bytes.len();
                 let received = stream.received_bytes;
-                while let Some((_, message)) =
-                    stream.in_flight.pop_front_if(|entry| entry.0 <= received)
+                while let Some(message) =
+                    stream.in_flight.pop_front_if(|message| message.end_position <= received)
                 {
-                    self.traffic.messages[message].arrived = Some(now);
+                    self.traffic.messages[message.index].arrived = Some(now);
                 }
             }
             _ => {}
@@ -237,7 +255,8 @@ impl TrafficRecorder {
         for meaning in connection.decoder.read(side, bytes) {
             if let Some(message) = self.add_message(step, to, meaning, deployment) {
                 let stream = &mut self.connections[index].streams[side as usize];
-                stream.in_flight.push_back((stream.sent_bytes, message));
+                let end_position = stream.sent_bytes;
+                stream.in_flight.push_back(MessageInFlight { end_position, index: message });
             }
         }
     }
@@ -256,11 +275,16 @@ impl TrafficRecorder {
         }
         let world = &deployment.world;
         let Traffic { types, messages, .. } = &mut self.traffic;
-        let known = types.iter().position(|known| *known == meaning.message_type);
-        let message_type = known.unwrap_or(types.len());
         let purpose = meaning.message_type.purpose;
-        types.extend(known.is_none().then_some(meaning.message_type));
-        let next_at = self.next_recorded_at.entry((step.node, to, message_type)).or_insert(step.at);
+        let message_type = match types.iter().position(|listed| *listed == meaning.message_type) {
+            Some(index) => index,
+            None => {
+                types.push(meaning.message_type);
+                types.len() - 1
+            }
+        };
+        let flow = MessageFlow { from: step.node, to, message_type };
+        let next_at = self.next_recorded_at.entry(flow).or_insert(step.at);
         if step.at < *next_at
             && !matches!(purpose, Purpose::Votes | Purpose::Control | Purpose::Groups)
         {
@@ -294,18 +318,13 @@ impl TrafficRecorder {
         let mut running = SortedMap::new();
         for ((subject, kind), left) in by_subject(owner, countdowns, deployment) {
             let deadline = (now + left).as_micros();
-            let continues = |index: &usize| {
-                // An expired countdown stays expired until its owner acts on it.
-                let expected = all[*index].deadline.max(now.as_micros());
-                deadline.abs_diff(expected) < RESTART_MIN.as_micros()
-            };
-            let index = match before.get(&(subject, kind)).copied().filter(continues) {
-                Some(index) => {
+            let index = match before.get(&(subject, kind)) {
+                Some(&index) if !has_restarted(&all[index], deadline, now) => {
                     before.remove(&(subject, kind));
                     index
                 }
-                None if left == Duration::ZERO => continue,
-                None => {
+                _ if left == Duration::ZERO => continue,
+                _ => {
                     let from = now.as_micros();
                     let until = u64::MAX;
                     all.push(Countdown {
@@ -321,7 +340,9 @@ impl TrafficRecorder {
             };
             running.insert((subject, kind), index);
         }
-        before.values().for_each(|index| all[*index].until = now.as_micros());
+        for &ended in before.values() {
+            all[ended].until = now.as_micros();
+        }
         self.running.insert(owner, running);
     }
 
@@ -349,6 +370,17 @@ impl TrafficRecorder {
     }
 }
 
+fn has_restarted(countdown: &Countdown, deadline_micros: u64, now: Instant) -> bool {
+    // An expired countdown stays expired until its owner acts on it.
+    let expected = countdown.deadline.max(now.as_micros());
+    deadline_micros.abs_diff(expected) >= RESTART_MIN.as_micros()
+}
+
+fn broker_node(id: i32, deployment: &Deployment) -> Option<NodeId> {
+    let broker = deployment.history.kafka.brokers.iter().find(|broker| broker.id.0 == id)?;
+    Some(broker.node)
+}
+
 fn countdowns_of(owner: NodeId, deployment: &Deployment) -> Countdowns {
     let world = &deployment.world;
     let mut countdowns = Countdowns::new(world.clock_of(owner), world.wall_time_of(owner));
@@ -368,8 +400,6 @@ fn by_subject(
     deployment: &Deployment,
 ) -> SortedMap<(NodeId, CountdownKind), Duration> {
     let brokers = &deployment.history.kafka.brokers;
-    let with_id =
-        |id: i32| brokers.iter().find(|broker| broker.id.0 == id).map(|broker| broker.node);
     let mut first = SortedMap::new();
     for (timeout, left) in countdowns.running {
         let (subject, kind) = match timeout {
@@ -381,15 +411,15 @@ fn by_subject(
                     brokers.iter().find(|broker| broker.zk_session.0.cast_unsigned() == session);
                 (broker.map(|broker| broker.node), CountdownKind::Session)
             }
-            Timeout::BrokerSession(id) => (with_id(id), CountdownKind::Session),
+            Timeout::BrokerSession(id) => (broker_node(id, deployment), CountdownKind::Session),
             Timeout::GroupSession(client) => {
                 (deployment.nodes.get(&client).copied(), CountdownKind::Session)
             }
-            Timeout::ReplicaLag(id) => (with_id(id), CountdownKind::Lag),
+            Timeout::ReplicaLag(id) => (broker_node(id, deployment), CountdownKind::Lag),
         };
         if let Some(subject) = subject {
-            let known = first.entry((subject, kind)).or_insert(left);
-            *known = left.min(*known);
+            let shortest = first.entry((subject, kind)).or_insert(left);
+            *shortest = left.min(*shortest);
         }
     }
     first

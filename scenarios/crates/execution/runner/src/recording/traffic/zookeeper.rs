@@ -31,14 +31,15 @@ impl Decoder for ElectionPort {
         if sender == Side::Client && !self.has_initial_message {
             self.has_initial_message = matches!(stream.take_initial_message(), Ok(Some(_)));
         }
-        let notifications = std::iter::from_fn(|| stream.take().ok().flatten());
-        let meanings = notifications.map(|notification| {
+        let mut meanings = Vec::new();
+        while let Ok(Some(notification)) = stream.take() {
             let is_vote = notification.state == ServerState::Looking;
             let kind = if is_vote { MessageKind::Ballot } else { MessageKind::KnownLeader };
             let candidate = notification.leader.0.cast_signed().max(-1);
-            Meaning::new(kind, Purpose::Votes, "Notification").with_number(candidate)
-        });
-        meanings.collect()
+            meanings
+                .push(Meaning::new(kind, Purpose::Votes, "Notification").with_number(candidate));
+        }
+        meanings
     }
 }
 
@@ -49,15 +50,23 @@ impl Decoder for QuorumPort {
     fn read(&mut self, sender: Side, bytes: &Bytes) -> Vec<Meaning> {
         let stream = &mut self.0[sender as usize];
         stream.push(bytes);
-        std::iter::from_fn(|| stream.take().ok().flatten())
-            .map(|packet| classify_packet(&packet))
-            .collect()
+        let mut meanings = Vec::new();
+        while let Ok(Some(packet)) = stream.take() {
+            meanings.push(classify_packet(&packet));
+        }
+        meanings
     }
 }
 
+fn quorum_message(kind: MessageKind, name: &'static str) -> Meaning {
+    Meaning::new(kind, Purpose::Quorum, name)
+}
+
+fn catch_up(name: &'static str) -> Meaning {
+    Meaning::new(MessageKind::CatchUp, Purpose::Other, name)
+}
+
 fn classify_packet(packet: &QuorumPacket) -> Meaning {
-    let quorum_message = |kind, name| Meaning::new(kind, Purpose::Quorum, name);
-    let catch_up = |name| Meaning::new(MessageKind::CatchUp, Purpose::Other, name);
     match packet {
         QuorumPacket::LeaderRequest(_) => {
             Meaning::new(MessageKind::Write, Purpose::Writes, "REQUEST")
@@ -129,8 +138,6 @@ impl ClientPort {
             return Some(connect_request());
         }
         let (header, _) = RequestHeader::split(frame.bytes).ok()?;
-        let write = |name| Meaning::new(MessageKind::Write, Purpose::Writes, name);
-        let read = |name| Meaning::new(MessageKind::Read, Purpose::Reads, name);
         let meaning = match header.opcode {
             opcode::PING => Meaning::new(MessageKind::Heartbeat, Purpose::Heartbeats, "ping"),
             opcode::CREATE | opcode::CREATE2 | opcode::CREATE_CONTAINER | opcode::CREATE_TTL => {
@@ -167,4 +174,12 @@ impl ClientPort {
 
 fn connect_request() -> Meaning {
     Meaning::new(MessageKind::Request, Purpose::Other, "ConnectRequest")
+}
+
+fn write(name: &'static str) -> Meaning {
+    Meaning::new(MessageKind::Write, Purpose::Writes, name)
+}
+
+fn read(name: &'static str) -> Meaning {
+    Meaning::new(MessageKind::Read, Purpose::Reads, name)
 }
