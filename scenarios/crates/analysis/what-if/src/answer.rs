@@ -68,7 +68,8 @@ pub struct Answer {
     pub seeds: (u64, u64),
     /// How long the cluster was observed after the last event.
     pub observed_seconds: u64,
-    /// The verdict from running the generated scenario with the first seed.
+    /// FAIL if any seed violated an invariant. Otherwise, the verdict from running the generated
+    /// scenario with the first seed.
     pub verdict: Verdict,
     /// The generated scenario file.
     pub scenario: String,

@@ -48,7 +48,6 @@ use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, Instant, SortedMap};
 use render::{diagnosis_rows, impact_rows};
 use report::run::{Run, Verdict};
-use runner::invariant_list::PANIC;
 use runner::{RunObserver, add_cluster_errors};
 use scenario::selector::Selector;
 use scenario::{Scenario, ScenarioError, ScenarioNames, plan};
@@ -103,25 +102,17 @@ pub fn answer(
     scenario.seed = if first == 1 { None } else { Some(first) };
     answer.parsed = scenario.clone();
     let partitions: i32 = experiment.topics.iter().map(|tested| tested.topic.partitions).sum();
-    if partitions > tolerance::FULL_PARTITIONS_MAX {
-        // A scenario this large would take too long to rerun for verification and for each
-        // mitigation.
-        let has_failed = runs.iter().any(|run| !run.violations.is_empty());
-        answer.verdict = if has_failed { Verdict::Fail } else { Verdict::Pass };
-        answer.scenario =
-            format!("{}{}", answer.as_comment(&question.command_line), scenario.to_toml());
-        return Ok(answer);
-    }
-
     let plan = plan::make_plan(&scenario, &cluster, first);
-    let mut run = diagnosis::run(&plan, &cluster, &mut RunObserver::default());
+    let mut run = if partitions > tolerance::FULL_PARTITIONS_MAX {
+        // A scenario this large would take too long to rerun for each mitigation.
+        runner::run(&plan, &cluster, &mut RunObserver::default())
+    } else {
+        diagnosis::run(&plan, &cluster, &mut RunObserver::default())
+    };
     add_cluster_errors(&mut run, &cluster);
-    // A run that ended in a panic has no valid measurements.
-    let has_panicked = runs
-        .iter()
-        .flat_map(|run| &run.violations)
-        .any(|violation| violation.invariant == PANIC.name);
-    answer.verdict = if has_panicked { Verdict::Fail } else { run.verdict };
+    // `run` covers only the first seed.
+    let has_failed = runs.iter().any(|run| !run.violations.is_empty());
+    answer.verdict = if has_failed { Verdict::Fail } else { run.verdict };
     let lost_quorum = run.impact.quorum_outages.iter().find(|outage| !outage.voters.could_elect);
     answer.quorum = lost_quorum.map(impact_rows::quorum_outage);
     if run.impact.margin.voters == Some(0) {

@@ -202,7 +202,7 @@ impl ToleranceMatrix {
             } else {
                 format!(" Also affected: {subjects}.")
             };
-            format!("The network does not hold the load: {}.{others}", overload.description)
+            format!("The cluster does not hold the load: {}.{others}", overload.description)
         } else if subjects.is_empty() {
             format!("{others} No data is lost.")
         } else {

@@ -487,7 +487,7 @@ fn unfinished_steps(
             && !step.is_best_effort
         {
             let message = format!(
-                "step `{}` was executed only {} of {times}  times before the run ended",
+                "step `{}` was executed only {} of {times} times before the run ended",
                 step.id,
                 firings.len()
             );

@@ -38,6 +38,16 @@ fn the_generated_scenario_is_only_shown_or_saved_on_request() {
 }
 
 #[test]
+#[ignore = "full suite"]
+fn a_failure_without_effect_is_inconclusive_in_a_large_topic_too() {
+    let cluster = "scenarios/clusters/kraft-apache-dedicated/docker-compose.yml";
+    let twice = ["--lose", "leader(orders-0)", "--then", "leader(orders-0)", "--seed", "1"];
+    let output =
+        rehearsal(&[&["what-if", cluster, "--topic", "orders:201:1"], &twice[..]].concat());
+    assert_eq!(output.code, Some(2), "{}{}", output.out, output.err);
+}
+
+#[test]
 fn json_is_one_object() {
     let args = ["what-if", CORRECTED, "--lose", "leader(orders-0)", "--seed", "1", "--json"];
     let output = rehearsal(&args);
