@@ -112,6 +112,117 @@ fn nth_string(body: &[u8], index: usize) -> Cow<'_, str> {
     String::from_utf8_lossy(body.split(|byte| *byte == 0).nth(index).unwrap_or_default())
 }
 
+fn is_identifier_char(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || letter == '_' || !letter.is_ascii()
+}
+
+/// Skips the rest of a `/*` comment. Such comments can be nested.
+fn skip_block_comment(mut sql: &str) -> Option<&str> {
+    let mut depth = 1;
+    while depth > 0 {
+        if let Some(rest) = sql.strip_prefix("/*") {
+            depth += 1;
+            sql = rest;
+        } else if let Some(rest) = sql.strip_prefix("*/") {
+            depth -= 1;
+            sql = rest;
+        } else {
+            sql = &sql[sql.chars().next()?.len_utf8()..];
+        }
+    }
+    Some(sql)
+}
+
+/// Skips the rest of an `E'` string, in which both `\'` and `''` stand for a quote.
+fn skip_escape_string(sql: &str) -> Option<&str> {
+    let mut letters = sql.chars();
+    loop {
+        match letters.next()? {
+            '\'' if !letters.as_str().starts_with('\'') => return Some(letters.as_str()),
+            '\'' | '\\' => {
+                letters.next();
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Skips one comment, quoted text, word or other character. `None` if it is not terminated.
+fn skip_token(sql: &str) -> Option<&str> {
+    let first = sql.chars().next()?;
+    let rest = &sql[first.len_utf8()..];
+    match first {
+        '-' if rest.starts_with('-') => Some(rest.split_once(['\n', '\r'])?.1),
+        '/' if rest.starts_with('*') => skip_block_comment(&rest[1..]),
+        'E' | 'e' if rest.starts_with('\'') => skip_escape_string(&rest[1..]),
+        '\'' | '"' => Some(rest.split_once(first)?.1),
+        '$' => {
+            let Some(body) = rest.trim_start_matches(is_identifier_char).strip_prefix('$') else {
+                return Some(rest);
+            };
+            let delimiter = &sql[..sql.len() - body.len()];
+            Some(body.split_once(delimiter)?.1)
+        }
+        _ if is_identifier_char(first) => {
+            Some(rest.trim_start_matches(|letter| is_identifier_char(letter) || letter == '$'))
+        }
+        _ => Some(rest),
+    }
+}
+
+/// The non-empty statements of a query, without comments. Clients write values into a simple query,
+/// so not every `;` ends a statement.
+fn split_statements(mut sql: &str) -> Vec<String> {
+    let mut statements = Vec::new();
+    let mut statement = String::new();
+    while !sql.is_empty() {
+        let rest = skip_token(sql).unwrap_or_default();
+        let token = &sql[..sql.len() - rest.len()];
+        if token == ";" {
+            statements.push(std::mem::take(&mut statement));
+        } else if token.starts_with("--") || token.starts_with("/*") {
+            statement.push(' ');
+        } else {
+            statement.push_str(token);
+        }
+        sql = rest;
+    }
+    statements.push(statement);
+    statements.retain(|statement| !statement.trim().is_empty());
+    statements
+}
+
+/// Summarizes a simple query, which may have several statements: `BEGIN; UPDATE ledger`. If any of
+/// several statements writes, the query counts as a write to an unknown table.
+fn summarize_query(sql: &str) -> CallSummary {
+    let statements = split_statements(sql);
+    if statements.len() <= 1 {
+        return summarize(sql);
+    }
+    let mut names = Vec::new();
+    let mut kinds = Vec::new();
+    for statement in &statements {
+        let CallSummary { name, kind } = summarize(statement);
+        // Batches of different sizes are similar calls, so they get the same name.
+        if !names.contains(&name) {
+            names.push(name);
+        }
+        kinds.push(kind);
+    }
+    let kind = if kinds.iter().any(|kind| matches!(kind, CallKind::RowChange { .. })) {
+        CallKind::RowChange { table: None }
+    } else if kinds.iter().any(|kind| matches!(kind, CallKind::OtherSql { .. })) {
+        CallKind::OtherSql { table: None }
+    } else if kinds.contains(&CallKind::BareSelect) {
+        CallKind::BareSelect
+    } else if kinds.contains(&CallKind::Select) {
+        CallKind::Select
+    } else {
+        CallKind::Control
+    };
+    CallSummary { name: names.join("; "), kind }
+}
+
 /// Reduces a statement to its command and first table, such as `INSERT ledger`.
 fn summarize(sql: &str) -> CallSummary {
     let sql = sql
@@ -192,7 +303,7 @@ impl PostgresSession {
                 }
                 // The statement's name follows the portal's.
                 frontend::BIND => summary = self.statements.get(&*nth_string(body, 1)).cloned(),
-                frontend::QUERY => summary = Some(summarize(&nth_string(body, 0))),
+                frontend::QUERY => summary = Some(summarize_query(&nth_string(body, 0))),
                 frontend::COPY_DONE => summary = Some(CallSummary::control("end of COPY")),
                 _ => {}
             }
@@ -282,6 +393,49 @@ mod tests {
             ("truncate ledger", CallKind::OtherSql { table: None }),
         ] {
             assert_eq!(summarize(sql).kind, expected, "{sql}");
+        }
+    }
+
+    fn kind_of_query(sql: &str) -> CallKind {
+        let mut session = PostgresSession { has_started: true, ..Default::default() };
+        match session.next_call(&mut encode(&[&format!("Q{sql}\0")])) {
+            Some(PostgresCall::Request { summary: Some(summary), .. }) => summary.kind,
+            _ => panic!("{sql} is a complete call"),
+        }
+    }
+
+    #[test]
+    fn a_query_is_a_write_if_any_of_its_statements_is() {
+        for sql in [
+            "BEGIN; UPDATE ledger SET n = 1; COMMIT",
+            "SET lock_timeout = 1; UPDATE ledger SET n = 1",
+            "SELECT 1; DELETE FROM ledger",
+            "DELETE FROM ledger; DELETE FROM outbox",
+        ] {
+            assert_eq!(kind_of_query(sql), CallKind::RowChange { table: None }, "{sql}");
+        }
+        assert_eq!(kind_of_query("BEGIN; TRUNCATE ledger"), CallKind::OtherSql { table: None });
+        assert_eq!(kind_of_query("SELECT * FROM ledger; SELECT charge(1)"), CallKind::BareSelect);
+        assert_eq!(kind_of_query("BEGIN; SELECT * FROM ledger"), CallKind::Select);
+        assert_eq!(kind_of_query("BEGIN; SET lock_timeout = 1; -- done"), CallKind::Control);
+    }
+
+    #[test]
+    fn quotes_and_comments_neither_end_nor_hide_a_statement() {
+        for value in [
+            "'é;''b'",
+            r"'\'",
+            r"E'a''\';b'",
+            "\"a;'b\"",
+            "$x$;$$'$x$",
+            "a$b$",
+            "1 -- ;'\n",
+            "1 /* /* */ ;' */",
+        ] {
+            let read = format!("SELECT * FROM ledger WHERE id = {value};");
+            assert_eq!(kind_of_query(&read), CallKind::Select, "{read}");
+            let write = format!("{read} DELETE FROM ledger");
+            assert_eq!(kind_of_query(&write), CallKind::RowChange { table: None }, "{write}");
         }
     }
 
