@@ -214,11 +214,10 @@ impl Action {
     /// The action that undoes this one, or `None` if it cannot be undone. `step` is the id of the
     /// step that executed this action.
     pub fn undo(&self, step: &str) -> Option<Self> {
-        let step = || step.to_string();
-        let peers = self.peers.as_ref().map(|_| Selector::Peers { step: step() });
+        let peers = self.peers.as_ref().map(|_| Selector::Peers { step: step.to_owned() });
         Some(Self {
             kind: self.kind.undo()?,
-            targets: Selector::Victims { step: step() },
+            targets: Selector::Victims { step: step.to_owned() },
             peers,
             change: None,
         })
@@ -448,7 +447,8 @@ impl fmt::Display for ActionKind {
 
 /// Formats latency bounds: `3 s to 5 s`, or `5 s` if they are equal.
 fn latency_range(min: Duration, max: Duration) -> Message {
-    let [min, max] = [min, max].map(|bound| bound.to_string().replace('s', " s"));
+    let min = min.to_string().replace('s', " s");
+    let max = max.to_string().replace('s', " s");
     if min == max { Message::verbatim(min) } else { message!("latency-range", "{min} to {max}") }
 }
 

@@ -308,6 +308,9 @@ const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const DEFAULT_DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
 const DEFAULT_RETRY_BACKOFF: Duration = Duration::from_millis(100);
 pub(crate) const DEFAULT_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
+const DEFAULT_COMMIT_INTERVAL: Duration = Duration::from_secs(5);
+const DEFAULT_FETCH_WAIT_MAX: Duration = Duration::from_millis(500);
+const DEFAULT_POLL_INTERVAL_MAX: Duration = Duration::from_secs(300);
 const DEFAULT_METADATA_AGE_MAX: Duration = Duration::from_secs(300);
 
 /// The session timeout that a ZooKeeper client requests by default.
@@ -388,18 +391,13 @@ impl ConsumerWorkload {
     }
     /// The configuration of the consumer called `name`, with the defaults of this Kafka release.
     pub fn config(&self, name: &str, release: &'static KafkaRelease) -> ConsumerConfig {
-        let commits = self.output.as_ref().is_none_or(|output| output.transactions.is_none());
-        let session_timeout = release.client_defaults.session_timeout;
         ConsumerConfig {
             topic: self.topic.as_str().into(),
             partitions: self.partitions.clone(),
             from_beginning: self.from_beginning,
             read_committed: self.read_committed,
             output: self.output.as_ref().map(|output| Box::new(output.config(release))),
-            fetch_wait_max: self
-                .properties
-                .time(&FETCH_MAX_WAIT)
-                .unwrap_or(Duration::from_millis(500)),
+            fetch_wait_max: self.properties.time(&FETCH_MAX_WAIT).unwrap_or(DEFAULT_FETCH_WAIT_MAX),
             request_timeout: self
                 .properties
                 .time(&REQUEST_TIMEOUT)
@@ -413,28 +411,32 @@ impl ConsumerWorkload {
             written_properties: self.properties.for_java(CONSUMER_PROPERTIES),
             processing_time: self.processing_time.unwrap_or_default(),
             poll_records_max: self.properties.number(&MAX_POLL_RECORDS).unwrap_or(500),
-            group: self.group.as_deref().map(|id| GroupMembershipConfig {
-                id: id.into(),
-                session_timeout: self
-                    .properties
-                    .time(&GROUP_SESSION_TIMEOUT)
-                    .unwrap_or(session_timeout),
-                protocol: self.protocol.clone().unwrap_or_default(),
-                instance_id: self
-                    .is_static
-                    .then(|| self.instance_id.as_deref().unwrap_or(name).into()),
-                heartbeat_interval: self
-                    .properties
-                    .time(&HEARTBEAT_INTERVAL)
-                    .unwrap_or(DEFAULT_HEARTBEAT_INTERVAL),
-                poll_interval_max: self
-                    .properties
-                    .time(&MAX_POLL_INTERVAL)
-                    .unwrap_or(Duration::from_secs(300)),
-                auto_commit: commits.then_some(
-                    self.properties.time(&COMMIT_INTERVAL).unwrap_or(Duration::from_secs(5)),
-                ),
-            }),
+            group: self.group.as_deref().map(|group| self.membership(group, name, release)),
+        }
+    }
+
+    fn membership(&self, group: &str, name: &str, release: &KafkaRelease) -> GroupMembershipConfig {
+        let properties = &self.properties;
+        let instance_id = self.instance_id.as_deref().unwrap_or(name);
+        // A transactional output commits the offsets in its transactions.
+        let auto_commit = match &self.output {
+            Some(output) if output.transactions.is_some() => None,
+            _ => Some(properties.time(&COMMIT_INTERVAL).unwrap_or(DEFAULT_COMMIT_INTERVAL)),
+        };
+        GroupMembershipConfig {
+            id: group.into(),
+            session_timeout: properties
+                .time(&GROUP_SESSION_TIMEOUT)
+                .unwrap_or(release.client_defaults.session_timeout),
+            protocol: self.protocol.clone().unwrap_or_default(),
+            instance_id: if self.is_static { Some(instance_id.into()) } else { None },
+            heartbeat_interval: properties
+                .time(&HEARTBEAT_INTERVAL)
+                .unwrap_or(DEFAULT_HEARTBEAT_INTERVAL),
+            poll_interval_max: properties
+                .time(&MAX_POLL_INTERVAL)
+                .unwrap_or(DEFAULT_POLL_INTERVAL_MAX),
+            auto_commit,
         }
     }
 }
@@ -496,16 +498,20 @@ impl ClientWorkload {
     /// The topics that the client writes to: the producer's topic and, if it is transactional, the
     /// transaction state topic.
     pub fn written_topics(&self) -> impl Iterator<Item = &str> {
-        let state = self.has_setting("transactional").then_some(TRANSACTION_STATE);
+        let state = if self.is_transactional() { Some(TRANSACTION_STATE) } else { None };
         self.producer().map(|producer| producer.topic.as_str()).into_iter().chain(state)
+    }
+
+    pub(crate) fn is_transactional(&self) -> bool {
+        self.producer().is_some_and(|producer| producer.transactions.is_some())
     }
 
     /// Whether the workload has the setting `key`, which is `output` or `transactional`.
     pub(crate) fn has_setting(&self, key: &str) -> bool {
-        self.producer().is_some_and(|producer| match key {
-            "output" => matches!(self, Self::Consume(_)),
-            _ => producer.transactions.is_some(),
-        })
+        match key {
+            "output" => matches!(self, Self::Consume(_)) && self.producer().is_some(),
+            _ => self.is_transactional(),
+        }
     }
 
     /// The topic of a producer or consumer.

@@ -172,13 +172,9 @@ pub(crate) fn read_with<T>(
     fields: &mut TableReader<'_>,
     read: impl FnOnce(&mut TableReader<'_>, ClientProperties) -> Option<T>,
 ) -> Option<T> {
-    let schema = || {
-        let value = json!({ "type": ["string", "number", "boolean", "object"] });
-        json!({ "type": "object", "additionalProperties": value })
-    };
     let description = "Kafka client properties, such as `\"request.timeout.ms\" = 10000`";
     let mut for_java = ClientProperties::default();
-    let Some(config) = fields.value("config", description, schema) else {
+    let Some(config) = fields.value("config", description, config_schema) else {
         return read(fields, for_java);
     };
     let cx = fields.cx;
@@ -208,7 +204,7 @@ pub(crate) fn read_with<T>(
         if written == Some(&value.value) {
             continue;
         }
-        if fields.has(key) || translated.iter().any(|(other, _)| other.value == key) {
+        if is_set(key, fields, &translated) {
             let report = cx.error(
                 "E0403",
                 &value.span,
@@ -223,9 +219,10 @@ pub(crate) fn read_with<T>(
     // Unlike the Java producer, librdkafka is not idempotent by default.
     let librdkafka_name =
         names.iter().find(|(name, _)| PRODUCER_ALIASES.iter().any(|(alias, _)| alias == name));
-    let is_set = |key| fields.has(key) || translated.iter().any(|(other, _)| other.value == key);
     if let Some((_, span)) = librdkafka_name
-        && !["idempotent", "transactional", "transactional-id"].into_iter().any(is_set)
+        && !["idempotent", "transactional", "transactional-id"]
+            .into_iter()
+            .any(|key| is_set(key, fields, &translated))
     {
         let key = Located { value: "idempotent", span: span.clone() };
         translated.push((key, Translated::Flag(false)));
@@ -250,6 +247,24 @@ pub(crate) fn read_with<T>(
             Spanned::new(key.span.clone(), value),
         );
     }
+    check_assignor_property(&table, &names, cx);
+    fields.ignore_others();
+    TableReader::new(cx, &table, fields.span.clone(), &fields.name)
+        .read_all(|fields| read(fields, for_java))
+}
+
+fn config_schema() -> serde_json::Value {
+    let value = json!({ "type": ["string", "number", "boolean", "object"] });
+    json!({ "type": "object", "additionalProperties": value })
+}
+
+/// Whether `key` is set in the table itself, or by a property in its `config`.
+fn is_set(key: &str, fields: &TableReader<'_>, translated: &[(Located<&str>, Translated)]) -> bool {
+    fields.has(key) || translated.iter().any(|(other, _)| other.value == key)
+}
+
+/// Each group protocol has its own property for the assignor. Reports the other protocol's.
+fn check_assignor_property(table: &DeTable<'_>, names: &[(String, Span)], cx: &FileContext) {
     let protocol =
         table.get("protocol").and_then(|value| value.get_ref().as_str()).unwrap_or("classic");
     let foreign = if protocol == "consumer" {
@@ -263,9 +278,6 @@ pub(crate) fn read_with<T>(
             .label("the consumer would not start")
             .help("remove this property, or change `group.protocol`");
     }
-    fields.ignore_others();
-    TableReader::new(cx, &table, fields.span.clone(), &fields.name)
-        .read_all(|fields| read(fields, for_java))
 }
 
 /// Each of these properties takes a number or a single word. The Java client checks the rest.

@@ -21,8 +21,9 @@ impl KafkaVariant {
 
     /// All simulated variants, with the ZooKeeper-mode variants first.
     pub fn all() -> impl Iterator<Item = Self> {
-        let on = |is_kraft| KafkaRelease::all().map(move |version| Self { version, is_kraft });
-        [false, true].into_iter().flat_map(on).filter(|kafka_variant| kafka_variant.is_simulated())
+        let zookeeper = KafkaRelease::all().map(|version| Self { version, is_kraft: false });
+        let kraft = KafkaRelease::all().map(|version| Self { version, is_kraft: true });
+        zookeeper.chain(kraft).filter(|kafka_variant| kafka_variant.is_simulated())
     }
 
     /// The variant of the cluster's first Kafka node; `None` if the cluster only has ZooKeeper

@@ -307,7 +307,7 @@ fn topics(scenario: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i3
             topics.entry(topic.to_string()).or_insert(None);
         }
     }
-    if scenario.clients.iter().any(|client| client.work.has_setting("transactional")) {
+    if scenario.clients.iter().any(|client| client.work.is_transactional()) {
         topics.insert(broker::topic_names::TRANSACTION_STATE.to_owned(), None);
     }
     // The first member of a group makes a broker create this topic.

@@ -89,17 +89,20 @@ impl NodeChange {
     /// Appends the change to the description of an action: `start kafka-1 in KRaft mode with
     /// Kafka 4.0, a new address`.
     pub fn describe(&self, action: Message) -> Message {
-        let mode = self.mode.map(|mode| {
+        let mut words = vec![action];
+        if let Some(mode) = self.mode {
             let mode = match mode {
                 MetadataMode::ZooKeeper => "ZooKeeper",
                 MetadataMode::Migration => "migration",
                 MetadataMode::KRaft => "KRaft",
             };
-            message!("change-mode", "in {mode} mode")
-        });
-        let text = Message::join(std::iter::once(action).chain(mode), " ");
-        let mut parts =
-            Vec::from_iter(self.kafka_version.iter().map(|version| verbatim!("Kafka {version}")));
+            words.push(message!("change-mode", "in {mode} mode"));
+        }
+        let text = Message::join(words, " ");
+        let mut parts = Vec::new();
+        if let Some(version) = &self.kafka_version {
+            parts.push(verbatim!("Kafka {version}"));
+        }
         let lines = self.kafka_config.iter().chain(&self.zookeeper_config);
         parts.extend(lines.map(|(key, value)| match value {
             Some(value) => verbatim!("{key}={value}"),
@@ -108,7 +111,9 @@ impl NodeChange {
             }
             None => message!("change-to-default", "the default value of {key}"),
         }));
-        parts.extend(self.has_new_address.then(|| message!("change-address", "a new address")));
+        if self.has_new_address {
+            parts.push(message!("change-address", "a new address"));
+        }
         if parts.is_empty() {
             return text;
         }
@@ -160,20 +165,24 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
         zoo_cfg::check_changeable(&Located { value: key.clone(), span: value.span }, cx);
         change.zookeeper_config.insert(key, Some(value.value));
     }
-    let mut lines: Vec<_> = removed.into_iter().map(|key| (key.value, None, key.span)).collect();
-    let schema = || json!({ "$ref": "#/$defs/broker-settings" });
-    if let Some(value) =
-        fields.value("kafka-config", "Properties to set in server.properties", schema)
-    {
-        let settings = SettingsOf::Brokers.read(value, "`kafka-config`", cx);
-        let known = settings.into_iter().filter(|(key, _)| is_broker_key(key));
-        lines.extend(known.map(|(key, value)| (key, Some(value.value), value.span)));
+    let description = "Properties to set in server.properties";
+    let written =
+        fields.value("kafka-config", description, || json!({ "$ref": "#/$defs/broker-settings" }));
+    let settings = match written {
+        Some(value) => SettingsOf::Brokers.read(value, "`kafka-config`", cx),
+        None => SortedMap::new(),
+    };
+    for key in removed {
+        check_setting(&key, None, &key.span, cx);
+        change.kafka_config.insert(key.value, None);
     }
-    for (key, value, span) in lines {
-        check_setting(&key, value.as_deref(), &span, cx);
-        change.kafka_config.insert(key, value);
+    for (key, Located { value, span }) in settings {
+        if is_broker_key(&key) {
+            check_setting(&key, Some(&value), &span, cx);
+            change.kafka_config.insert(key, Some(value));
+        }
     }
-    (change != NodeChange::default()).then(|| change.into())
+    if change == NodeChange::default() { None } else { Some(Box::new(change)) }
 }
 
 /// Whether a restart can change a node to this release.

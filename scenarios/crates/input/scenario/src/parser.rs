@@ -67,11 +67,14 @@ fn parse_changed(
 ) -> Result<Scenario, Vec<Diagnostic>> {
     let cx = FileContext::new(file, source);
     let mut document = cx.parse_toml(source);
-    patches.iter().for_each(|patch| merge(document.get_mut(), patch));
+    for patch in patches {
+        merge(document.get_mut(), patch);
+    }
     let mut scenario = None;
     if !cx.has_errors() {
-        let read = |fields: &mut TableReader<'_>| read(fields, overrides);
-        scenario = TableReader::read_document(&cx, &document, "the scenario", read);
+        scenario = TableReader::read_document(&cx, &document, "the scenario", |fields| {
+            read(fields, overrides)
+        });
     }
     if let Some(scenario) = &scenario {
         validation::check_relations(scenario, scenario.build_cluster(None).as_ref(), &cx);
@@ -143,15 +146,16 @@ pub(crate) fn read(
     let description = fields.text("description", "A free-text description of the scenario");
     fields.require("duration", "add the length of the run, such as `duration = \"60s\"`");
     let duration = fields.duration("duration", "The length of the run, in simulated time");
-    duration.iter().for_each(|duration| validation::check_duration(duration, cx));
+    if let Some(duration) = &duration {
+        validation::check_duration(duration, cx);
+    }
     let cluster_section = read_cluster_section(fields);
     let hosts = read_hosts(fields);
-    let client = |value| TableReader::read(value, "this client", cx, client_reader::read);
     let clients = fields.list(
         "clients",
         "The simulated clients, each with one workload",
         client_reader::schema,
-        client,
+        |value| TableReader::read(value, "this client", cx, client_reader::read),
     );
     let guests = fields.texts(
         "guests",
@@ -163,14 +167,7 @@ pub(crate) fn read(
         _ => fields
             .table("application", about_application, |fields| application::read(fields, overrides)),
     };
-    let steps = fields.table("timeline", "The faults and operations of the run", |fields| {
-        let values = fields.list("steps", "The steps, listed in any order", step::schema, Some);
-        let steps = (1..).zip(values.into_iter().flatten()).map(|(number, value)| {
-            TableReader::read(value, "this step", fields.cx, |fields| step::read(fields, number))
-        });
-        steps.collect::<Option<Vec<_>>>()
-    });
-    let has_steps = !fields.has("timeline") || steps.is_some();
+    let steps = fields.table("timeline", "The faults and operations of the run", read_steps);
     let about_expect = "The expected results. Safety invariants are always checked";
     let expect = fields.table("expect", about_expect, expect::read);
     let chaos = fields.table(
@@ -200,7 +197,7 @@ pub(crate) fn read(
         clients: clients.into_iter().collect::<Option<_>>()?,
         guests,
         application,
-        steps: has_steps.then(|| steps.unwrap_or_default())?,
+        steps: if fields.has("timeline") { steps? } else { Vec::new() },
         expect: expect.unwrap_or_default(),
         chaos,
         seed,
@@ -224,13 +221,22 @@ fn read_apache_build(fields: &mut TableReader<'_>) -> Option<ApacheBuild> {
     })
 }
 
+fn read_steps(fields: &mut TableReader<'_>) -> Option<Vec<step::StepEntry>> {
+    let values = fields.list("steps", "The steps, listed in any order", step::schema, Some);
+    let steps = (1..).zip(values.into_iter().flatten()).map(|(number, value)| {
+        TableReader::read(value, "this step", fields.cx, |fields| step::read(fields, number))
+    });
+    steps.collect()
+}
+
 fn read_hosts(fields: &mut TableReader<'_>) -> SortedMap<String, Vec<Located<String>>> {
     let cx = fields.cx;
     let description = "Machines, each with the names or patterns of its nodes. Nodes on one \
          machine lose power together";
-    let host = |(name, nodes): (Located<String>, _)| {
+    let mut hosts = SortedMap::new();
+    for (name, nodes) in fields.node_lists("hosts", "host", description) {
         names::check_id("host", &name, &name.span, cx);
-        (name.value, nodes)
-    };
-    fields.node_lists("hosts", "host", description).into_iter().map(host).collect()
+        hosts.insert(name.value, nodes);
+    }
+    hosts
 }

@@ -17,7 +17,7 @@ use crate::{Scenario, ScenarioError};
 /// The scenario that replays `run`, a run of `scenario`. It imports its cluster from the same files
 /// as `scenario`, or from `imported` if the run used those instead.
 pub fn record(scenario: &Scenario, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> Scenario {
-    let fingerprint = run.is_reproducible().then(|| run.fingerprint.clone());
+    let fingerprint = if run.is_reproducible() { Some(run.fingerprint.clone()) } else { None };
     let apache = run.apache.clone();
     Scenario {
         seed: Some(run.seed),
@@ -93,11 +93,13 @@ pub fn standalone(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) 
 /// absolute path and includes their import options. The seed and fingerprint are removed.
 pub fn portable(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
     let mut scenario = Scenario { seed: None, fingerprint: None, apache: None, ..original.clone() };
-    let own = cluster_files(&original.cluster_section, &original.source.file);
-    let files = if imported.is_empty() { own.as_slice() } else { imported };
+    let declared = cluster_files(&original.cluster_section, &original.source.file);
+    let files = if imported.is_empty() { declared.as_slice() } else { imported };
     if !files.is_empty() {
-        let absolute = |file: &PathBuf| std::path::absolute(file).unwrap_or_else(|_| file.clone());
-        let names = files.iter().map(|file| absolute(file).to_string_lossy().into_owned());
+        let names = files.iter().map(|file| {
+            let absolute = std::path::absolute(file).unwrap_or_else(|_| file.clone());
+            absolute.to_string_lossy().into_owned()
+        });
         scenario.cluster_section.import_from(names);
         scenario.cluster_section.set_import_options(&cluster.import_options);
     }

@@ -157,8 +157,8 @@ pub fn read_replicas(
         "The replica assignment: a list of broker ids for each partition, preferred leader first";
     let partitions = fields.list("replicas", description, schema, |value| {
         let ids = table_reader::list(value, "the replicas of each partition", cx).into_iter();
-        let id = |id| table_reader::int32(id, "a broker id", cx);
-        Some((ids.map(id).collect::<Option<Vec<i32>>>()?, value.span()))
+        let ids = ids.map(|id| table_reader::int32(id, "a broker id", cx));
+        Some((ids.collect::<Option<Vec<i32>>>()?, value.span()))
     });
     let partitions: Vec<_> = partitions.into_iter().collect::<Option<_>>()?;
     check_replicas(is_new, &partitions, cx)?;
@@ -227,8 +227,9 @@ impl SettingsOf {
         what: &str,
         cx: &FileContext,
     ) -> SortedMap<String, Located<String>> {
-        let check = |name: &Located<String>, _: Value<'_>| self.check_key(name, cx);
-        table_reader::settings(value, what, cx, ["false", "true"], &check)
+        table_reader::settings(value, what, cx, ["false", "true"], &|name, _| {
+            self.check_key(name, cx)
+        })
     }
 
     /// Reports a setting that Kafka does not define.
@@ -262,11 +263,12 @@ pub fn write_options(topic: &Topic, table: &mut Table) {
         table.set("replicas", write_replicas(topic.assignment.values()));
     }
     let mut config = topic.config.clone();
-    let min_insync = config.get(MIN_INSYNC).and_then(|text| {
-        let number: u64 = text.parse().ok()?;
-        (limits::REPLICAS.contains(&number) && number.to_string() == *text).then_some(number)
-    });
-    if let Some(number) = min_insync {
+    // A value stays in `config` unless `min-insync-replicas` would read it back as the same text.
+    if let Some(text) = config.get(MIN_INSYNC)
+        && let Ok(number) = text.parse::<u64>()
+        && limits::REPLICAS.contains(&number)
+        && number.to_string() == *text
+    {
         config.remove(MIN_INSYNC);
         table.set("min-insync-replicas", number);
     }

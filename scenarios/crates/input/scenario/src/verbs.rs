@@ -707,7 +707,7 @@ impl Verb {
 
     fn expresses(&self, kind: &ActionKind) -> bool {
         match (&self.keys, kind) {
-            (Keys::None(own), _) => own == kind,
+            (Keys::None(declared), _) => declared == kind,
             (Keys::Own { write, .. }, _) => write(kind, &mut Table::default()),
             (Keys::Admin { .. }, ActionKind::Admin(admin)) => admin.command.verb() == self.name,
             (Keys::Request, ActionKind::Request { fault, .. }) => {
@@ -996,7 +996,7 @@ fn read_targets(targets: Targets, fields: &mut TableReader<'_>) -> (Selector, Op
             selector::read(fields, "from", "A selector for the nodes on one side of the link");
         let to =
             selector::read(fields, "to", "A selector for the nodes on the other side of the link");
-        let peers = has_sides.then(|| to.unwrap_or(Selector::NOBODY));
+        let peers = if has_sides { Some(to.unwrap_or(Selector::NOBODY)) } else { None };
         return (from.unwrap_or(Selector::NOBODY), peers);
     }
     let description =
