@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use report::impact::{PartitionOutage, PartitionState};
+use report::impact::{ACKS_ONE_LOSS, PartitionOutage, PartitionState};
 use report::run::{AllowedMetadataLoss, ClientSummary, Outage, ReaderSummary, Run, Symptom, Work};
 use report::service::{
     CommitOutage, LockHandover, NodeFailure, QuorumKind, QuorumOutage, Stall, StallKind,
@@ -580,7 +580,7 @@ fn client_total(run: &Run, count: fn(&ClientSummary) -> u64) -> u64 {
 /// The lost records that a leader acknowledged only after their producer had stopped waiting. The
 /// responses that an application receives are not counted, so its runs have none.
 pub(crate) fn unnoticed_acknowledgements(run: &Run) -> u64 {
-    let is_uncommitted = run.impact.data_losses().all(|loss| loss.cause == "acks=1");
+    let is_uncommitted = run.impact.data_losses().all(|loss| loss.cause == ACKS_ONE_LOSS);
     if run.application.is_some() || !is_uncommitted {
         return 0;
     }

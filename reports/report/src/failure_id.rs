@@ -32,9 +32,19 @@ impl fmt::Display for FailureId {
 pub struct FailureReason(String);
 
 impl FailureReason {
+    /// Names a failure to recover because a server has exited.
+    pub const NODE_EXITED: &str = "node-exited";
+    /// Names a failure to recover because a client has exited.
+    pub const CLIENT_EXITED: &str = "client-exited";
+
     /// A named reason. The name must not depend on the seed of the run.
     pub fn named(name: impl Into<String>) -> Self {
         Self(name.into())
+    }
+
+    /// Whether a server or a client did not recover because it has exited.
+    pub fn is_exit(&self) -> bool {
+        matches!(self.as_str(), Self::NODE_EXITED | Self::CLIENT_EXITED)
     }
 
     /// The name of the reason; empty for the default.

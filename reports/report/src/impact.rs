@@ -93,6 +93,8 @@ pub struct RecordLoss {
 
 /// The loss cause for a leaderless partition in which no replica still has the records.
 pub const NO_COPY_LEFT: &str = "no-copy-left";
+/// The loss cause for records that the leader acknowledged before they were replicated.
+pub const ACKS_ONE_LOSS: &str = "acks=1";
 /// The loss cause if no loss rule applies.
 pub const UNEXPLAINED_LOSS: &str = "unexplained";
 

@@ -155,6 +155,9 @@ pub struct Route {
     pub is_reachable: bool,
     /// The broker that responds at the address, or the reason why none does.
     pub found: String,
+    /// Whether any broker responds at the address, even the wrong one.
+    #[serde(skip)]
+    pub finds_broker: bool,
 }
 
 /// The probability (`cases / total_cases`) that the brokers form `clusters` separate Kafka

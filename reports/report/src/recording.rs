@@ -281,9 +281,9 @@ pub struct Step {
     /// `kill kafka-1`
     #[cfg_attr(feature = "typescript", ts(type = "Localizable"))]
     pub action: Message,
-    /// A single word for what happened to the target nodes (`killed`), if there is one.
+    /// Whether this is a `start` step.
     #[serde(skip)]
-    pub participle: Option<&'static str>,
+    pub is_start: bool,
     pub kind: StepKind,
     /// Whether the disks of the target nodes are full while the step is in effect.
     pub fills_disk: bool,

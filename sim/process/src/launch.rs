@@ -55,8 +55,28 @@ pub enum FileFault {
     Fail,
 }
 
-/// Receives a verb such as `write` and a path, before the program changes a file that outlives it.
-pub type FileObserver = Box<dyn FnMut(&str, &Path) -> Option<FileFault>>;
+/// What a program is about to do to a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileOperation {
+    Create,
+    Write,
+    Remove,
+    Rename,
+}
+
+impl FileOperation {
+    pub fn verb(self) -> &'static str {
+        match self {
+            Self::Create => "create",
+            Self::Write => "write",
+            Self::Remove => "remove",
+            Self::Rename => "rename",
+        }
+    }
+}
+
+/// Is called before the program changes a file that outlives it.
+pub type FileObserver = Box<dyn FnMut(FileOperation, &Path) -> Option<FileFault>>;
 
 pub struct Launch {
     /// The program and its arguments.

@@ -42,7 +42,7 @@ mod tests;
 pub use activity::Activity;
 pub use cached_process::{CachedProcess, ProcessCache, ProcessInput};
 pub use effect::{Effect, Socket};
-pub use launch::{Clock, FileFault, FileObserver, Launch, Ports};
+pub use launch::{Clock, FileFault, FileObserver, FileOperation, Launch, Ports};
 pub use os::cpu_time_of_children;
 pub use private_files::{PrivateFiles, RUN_DIRECTORY};
 pub use process::Process;

@@ -280,7 +280,7 @@ fn split_at_repairs(mut bar: Bar, step: &Step, recording: &Recording) -> Vec<Bar
     let mut bars = Vec::new();
     let mut left = step.nodes.clone();
     let later = recording.steps.iter().filter(|other| step.at < other.at && other.at < step.until);
-    for restart in later.filter(|other| other.participle == Some("restarted")) {
+    for restart in later.filter(|other| other.is_start) {
         let before = left.len();
         left.retain(|node| !restart.nodes.contains(node));
         if step.kind == StepKind::Process && (1..before).contains(&left.len()) {

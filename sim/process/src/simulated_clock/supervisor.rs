@@ -35,7 +35,7 @@ use super::{environment, watchdog};
 use crate::connections::{Connections, Stream};
 use crate::driver::{Driver, Escape, FileUse, Snapshot, State};
 use crate::effect::{Effect, Socket};
-use crate::launch::{FileFault, FileObserver, Launch};
+use crate::launch::{FileFault, FileObserver, FileOperation, Launch};
 use crate::process_group::ProcessGroup;
 use crate::sandbox::Sandbox;
 
@@ -368,7 +368,7 @@ impl SimulatedClock {
             }
             RequestKind::Write => {
                 let path = self.files.name_of(&control::link(pid, value).unwrap_or_default());
-                self.before_change("write", &path).into()
+                self.before_change(FileOperation::Write, &path).into()
             }
             RequestKind::Crash => {
                 self.has_crashed = true;
@@ -418,10 +418,14 @@ impl SimulatedClock {
     ) -> io::Result<Answer> {
         let Resolved { path, mut real } = self.resolve(member, directory, given, access)?;
         let decision = match access {
-            PathAccess::Overwrite | PathAccess::Create => self.before_change("create", &path),
-            PathAccess::Modify if !real.exists() => self.before_change("create", &path),
-            PathAccess::Remove => self.before_change("remove", &path),
-            PathAccess::Replace => self.before_change("rename", &path),
+            PathAccess::Overwrite | PathAccess::Create => {
+                self.before_change(FileOperation::Create, &path)
+            }
+            PathAccess::Modify if !real.exists() => {
+                self.before_change(FileOperation::Create, &path)
+            }
+            PathAccess::Remove => self.before_change(FileOperation::Remove, &path),
+            PathAccess::Replace => self.before_change(FileOperation::Rename, &path),
             _ => 0,
         };
         if given.as_os_str().as_bytes().ends_with(b"/") {
@@ -431,11 +435,11 @@ impl SimulatedClock {
     }
 
     /// Returns the reply to [`RequestKind::Write`].
-    fn before_change(&mut self, verb: &str, path: &Path) -> i64 {
+    fn before_change(&mut self, operation: FileOperation, path: &Path) -> i64 {
         if !self.files.is_shared(path) {
             return 0;
         }
-        match (self.on_file_change)(verb, path) {
+        match (self.on_file_change)(operation, path) {
             None => {}
             Some(FileFault::CrashBefore) => self.has_crashed = true,
             Some(FileFault::CrashAfter) => return CRASH_AFTERWARDS,

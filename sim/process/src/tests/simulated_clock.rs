@@ -8,7 +8,7 @@ use rustix::fs::{XattrFlags, setxattr};
 
 use super::harness::{Harness, compile, launch, sandbox};
 use crate::Clock::Simulated;
-use crate::{Effect, FileFault, Socket};
+use crate::{Effect, FileFault, FileOperation, Socket};
 
 #[test]
 fn the_seed_determines_thread_order_and_all_random_values() {
@@ -220,7 +220,8 @@ fn a_change_to_a_file_can_fail_or_crash_the_program() {
     ] {
         let sandbox = sandbox();
         let mut launch = launch(Simulated, 1, &["sh", "-c", "echo 1 > /rehearsal/f"]);
-        launch.on_file_change = Box::new(move |verb, _| (verb == "write").then_some(fault));
+        launch.on_file_change =
+            Box::new(move |operation, _| (operation == FileOperation::Write).then_some(fault));
         let mut harness = Harness::new(&sandbox, launch);
         assert_eq!(harness.finish(), Ok(code));
         assert_eq!(harness.now.as_micros() > 5_000_000, fault == hang);

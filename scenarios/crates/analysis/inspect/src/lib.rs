@@ -252,7 +252,7 @@ fn describe_routes(routes: &[Route]) -> Option<String> {
     let (to_self, others): (Vec<&Route>, Vec<&Route>) =
         failed.partition(|route| route.from == route.to);
     let mut sentences = Vec::new();
-    if let Some(Route { from, to, address, found, .. }) = others.first() {
+    if let Some(Route { from, to, address, found, finds_broker, .. }) = others.first() {
         let all = routes.iter().filter(|route| route.from != route.to).count();
         let summary = match (others.len(), all) {
             (1, 1) => "The only broker-to-broker connection fails".to_owned(),
@@ -262,10 +262,10 @@ fn describe_routes(routes: &[Route]) -> Option<String> {
             (failed, _) => format!("{failed} of {all} broker-to-broker connections fail"),
         };
         let link = if others.len() == 1 { ":" } else { ". For example," };
-        let result = if found.starts_with("no ") {
-            format!("finds {found}")
-        } else {
+        let result = if *finds_broker {
             format!("connects to {found} instead")
+        } else {
+            format!("finds {found}")
         };
         sentences
             .push(format!("{summary}{link} {from} tries to reach {to} at {address} but {result}."));

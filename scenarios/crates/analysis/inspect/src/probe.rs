@@ -262,14 +262,14 @@ impl<'c> ClusterProbe<'c> {
 
     fn describe_broker(&self, broker: &cluster::Broker) -> inspect::Broker {
         let view = self.broker_view(&broker.name);
+        let is_serving = view.as_ref().is_some_and(|view| view.state == "serving");
         let state = match &view {
             None => "exited",
-            Some(view) if view.is_controller && view.state == "serving" => "controller",
+            Some(view) if view.is_controller && is_serving => "controller",
             Some(view) => view.state,
         };
         let session = self.session_of(&broker.name);
-        let leader =
-            if matches!(state, "serving" | "controller") { self.leader_of(broker) } else { None };
+        let leader = if is_serving { self.leader_of(broker) } else { None };
         let mut id = broker.id();
         let mut listeners = Vec::new();
         let mut advertised_listeners = Vec::new();

@@ -98,12 +98,20 @@ fn route_between(
             (address, found)
         }
     };
+    let finds_broker = found.is_ok();
     let (is_reachable, found) = match found {
         Ok(name) if name == to.name() => (true, name),
         Ok(name) if name == from.name() => (false, "itself".to_owned()),
         Ok(other) | Err(other) => (false, other),
     };
-    Route { from: from.name().to_owned(), to: to.name().to_owned(), address, is_reachable, found }
+    Route {
+        from: from.name().to_owned(),
+        to: to.name().to_owned(),
+        address,
+        is_reachable,
+        found,
+        finds_broker,
+    }
 }
 
 /// The broker that `from` reaches at an address, or the reason why it reaches none.
@@ -152,6 +160,7 @@ pub(super) fn client_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
                 to: running_broker.name().to_owned(),
                 address: format!("{host}:{port}"),
                 is_reachable: found.as_deref() == Ok(running_broker.name()),
+                finds_broker: found.is_ok(),
                 found: found.unwrap_or_else(|reason| reason),
             });
         }

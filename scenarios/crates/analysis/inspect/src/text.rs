@@ -309,7 +309,7 @@ impl InspectionReport<'_> {
             let found = &route.found;
             let result = if route.is_reachable {
                 "yes".to_owned()
-            } else if found == "itself" || routes.iter().any(|other| other.to == *found) {
+            } else if route.finds_broker {
                 format!("NO: reaches {found} instead")
             } else {
                 format!("NO: {found}")

@@ -14,7 +14,8 @@ use history::NodeEvent;
 use kafka_wire::messages::FindCoordinatorRequest;
 use machine::{Conn, Context, Duration, Input, Instant, Machine};
 use process::{
-    CachedProcess, Clock, Effect, FileFault, FileObserver, Launch, Ports, ProcessInput, Socket,
+    CachedProcess, Clock, Effect, FileFault, FileObserver, FileOperation, Launch, Ports,
+    ProcessInput, Socket,
 };
 use scenario::application_io::{CallAction, Dependency, HttpInput, Protocol, Server};
 
@@ -194,13 +195,18 @@ impl Bridge {
     fn file_observer(&self) -> FileObserver {
         let setup = self.setup.clone();
         let index = self.index;
-        Box::new(move |verb: &str, path: &Path| {
+        Box::new(move |operation: FileOperation, path: &Path| {
             let file = ids::generalize(&path.file_name()?.to_string_lossy());
             let mut journal = setup.journal.borrow_mut();
             journal.has_other_storage = true;
             let now = journal.now;
-            let kind = if verb == "rename" { CallKind::FileRename } else { CallKind::FileWrite };
-            let call = CallSummary { name: format!("{FILES}: {verb} {file}"), kind };
+            let kind = match operation {
+                FileOperation::Rename => CallKind::FileRename,
+                FileOperation::Create | FileOperation::Write | FileOperation::Remove => {
+                    CallKind::FileWrite
+                }
+            };
+            let call = CallSummary { name: format!("{FILES}: {} {file}", operation.verb()), kind };
             Some(match journal.add_call(index, FILES, &call, &[], now)? {
                 CallAction::KillBefore => FileFault::CrashBefore,
                 CallAction::KillAfter | CallAction::LoseResponse => FileFault::CrashAfter,

@@ -12,6 +12,7 @@ pub mod secrets;
 pub mod setting_origins;
 pub mod shell;
 mod size;
+mod startup_failure;
 mod values;
 
 pub use model::{
@@ -27,4 +28,5 @@ pub use platform::{
 pub use report::inspect::{Finding, IgnoredSetting, Severity};
 pub use report::origin::{Location, Origin};
 pub use size::{parse_data_rate, parse_size};
+pub use startup_failure::StartupFailure;
 pub use values::{Address, HostName, InvalidValue, PropertyValue, TopicName};

@@ -23,6 +23,7 @@ use zookeeper::release::ZooKeeperRelease;
 
 use crate::platform::{KafkaVersion, Platform};
 use crate::secrets::mask_value;
+use crate::startup_failure::StartupFailure;
 use crate::values::{PropertyValue, TopicName};
 
 /// The minimum ISR size for acks=all.
@@ -405,12 +406,15 @@ impl Cluster {
     pub fn forget_config_errors(&mut self) {
         for server in &mut self.zookeepers {
             if let Err(error) = server.config(server.release, server.release.mechanisms()) {
-                server.startup_failure.take_if(|failure| failure.ends_with(&error.to_string()));
+                server
+                    .startup_failure
+                    .take_if(|failure| *failure == StartupFailure::ZooKeeperConfig(error));
             }
         }
         for node in self.kafka_nodes_mut() {
             if let Err(error) = node.config(node.mechanisms()) {
-                node.startup_failure.take_if(|failure| failure.ends_with(&error.to_string()));
+                node.startup_failure
+                    .take_if(|failure| *failure == StartupFailure::KafkaConfig(error));
             }
         }
     }
@@ -622,7 +626,7 @@ pub struct ZooKeeper {
     pub syntax: ZooCfgSyntax,
     /// The reason why the container never starts the server (`ZOOKEEPER_CLIENT_PORT is
     /// required`).
-    pub startup_failure: Option<String>,
+    pub startup_failure: Option<StartupFailure>,
     /// `None` if the server runs without Docker.
     pub container: Option<Container>,
 }
@@ -694,7 +698,7 @@ pub struct Broker {
     /// The simulated version.
     pub release: &'static kafka_wire::release::KafkaRelease,
     /// The reason why the container never starts the broker.
-    pub startup_failure: Option<String>,
+    pub startup_failure: Option<StartupFailure>,
     /// `None` if the broker runs without Docker.
     pub container: Option<Container>,
     /// `None` if the files do not state the size of the disk.

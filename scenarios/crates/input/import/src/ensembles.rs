@@ -5,7 +5,7 @@
 //! does not start.
 
 use cluster::keys::ZOOKEEPER_KEYS;
-use cluster::{Property, ZooKeeper, misspelt_key};
+use cluster::{Property, StartupFailure, ZooKeeper, misspelt_key};
 use machine::{SortedMap, SortedSet};
 use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Warning};
@@ -112,10 +112,7 @@ fn read_config(
         }
         Err(error) => {
             report_config_error(importer, server, &error);
-            server.zookeeper.startup_failure = Some(match error.kind {
-                ConfigErrorKind::Refused => format!("exits on startup: {error}"),
-                ConfigErrorKind::NotModelled => format!("not simulated: {error}"),
-            });
+            server.zookeeper.startup_failure = Some(StartupFailure::ZooKeeperConfig(error));
             None
         }
     }

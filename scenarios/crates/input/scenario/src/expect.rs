@@ -227,7 +227,7 @@ impl LossCause {
         ("last-replica-disk-loss", Self::LastReplica),
         ("deletion", Self::RetentionOrDeletion),
         ("external-damage", Self::ExternalDamage),
-        ("acks=1", Self::AcksOne),
+        (report::impact::ACKS_ONE_LOSS, Self::AcksOne),
     ];
 
     pub fn keyword(self) -> &'static str {

@@ -332,17 +332,37 @@ pub(crate) const RESERVED: [&str; 11] = [
     "nobody",
 ];
 
+/// What an id names.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IdKind {
+    Scenario,
+    Host,
+    Client,
+    Step,
+}
+
+impl IdKind {
+    fn noun(self) -> &'static str {
+        match self {
+            Self::Scenario => "scenario",
+            Self::Host => "host",
+            Self::Client => "client",
+            Self::Step => "step",
+        }
+    }
+}
+
 /// Reports an invalid `id`. A valid id consists of letters, digits, `-` and `_`. A step id must
 /// start with a letter, because `10s` would be parsed as a time.
-pub fn check_id(what: &str, id: &str, span: &Span, cx: &FileContext) {
-    let is_step = what == "step";
+pub(crate) fn check_id(kind: IdKind, id: &str, span: &Span, cx: &FileContext) {
+    let is_step = kind == IdKind::Step;
     let has_valid_start = id.starts_with(|first: char| {
         first.is_ascii_alphabetic() || !is_step && first.is_ascii_digit()
     });
     let is_well_formed = has_valid_start
         && id.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_'));
     if !is_well_formed || RESERVED.contains(&id) {
-        let report = cx.error("E0305", span, format!("invalid {what} name `{id}`"));
+        let report = cx.error("E0305", span, format!("invalid {} name `{id}`", kind.noun()));
         let first = if is_step { "a letter" } else { "a letter or a digit" };
         report.help(if is_well_formed {
             format!("`{id}` is a reserved word; choose another name")
@@ -382,8 +402,8 @@ pub fn check(
     }
     let clients: Vec<_> =
         scenario.clients.iter().map(|client| &client.id).chain(&programs).collect();
-    check_ids("client", &clients, cx);
-    check_ids("step", &scenario.steps.iter().map(|step| &step.id).collect::<Vec<_>>(), cx);
+    check_ids(IdKind::Client, &clients, cx);
+    check_ids(IdKind::Step, &scenario.steps.iter().map(|step| &step.id).collect::<Vec<_>>(), cx);
     let names = cluster.map(|cluster| ScenarioNames::new(scenario, cluster));
     if let (Some(names), Some(cluster)) = (&names, cluster) {
         let checker = NameChecker { scenario, names, cx };
@@ -534,12 +554,13 @@ fn check_zones(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
     }
 }
 
-fn check_ids(what: &str, ids: &[&Located<String>], cx: &FileContext) {
+fn check_ids(kind: IdKind, ids: &[&Located<String>], cx: &FileContext) {
     let mut seen: SortedMap<&str, &Span> = SortedMap::new();
     for Located { value, span } in ids {
-        check_id(what, value, span, cx);
+        check_id(kind, value, span, cx);
         if let Some(first) = seen.get(value.as_str()) {
-            let report = cx.error("E0309", span, format!("duplicate {what} name `{value}`"));
+            let report =
+                cx.error("E0309", span, format!("duplicate {} name `{value}`", kind.noun()));
             report
                 .label("defined again here")
                 .also(first, "first defined here")

@@ -10,6 +10,7 @@ use crate::application::ApplicationOverrides;
 use crate::cluster_section::{self, ClusterSection};
 use crate::file_context::{FileContext, Located, NOWHERE};
 use crate::model::Scenario;
+use crate::names::IdKind;
 use crate::table_reader::TableReader;
 use crate::{application, chaos, client_reader, expect, names, step, validation};
 
@@ -182,7 +183,7 @@ pub(crate) fn read(
     let about_apache = "The code that a saved run executed. Selects `--engine apache` by default";
     let apache = fields.table("apache", about_apache, read_apache_build);
     if let Some(name) = &name {
-        names::check_id("scenario", name, &name.span, cx);
+        names::check_id(IdKind::Scenario, name, &name.span, cx);
     }
     // Names are only checked if everything could be parsed. Otherwise one error would cause many
     // follow-on errors.
@@ -235,7 +236,7 @@ fn read_hosts(fields: &mut TableReader<'_>) -> SortedMap<String, Vec<Located<Str
          machine lose power together";
     let mut hosts = SortedMap::new();
     for (name, nodes) in fields.node_lists("hosts", "host", description) {
-        names::check_id("host", &name, &name.span, cx);
+        names::check_id(IdKind::Host, &name, &name.span, cx);
         hosts.insert(name.value, nodes);
     }
     hosts

@@ -9,6 +9,7 @@ use crate::condition::{self, StatedCondition};
 use crate::file_context::{FileContext, Located, NOWHERE, Source};
 use crate::lexer::parse_text;
 use crate::model::Scenario;
+use crate::names::IdKind;
 use crate::selector::{self, Selector};
 use crate::table_reader::TableReader;
 use crate::{
@@ -61,10 +62,10 @@ impl Scenario {
 
 /// Repeats the checks that the parser runs while it reads each table.
 fn check_tables(scenario: &Scenario, cx: &FileContext) {
-    names::check_id("scenario", &scenario.name, &scenario.name.span, cx);
+    names::check_id(IdKind::Scenario, &scenario.name, &scenario.name.span, cx);
     check_duration(&scenario.duration, cx);
     for host in scenario.hosts.keys() {
-        names::check_id("host", host, &NOWHERE, cx);
+        names::check_id(IdKind::Host, host, &NOWHERE, cx);
     }
     let section = &scenario.cluster_section;
     TableReader::check_value(cx, &NOWHERE, None, |fields| cluster_section::check(section, fields));

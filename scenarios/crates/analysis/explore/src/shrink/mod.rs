@@ -375,7 +375,7 @@ impl Shrinker<'_> {
                 let to = (from + size).min(candidate.steps.len());
                 // `recovery` excludes permanently lost nodes, so those must stay lost. Removing the
                 // restart of an exited process would make `recovery` fail for a trivial reason.
-                let has_exit = self.violation.reason.as_str().ends_with("-exited");
+                let has_exit = self.violation.reason.is_exit();
                 let changes_goal = candidate.steps.drain(from..to).any(|step| {
                     step.id.starts_with(LOST) || has_exit && RESTARTED.contains(&step.id.as_str())
                 });

@@ -273,7 +273,7 @@ impl Deployment {
         let ZooKeeper { name, release, startup_failure, .. } = zookeeper;
         let mechanisms = plan.mechanisms(release.mechanisms());
         let config = match startup_failure {
-            Some(why) => Err(why.clone()),
+            Some(why) => Err(why.to_string()),
             None => zookeeper.config(release, mechanisms).map_err(|error| error.to_string()),
         };
         self.notices.note_warnings(name, config)
@@ -404,7 +404,7 @@ impl Deployment {
         let release = broker.release;
         let mechanisms = plan.kafka_mechanisms(broker.mechanisms());
         let config = match &broker.startup_failure {
-            Some(why) => Err(why.clone()),
+            Some(why) => Err(why.to_string()),
             None => broker.config(mechanisms).map_err(|error| error.to_string()),
         };
         let config = self.notices.note_warnings(name, config);

@@ -15,6 +15,7 @@ use kafka_client::ClientKind;
 use kafka_wire::id::TopicPartition;
 use locales::{Message, message, phrase};
 use machine::{Duration, Instant, Machine, SortedSet};
+use report::failure_id::FailureReason;
 use scenario::cluster_query::{ClusterQuery, KafkaQuery, MigrationPhase, NodeState};
 use world::NodeId;
 
@@ -136,7 +137,8 @@ impl Shortfalls {
             let node = view.deployment.nodes[name];
             if !view.has_role(name, NodeState::Serving) {
                 let exit = view.exit_reason(name);
-                let reason = if exit.is_some() { "node-exited" } else { "node-not-serving" };
+                let reason =
+                    if exit.is_some() { FailureReason::NODE_EXITED } else { "node-not-serving" };
                 let text = match exit {
                     Some(why) => message!("goal-node-exited", "{name} is not serving: {why}"),
                     None => message!("goal-node-not-serving", "{name} is not serving"),
@@ -308,7 +310,7 @@ impl Shortfalls {
                 let anomaly = Anomaly::ProducerFailed(node);
                 self.add_part(
                     part,
-                    "client-exited",
+                    FailureReason::CLIENT_EXITED,
                     Some(anomaly),
                     message!("goal-client-exited", "{service} has exited: {why}"),
                 );

@@ -318,22 +318,14 @@ impl RecordingBuilder {
         let nodes = nodes.to_vec();
         let id = id.to_owned();
         let action = action.clone();
-        let participle = match kind {
-            ActionKind::Kill => Some("killed"),
-            ActionKind::Stop | ActionKind::Restart => Some("stopped"),
-            ActionKind::Pause => Some("paused"),
-            ActionKind::Start => Some("restarted"),
-            ActionKind::Resume => Some("resumed"),
-            ActionKind::Isolate => Some("isolated"),
-            _ => None,
-        };
+        let is_start = matches!(kind, ActionKind::Start);
         self.actions.push(kind.clone());
         let fills_disk = matches!(kind, ActionKind::Disk(DiskAction::Full { .. }));
         let kind = step_kind(kind);
         self.recording.steps.push(Step {
             id,
             action,
-            participle,
+            is_start,
             kind,
             fills_disk,
             nodes,

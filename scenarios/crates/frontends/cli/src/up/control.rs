@@ -142,6 +142,19 @@ impl ControlInterface {
         })
     }
 
+    /// The id and name of each broker.
+    fn brokers(&self) -> impl Iterator<Item = (i32, &String)> {
+        self.expected.brokers.keys().copied().zip(&self.names[self.expected.servers.len()..])
+    }
+
+    fn broker_id(&self, name: &str) -> Option<i32> {
+        self.brokers().find(|(_, other)| *other == name).map(|(id, _)| id)
+    }
+
+    fn broker_name(&self, id: i64) -> Option<String> {
+        self.brokers().find(|(other, _)| i64::from(*other) == id).map(|(_, name)| name.clone())
+    }
+
     /// Returns the status of all nodes, with `role` unset.
     fn nodes(&self) -> Result<Vec<LiveNodeStatus>, Response> {
         let addresses = self.expected.servers.iter().chain(self.expected.brokers.values());
@@ -220,7 +233,7 @@ impl ControlInterface {
                 .partitions
                 .iter()
                 .find(|entry| partition.parse() == Ok(entry.partition_index))?;
-            Some(format!("kafka-{}", found.leader_id.0)).filter(|name| self.names.contains(name))
+            self.broker_name(found.leader_id.0.into())
         });
         leader.ok_or_else(|| conflict(&format!("no leader found for {topic}-{partition}")))
     }
@@ -228,8 +241,7 @@ impl ControlInterface {
     /// Fences a broker. If the broker is still running, its next heartbeat unfences it.
     fn fence(&self, broker: &str) -> Result<String, Response> {
         let name = self.resolve(broker)?;
-        let id = name.strip_prefix("kafka-").and_then(|id| id.parse().ok());
-        let id = id.ok_or_else(|| {
+        let id = self.broker_id(&name).ok_or_else(|| {
             Response::error(400, "expected a broker; controllers have no sessions")
         })?;
         if client::fence_broker(self.active_controller()?.address, id) {
@@ -275,8 +287,7 @@ impl ControlInterface {
             }
         };
         let znode = self.query_zookeeper(|server| client::read_znode(server, &path))?;
-        let name = znode.map(|(json, _)| format!("kafka-{}", json[key]));
-        let name = name.filter(|name| self.names.contains(name));
+        let name = znode.and_then(|(json, _)| self.broker_name(json[key].as_i64()?));
         name.ok_or_else(|| conflict(&format!("no node currently matches `{selector}`")))
     }
 
@@ -287,7 +298,7 @@ impl ControlInterface {
             Some(Ok(id)) => (owner.to_owned(), SessionId(id.cast_signed())),
             _ => {
                 let name = self.resolve(owner)?;
-                let Some(id) = name.strip_prefix("kafka-") else {
+                let Some(id) = self.broker_id(&name) else {
                     let message = "expected a broker, or a session id such as 0x10a2b0000";
                     return Err(Response::error(400, message));
                 };

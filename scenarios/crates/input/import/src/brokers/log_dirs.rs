@@ -2,6 +2,7 @@
 //! and which data survives when containers are recreated, as by `docker compose down` and `up`.
 
 use broker::config::KafkaConfig;
+use cluster::StartupFailure;
 use machine::SortedMap;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Warning};
@@ -75,10 +76,10 @@ pub(super) fn check_log_dirs(
                 message,
                 help,
             );
-            broker.broker.startup_failure = Some(format!(
+            broker.broker.startup_failure = Some(StartupFailure::Other(format!(
                 "Failed to acquire lock on file .lock in {directory}. A Kafka instance in \
                  another process or thread is using this directory."
-            ));
+            )));
         }
     }
 }

@@ -11,7 +11,7 @@ mod settings;
 
 use broker::config::{ConfigError, Endpoint, KafkaConfig};
 use broker::mechanism::Mechanisms;
-use cluster::{DOCKER_HOST, PublishedPort, Topic};
+use cluster::{DOCKER_HOST, PublishedPort, StartupFailure, Topic};
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Error;
 
@@ -128,7 +128,7 @@ pub(crate) fn check_brokers(
     }
     security::check_zookeeper_authorizers(importer, brokers);
     for node in brokers.iter_mut().filter(|node| locked_out.contains(&node.broker.name)) {
-        node.broker.startup_failure = Some(security::LOCKED_OUT.to_owned());
+        node.broker.startup_failure = Some(StartupFailure::Other(security::LOCKED_OUT.to_owned()));
     }
     CheckedBrokers { connect: used.into_iter().next(), topics, clusters }
 }
@@ -206,13 +206,14 @@ fn read_config(importer: &mut Importer<'_>, broker: &mut ImportedBroker) -> Opti
     }
     match parse_config(broker) {
         Ok(config) if config.roles.is_some() => {
-            broker.broker.startup_failure = formatting::check_formatting(importer, broker, &config);
+            broker.broker.startup_failure =
+                formatting::check_formatting(importer, broker, &config).map(StartupFailure::Other);
             if broker.broker.startup_failure.is_some() { None } else { Some(config) }
         }
         Ok(config) => Some(config),
         Err(error) => {
             report_config_error(importer, broker, &error);
-            broker.broker.startup_failure = Some(format!("exits on startup: {error}"));
+            broker.broker.startup_failure = Some(StartupFailure::KafkaConfig(error));
             None
         }
     }

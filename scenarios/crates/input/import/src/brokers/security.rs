@@ -2,6 +2,7 @@
 //! simulated.
 
 use broker::config::{ConfigError, KafkaConfig};
+use cluster::StartupFailure;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Error;
 
@@ -72,7 +73,7 @@ pub(super) fn check_zookeeper_authorizers(
                 message,
                 help,
             );
-            node.broker.startup_failure = Some(failure);
+            node.broker.startup_failure = Some(StartupFailure::Other(failure));
         }
     }
 }

@@ -3,6 +3,7 @@
 //!
 //! `KAFKA_X_Y` becomes `x.y`, `ZOOKEEPER_key` becomes `key`. A port of 0 disables the server.
 
+use cluster::StartupFailure;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Information;
 
@@ -57,7 +58,7 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
             properties: std::mem::take(&mut script.properties),
             release,
             syntax: version.zoo_cfg_syntax(),
-            startup_failure: service.startup_failure.clone(),
+            startup_failure: service.startup_failure.clone().map(StartupFailure::Other),
             container: None,
         },
         location: script.importer.location(&service.image_span),

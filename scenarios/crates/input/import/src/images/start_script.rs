@@ -3,7 +3,9 @@
 use std::ops::Range;
 
 use broker::config::is_broker_key;
-use cluster::{Broker, ComposeService, MYID, Property, Topic, ZooKeeper, misspelt_key};
+use cluster::{
+    Broker, ComposeService, MYID, Property, StartupFailure, Topic, ZooKeeper, misspelt_key,
+};
 use machine::{SortedMap, SortedSet};
 use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
@@ -473,7 +475,12 @@ impl<'r, 'a> StartScript<'r, 'a> {
             properties: self.properties,
             release: self.version.zookeeper_release(),
             syntax: self.version.zoo_cfg_syntax(),
-            startup_failure: self.service.startup_failure.clone().or(self.exit),
+            startup_failure: self
+                .service
+                .startup_failure
+                .clone()
+                .or(self.exit)
+                .map(StartupFailure::Other),
             container: None,
         };
         let location = self.importer.location(&self.service.image_span);
@@ -496,7 +503,11 @@ impl<'r, 'a> StartScript<'r, 'a> {
 
             zookeeper_wait_ms: self.zookeeper_wait_ms,
             advertises_container_address: self.advertises_container_address,
-            startup_failure: service.startup_failure.clone().or(self.exit),
+            startup_failure: service
+                .startup_failure
+                .clone()
+                .or(self.exit)
+                .map(StartupFailure::Other),
             ..Broker::new(&service.name, release)
         };
         ImportedBroker {

@@ -50,18 +50,18 @@ fn describe(text: &mut String, cluster: &Cluster) -> std::fmt::Result {
     for node in &cluster.zookeepers {
         let myid = node.myid.as_ref().map_or("-", |myid| &myid.value);
         write!(text, "{} on {}: ZooKeeper {}, myid {myid}", node.name, node.host, node.release)?;
-        describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
+        describe_settings(text, &node.properties, node.startup_failure.as_ref())?;
     }
     for node in &cluster.controllers {
         write!(text, "{} on {}: a controller of Kafka {}", node.name, node.host, node.release)?;
-        describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
+        describe_settings(text, &node.properties, node.startup_failure.as_ref())?;
     }
     for node in &cluster.brokers {
         let name = &node.name;
         let host = &node.host;
         let address = node.client_address();
         write!(text, "{name} on {host}: Kafka {}, clients use {address}", node.release)?;
-        describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
+        describe_settings(text, &node.properties, node.startup_failure.as_ref())?;
     }
     if !cluster.is_kraft() {
         writeln!(text, "connect string {}", cluster.connect_string)?;
@@ -97,7 +97,7 @@ fn describe_finding(text: &mut String, finding: &Finding) -> std::fmt::Result {
 fn describe_settings(
     text: &mut String,
     properties: &[Property],
-    failure: Option<&str>,
+    failure: Option<&cluster::StartupFailure>,
 ) -> std::fmt::Result {
     if let Some(failure) = failure {
         return writeln!(text, "\n  never starts: {failure}");
