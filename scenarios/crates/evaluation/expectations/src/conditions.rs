@@ -148,12 +148,15 @@ impl TrackedCondition {
             Quantifier::Eventually => Requirement::Reached,
             _ => Requirement::Throughout,
         };
+
         let mut obligations = Vec::new();
         if quantifier != Quantifier::Finally {
             for interval in FiringTimes::default().intervals(window, plan) {
                 obligations.push(Obligation::new(open_ended(interval, window), requirement));
             }
         }
+
+        // A window that opens with a rolling restart has to wait for its last restart.
         let roll = plan.steps.iter().find(|step| {
             matches!(step.action.kind, ActionKind::Roll(_))
                 && window.from.anchor == Anchor::Step(step.id.clone())
@@ -185,12 +188,14 @@ impl TrackedCondition {
         if self.quantifier != Quantifier::Eventually {
             return;
         }
+
         if matches!(self.window.from.anchor, Anchor::Step(_)) {
             for obligation in &mut self.obligations[self.first_open..] {
                 obligation.before_fault(now);
             }
             return;
         }
+
         // A window that names no step is about every fault before its deadline. What happened
         // during startup is no evidence, and each fault puts a true condition at stake again.
         let requirement = self.requirement(state);
@@ -236,6 +241,7 @@ impl TrackedCondition {
         if self.is_reported || !self.obligations[self.first_open].is_active(now) {
             return None;
         }
+
         let condition = &self.stated.condition;
         let truth = Truth::of(condition, state);
         let is_met = match self.quantifier {
@@ -244,6 +250,7 @@ impl TrackedCondition {
         };
         self.awaits_first_value &= matches!(truth, Truth::Missing(_) | Truth::Empty(_));
         let is_provisional = self.awaits_first_value || matches!(truth, Truth::Unsettled(_));
+
         for index in self.first_open..self.obligations.len() {
             let obligation = &mut self.obligations[index];
             // Nothing has started at time zero, so `not zk.quorum` is true without any fault.
@@ -253,6 +260,7 @@ impl TrackedCondition {
             {
                 obligation.requirement = Requirement::Restored;
             }
+
             // Until a rolling restart is done, its next restart may make the condition false again.
             if let Some(roll) = &self.roll
                 && obligation.requirement == Requirement::Restored
@@ -262,6 +270,7 @@ impl TrackedCondition {
                 obligation.observe(now, None, false, || format!("step `{roll}` has not finished"));
                 continue;
             }
+
             obligation.observe(now, is_met, is_provisional, || truth.details(condition, state));
             if matches!(self.quantifier, Quantifier::Always | Quantifier::Never)
                 && let Some(Decision::Violated(reading)) = obligation.decision.clone()
@@ -289,6 +298,7 @@ impl TrackedCondition {
     fn finish(&mut self, end: Instant, results: &mut ExpectationResults) {
         let kind = self.kind();
         let text = format!("{} {}", self.quantifier.keyword(), self.stated.text);
+
         let Some((index, decision)) = obligation::worst(&mut self.obligations, end) else {
             let why = match self.quantifier {
                 Quantifier::Finally => "the run ended early".to_owned(),
@@ -296,6 +306,7 @@ impl TrackedCondition {
             };
             return results.add(kind, text, NotEvaluated, &why);
         };
+
         let window = &self.window;
         match (decision, self.quantifier) {
             (Decision::NotEvaluated(why), _) => results.add(kind, text, NotEvaluated, &why),

@@ -77,6 +77,7 @@ impl Obligation {
         if self.has_closed(now) {
             return self.observe_after_deadline(now, is_met);
         }
+
         let is_deadline = self.interval.to == Some(now);
         if let Some(last) = &self.last {
             let is_same = (last.is_met, last.is_provisional) == (is_met, is_provisional);
@@ -89,9 +90,11 @@ impl Obligation {
                 return;
             }
         }
+
         let details = if is_met == Some(true) { String::new() } else { details() };
         let reading = Reading { at: now, is_met, is_provisional, details };
         self.was_disturbed |= is_met != Some(true);
+
         match (self.requirement, is_met) {
             (Requirement::Throughout, Some(false)) => {
                 self.decision = Some(Decision::Violated(reading.clone()));

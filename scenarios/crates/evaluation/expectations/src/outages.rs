@@ -76,6 +76,7 @@ pub fn evaluate(
         end,
         unmet: Vec::new(),
     };
+
     for outage in &mut impact.outages {
         outage.expected = list.find(&outage.operation, outage.period());
         if outage.expected.is_some() {
@@ -94,6 +95,7 @@ pub fn evaluate(
             outage.is_rejected = list.reject(&outage.operation, &work, outage.period());
         }
     }
+
     for outage in &mut impact.commit_outages {
         outage.is_expected = list.find(&outage.operation(), outage.period).is_some()
             || list.entries.iter().any(|entry| entry.covers_commits(outage, end));
@@ -107,6 +109,7 @@ pub fn evaluate(
             list.reject(&outage.operation(), "Commit", outage.period);
         }
     }
+
     list.finish(results);
 }
 
@@ -147,6 +150,7 @@ impl ClientActivity {
                 return Some(format!("{client} did not start until the fault at {from} had ended"));
             }
         }
+
         let fault_at = self.last_fault_at?;
         if end < fault_at + STABLE_TIME {
             return Some("the run ended before the last step could show".to_owned());
@@ -176,10 +180,12 @@ pub fn evaluate_limit(
     {
         results.add(ExpectationKind::Outage, "outage = []".to_owned(), NotEvaluated, &why);
     }
+
     let Some(limit) = expect.outage_max else { return };
     for outage in &mut impact.outages {
         outage.is_rejected |= length(outage.period(), end) > limit;
     }
+
     let mut outages = Vec::from_iter(client_outages(impact));
     for outage in &impact.partitions {
         let is_declared = plan.topics.iter().any(|topic| topic.name == outage.topic());
@@ -187,11 +193,13 @@ pub fn evaluate_limit(
             outages.push((outage.partition.clone(), outage.period()));
         }
     }
+
     let kind = ExpectationKind::OutageLimit;
     let text = format!("max-outage {limit}");
     let longest = outages.iter().max_by_key(|(_, period)| length(*period, end));
     let longest_time = longest.map(|(_, period)| length(*period, end)).unwrap_or_default();
     let time = format_length(longest_time.as_micros());
+
     if let Some((name, period)) = longest
         && longest_time > limit
     {
@@ -238,6 +246,7 @@ impl OutageList<'_> {
         if !self.is_exhaustive && (period.to.is_some() || !self.rejects_lasting) {
             return false;
         }
+
         let near = self.entries.iter_mut().find(|entry| {
             entry.names(name)
                 && entry.occurrences.iter().any(|occurrence| occurrence.has_start_of(period))
@@ -256,6 +265,7 @@ impl OutageList<'_> {
                 ("unexpected", message!("outage-unexpected", "which the scenario does not expect"))
             }
         };
+
         let from = instant(period.from);
         let message = match period.to.map(instant) {
             Some(to) => {
@@ -345,6 +355,7 @@ impl<'p> OutageEntry<'p> {
             };
             occurrences.push(Occurrence { begins, ends, matched: Vec::new() });
         }
+
         let operations = outage.clients.iter().map(|client| format!("{}({client})", outage.work));
         let operations = operations.collect();
         Self { outage, operations, occurrences, has_other_times: false, is_unfinished: false }
@@ -361,6 +372,7 @@ impl<'p> OutageEntry<'p> {
         if lasts.min.is_some_and(|min| length < min) || lasts.max.is_some_and(|max| max < length) {
             return false;
         }
+
         let to = period.to.map(instant);
         let mut is_match = false;
         for occurrence in &mut self.occurrences {
@@ -375,6 +387,7 @@ impl<'p> OutageEntry<'p> {
                 is_match = true;
             }
         }
+
         self.is_unfinished |=
             is_match && to.is_none() && lasts.max.is_some() && *closes != OutageEnd::Never;
         is_match
@@ -423,18 +436,21 @@ impl<'p> OutageEntry<'p> {
         if !self.outage.must {
             return None;
         }
+
         let begun: Vec<_> =
             self.occurrences.iter().filter(|occurrence| occurrence.begins.earliest < end).collect();
         let mut result = (Held, "the outage occurred");
         if begun.is_empty() || begun.len() < self.occurrences.len() {
             result = (NotEvaluated, "the window never started");
         }
+
         for name in &self.operations {
             let Some(index) =
                 begun.iter().position(|occurrence| !occurrence.matched.contains(name))
             else {
                 continue;
             };
+
             let mut outage = self.describe();
             if begun.len() > 1 {
                 outage += &format!(" (repetition {})", index + 1);

@@ -75,6 +75,7 @@ fn evaluate_data_loss(
         }
         (None, None) => results.add(kind, text, Held, "nothing was lost"),
     }
+
     for (reason, message) in losses {
         results.unmet.push(UnmetExpectation { kind, at: end, reason: reason.to_owned(), message });
     }

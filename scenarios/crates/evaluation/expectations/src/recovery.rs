@@ -106,11 +106,13 @@ impl RecoveryLog {
         let intervals = self.intervals(recovery, firings, plan);
         let mut timeline = self.timeline(&intervals, impact, end);
         Self::confirm(&mut timeline, end);
+
         let mut obligations: Vec<_> =
             intervals.iter().map(|interval| self.replay(*interval, &timeline)).collect();
 
         let kind = ExpectationKind::Recovery;
         let text = recovery.to_string();
+
         match obligation::worst(&mut obligations, end) {
             None => results.add(kind, text, NotEvaluated, "the window never started"),
             Some((_, Decision::NotEvaluated(why))) => results.add(kind, text, NotEvaluated, &why),
@@ -134,6 +136,7 @@ impl RecoveryLog {
         end: Instant,
     ) -> Vec<(Instant, Health)> {
         let outages = all_outages(impact);
+        // Collect every instant at which health can change or a window opens or closes.
         let mut times = self.faults.clone();
         times.extend(self.changes.iter().map(|(at, _)| *at));
         for interval in intervals {
@@ -180,6 +183,7 @@ impl RecoveryLog {
                 later = first;
                 continue;
             }
+
             let confirmed = period.iter().rposition(|(_, health)| *health == Health::Healthy);
             for (index, (_, health)) in period.iter_mut().enumerate() {
                 if until < from + STABLE_TIME {
@@ -205,6 +209,7 @@ impl RecoveryLog {
             };
             obligation.observe(*at, is_met, false, || details.to_owned());
         }
+
         // Confirmed health at the end of the run is evidence, even before the deadline.
         if let Some((at, Health::Healthy)) = timeline.last()
             && obligation.is_active(*at)

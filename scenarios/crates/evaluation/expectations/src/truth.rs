@@ -88,6 +88,7 @@ impl<'c> Truth<'c> {
                 return Self::Unsettled(number);
             }
         }
+
         let Some(value) = condition.compare(actual) else {
             return Self::Missing(if left.value(actual).is_none() { left } else { right });
         };

@@ -86,6 +86,7 @@ impl Groups {
         if offset == Offset::UNKNOWN {
             return None;
         }
+
         let finding = |guarantee, what: Phrase| {
             let message = message!(
                 "wrong-group-offset",
@@ -93,6 +94,7 @@ impl Groups {
             );
             Some(Finding::new(guarantee, FindingSubject::Group(group.clone()), message))
         };
+
         let register = self.register(group, partition);
         let mut commits = register.into_iter().flat_map(Register::writes).rev();
         let Some((last, _)) =
@@ -103,6 +105,7 @@ impl Groups {
                 phrase!("offset-never-committed", "which it has never committed"),
             );
         };
+
         let committed_at = read.operations.requested_at(last);
         let was_deleted_later = self.0[group].deletions.iter().any(|deletion| {
             read.must_see(*deletion) && read.operations.requested_at(*deletion) > committed_at
@@ -159,6 +162,7 @@ impl Groups {
         if let Some(finding) = self.impossible_offset(group, partition, offset, read) {
             return Some(finding);
         }
+
         let possible = self.register(group, partition)?.possible(read);
         if possible.contains(&&offset) {
             return None;
@@ -187,6 +191,7 @@ impl Groups {
         {
             return None;
         }
+
         let (commit, offset) = register.writes().rfind(|(commit, _)| read.must_see(*commit))?;
         let retention =
             Duration::from_millis(topics.properties().offsets_retention_ms().unsigned_abs());
@@ -194,6 +199,7 @@ impl Groups {
         if expires_at <= read.started_at {
             return None;
         }
+
         let message = message!(
             "group-offset-lost",
             "group {group} has no offset for {partition}, but has committed {offset}"

@@ -41,6 +41,7 @@ pub fn compare(
             found.entry(&record.key).or_default().push((record, batch.visibility));
         }
     }
+
     let mut findings: Vec<Finding> = Vec::new();
     for (key, found) in &found {
         let sent = sent.get(key).map_or(&[][..], Vec::as_slice);
@@ -49,6 +50,7 @@ pub fn compare(
         let mut owed = sent.iter().filter(|record| record.is_owed);
         let all =
             [key.unknown_record(), owed.find_map(|record| key.missing(record)), key.resurrected()];
+        // Report each guarantee only for the first key that violates it.
         for finding in all.into_iter().flatten() {
             if !findings.iter().any(|earlier| earlier.guarantee == finding.guarantee) {
                 findings.push(finding);
@@ -116,6 +118,7 @@ impl KeyComparison<'_> {
         {
             return None;
         }
+
         if let Some(left) = self.time_left(sent.record, self.rules.compaction_lag_ms) {
             let what = message!(
                 "compacted-early",
@@ -123,6 +126,7 @@ impl KeyComparison<'_> {
             );
             return Some(self.removed_record(offset, what).early_by(left));
         }
+
         if self.is_replaced(offset) {
             return None;
         }
@@ -133,6 +137,7 @@ impl KeyComparison<'_> {
             );
             return Some(self.removed_record(offset, what));
         }
+
         let left = self.time_left(sent.record, self.rules.delete_retention_ms)?;
         let what = message!(
             "tombstone-removed-early",
@@ -169,9 +174,9 @@ impl KeyComparison<'_> {
         latest.value.as_ref()?;
         let tombstones =
             self.sent.iter().filter(|sent| sent.is_owed && sent.record.value.is_none());
-        let mut offsets = tombstones.filter_map(|tombstone| tombstone.offset);
-        let tombstone =
-            offsets.find(|offset| (latest.offset..self.fetched.end).contains(offset))?;
+        let tombstone = tombstones
+            .filter_map(|tombstone| tombstone.offset)
+            .find(|offset| (latest.offset..self.fetched.end).contains(offset))?;
         let what = message!(
             "value-outlives-tombstone",
             "is a tombstone that was removed, but the value at offset {offset} was not",

@@ -124,6 +124,7 @@ impl KafkaModel {
         let Self { operations, topics, logs, groups, members, pipelines, processes } = self;
         let findings = members.observe(now, client, event);
         let process = processes.entry(client).or_default();
+
         match event {
             Retrying { partition, batch, .. } => logs.retried(partition, client, *batch),
             TransactionsInitialized { .. } => {

@@ -71,7 +71,9 @@ impl ProducedLogs {
         };
         match self.batches.get_mut(partition) {
             Some(batches) => batches.push(batch),
-            None => _ = self.batches.insert(partition.clone(), vec![batch]),
+            None => {
+                self.batches.insert(partition.clone(), vec![batch]);
+            }
         }
     }
 
@@ -81,8 +83,10 @@ impl ProducedLogs {
         client: ClientId,
         number: u64,
     ) -> &mut SentBatch {
-        let mut batches = self.batches.get_mut(partition).into_iter().flatten();
-        batches
+        self.batches
+            .get_mut(partition)
+            .into_iter()
+            .flatten()
             .rfind(|batch| batch.client == client && batch.number == number)
             .expect("the batch was produced")
     }
@@ -123,12 +127,14 @@ impl ProducedLogs {
         let sent = self.batches.get(partition).map_or(&[][..], Vec::as_slice);
         let log = LogComparison { partition, sent, fetched, rules, wall_ms, read };
         let mut findings = Vec::from_iter(log.wrong_offsets().or_else(|| log.unexpected_batch()));
+
         // After a deletion, it is unknown which incarnation of the topic an acknowledged offset
         // belongs to.
         if rules.may_be_deleted {
             return findings;
         }
         findings.extend(log.missing_records(&|batch| batch.committed_at < read.started_at));
+
         // acks=1 records are compared separately, because a leader change may excuse their loss.
         if findings.is_empty() && sent.iter().any(|batch| batch.appended_at < read.started_at) {
             let missing = log.missing_records(&|batch| {
@@ -179,6 +185,7 @@ impl LogComparison<'_> {
         if let Some(finding) = owed.find_map(|batch| self.wrong_visibility(batch)) {
             findings.push(finding);
         }
+
         if self.rules.is_compacted {
             let sent = self.sent_records(is_owed);
             if let Some(finding) = self.missing_marker() {
@@ -212,6 +219,7 @@ impl LogComparison<'_> {
             }
             next = Offset(batch.last.0 + 1);
         }
+
         if next < self.fetched.end && !self.rules.is_compacted {
             return Some(self.gap_at(next));
         }
@@ -232,6 +240,7 @@ impl LogComparison<'_> {
         let mut by_crc: Vec<&SentBatch> = self.sent.iter().collect();
         by_crc.sort_unstable_by_key(|batch| batch.crc);
         let mut copies = vec![0; by_crc.len()];
+
         for batch in
             self.fetched.batches.iter().filter(|batch| batch.visibility != Visibility::Marker)
         {
@@ -243,6 +252,8 @@ impl LogComparison<'_> {
             if self.rules.is_compacted && i64::from(batch.records) <= batch.last.0 - batch.base.0 {
                 continue;
             }
+
+            // Batches with the same checksum cannot be told apart, so they share one count.
             let first = by_crc.partition_point(|sent| sent.crc < batch.crc);
             let alike = by_crc[first..].iter().take_while(|sent| sent.crc == batch.crc);
             let attempts: u32 = alike.map(|sent| sent.attempts).sum();
@@ -253,6 +264,7 @@ impl LogComparison<'_> {
                 ))
                 .map(|finding| Finding { is_about_unknown_records: true, ..finding });
             }
+
             copies[first] += 1;
             if copies[first] > attempts {
                 return finding(phrase!(
@@ -292,10 +304,15 @@ impl LogComparison<'_> {
     /// (KIP-98). Otherwise a new replica would treat them as part of the producer's next
     /// transaction.
     fn missing_marker(&self) -> Option<Finding> {
-        let markers =
-            self.fetched.batches.iter().filter(|batch| batch.visibility == Visibility::Marker);
-        let markers: Vec<_> =
-            markers.filter(|marker| marker.records > 0).map(|marker| marker.base).collect();
+        let markers: Vec<_> = self
+            .fetched
+            .batches
+            .iter()
+            .filter(|batch| batch.visibility == Visibility::Marker)
+            .filter(|marker| marker.records > 0)
+            .map(|marker| marker.base)
+            .collect();
+
         // Each client's last committed transaction and an offset at which it has records.
         let mut committed: SortedMap<ClientId, (OperationId, Offset)> = SortedMap::new();
         for batch in
@@ -315,6 +332,7 @@ impl LogComparison<'_> {
                     return Some(self.finding(Guarantee::LatestValues, base, what));
                 }
             }
+
             let is_there = self.fetched_at(batch.base).is_some_and(|found| found.records > 0);
             if is_there && self.read.must_see(transaction) {
                 committed.insert(batch.client, (transaction, batch.base));
@@ -348,10 +366,12 @@ impl LogComparison<'_> {
             let what = message!("deleted-early", "is deleted {early} too early");
             return Some(self.broken_ack(batch, what).early_by(early));
         }
+
         if batch.base >= self.fetched.end {
             let what = message!("log-ends-at", "the log ends at {end}", end = self.fetched.end);
             return Some(self.broken_ack(batch, what).unless_outdated());
         }
+
         let what = match self.fetched_at(batch.base) {
             Some(found) if found.crc == batch.crc => return None,
             // In a compacted log, the per-key check decides which records may be missing.

@@ -154,25 +154,29 @@ impl Members {
         verb: Phrase,
         now: Instant,
     ) -> Option<Finding> {
-        let mut others =
-            self.0.iter().filter(|(id, member)| **id != client && member.session_end > now);
-        others.find_map(|(_, other)| {
-            let OwnedPartitions { group, generation, partitions } = other.assignment.as_ref()?;
-            if *group != claimed.group || !counts(*generation) {
-                return None;
-            }
-            let partition = partitions.iter().find(|owned| claimed.partitions.contains(owned))?;
-            let message = message!(
-                "partition-owned-twice",
-                "a member of group {group} {@verb} {partition}, which another member has not \
+        self.0.iter().filter(|(id, member)| **id != client && member.session_end > now).find_map(
+            |(_, other)| {
+                let OwnedPartitions { group, generation, partitions } =
+                    other.assignment.as_ref()?;
+                if *group != claimed.group || !counts(*generation) {
+                    return None;
+                }
+                let partition =
+                    partitions.iter().find(|owned| claimed.partitions.contains(owned))?;
+
+                let message = message!(
+                    "partition-owned-twice",
+                    "a member of group {group} {@verb} {partition}, which another member has not \
                  revoked"
-            );
-            let generations =
-                claimed.generation.min(*generation)..claimed.generation.max(*generation);
-            let mut found = finding(group, message).early_by(other.session_end.duration_since(now));
-            found.contested = Some((partition.topic.clone(), generations));
-            Some(found)
-        })
+                );
+                let generations =
+                    claimed.generation.min(*generation)..claimed.generation.max(*generation);
+                let mut found =
+                    finding(group, message).early_by(other.session_end.duration_since(now));
+                found.contested = Some((partition.topic.clone(), generations));
+                Some(found)
+            },
+        )
     }
 }
 

@@ -138,11 +138,16 @@ impl Pipelines {
         if self.unacknowledged.is_empty() {
             return;
         }
+
         let first = SendKey { client, partition: partition.clone(), number };
         let last = SendKey { client, partition: partition.clone(), number: u64::MAX };
-        let inputs =
-            self.unacknowledged.extract_if(first..=last, |_, _| true).take(records as usize);
-        let inputs: Vec<_> = inputs.map(|(_, input)| input).collect();
+        let inputs: Vec<_> = self
+            .unacknowledged
+            .extract_if(first..=last, |_, _| true)
+            .take(records as usize)
+            .map(|(_, input)| input)
+            .collect();
+
         for (offset, source) in (base.0..).map(Offset).zip(inputs) {
             let transaction = source.transaction;
             let output = OutputRecord { partition: partition.clone(), offset, transaction };
@@ -166,6 +171,7 @@ impl Pipelines {
         let offsets_retention =
             Duration::from_millis(topics.properties().offsets_retention_ms().unsigned_abs());
         let may_expire = Instant::ZERO + offsets_retention < read.started_at;
+
         let mut findings = Vec::new();
         for ((group, partition), input) in &self.inputs {
             let outputs = input.outputs.values().flatten().map(|output| &output.partition.topic);
@@ -173,12 +179,14 @@ impl Pipelines {
             if involved.iter().any(|topic| topics.log_rules(topic, read).may_be_deleted) {
                 continue;
             }
+
             let may_repeat = input.was_reset
                 || may_expire
                 || groups.may_be_deleted(group)
                 || self.unfenced_groups.contains(group);
             let committed = contents.offsets.get(group).and_then(|offsets| offsets.get(partition));
             let done = input.chosen_position..committed.copied().unwrap_or_default();
+
             for (offset, outputs) in &input.outputs {
                 let mut visible = outputs.iter().filter(|output| output.is_visible(contents, read));
                 let what = match (visible.next(), visible.next()) {
@@ -196,6 +204,7 @@ impl Pipelines {
                     }
                     _ => continue,
                 };
+
                 let message = message!(
                     "input-violation",
                     "in group {group}, the input {partition}:{offset} {@what}"

@@ -128,6 +128,7 @@ impl Topics {
         let may_be_deleted = requested.creations.values().any(Option::is_none);
         let is_automatic =
             is_internal(name) || requested.is_used && self.properties.creates_topics();
+
         let mut creations = requested.creations.writes();
         let origins = match creations.find(|(operation, _)| read.has_succeeded(*operation)) {
             // All other creation attempts found that the topic already existed.
@@ -204,9 +205,12 @@ impl Topics {
             retention_ms = self.smallest_limit(&topic, "retention.ms");
             retention_bytes = self.smallest_limit(&topic, "retention.bytes");
         }
-        let mut creations = topic.requested.creations.writes();
-        let deletion =
-            creations.rfind(|(operation, new)| new.is_none() && read.must_see(*operation));
+
+        let deletion = topic
+            .requested
+            .creations
+            .writes()
+            .rfind(|(operation, new)| new.is_none() && read.must_see(*operation));
         LogRules {
             retention_ms,
             retention_bytes,
@@ -221,6 +225,7 @@ impl Topics {
     pub fn compare(&self, contents: &ClusterContents, read: ReadView<'_>) -> Vec<Finding> {
         let described = contents.topics.values().flat_map(SortedMap::keys);
         let names: SortedSet<&Arc<str>> = self.topics.keys().chain(described).collect();
+
         let mut findings = Vec::new();
         for name in names {
             let topic = self.expected(name, read);
@@ -230,6 +235,7 @@ impl Topics {
             {
                 continue;
             }
+
             for (broker, topics) in &contents.topics {
                 let Some(mut finding) = topic.compare(topics.get(name), &contents.racks) else {
                     continue;
@@ -242,6 +248,7 @@ impl Topics {
                 findings.push(finding);
                 break;
             }
+
             if let Some(found) = contents.configs.get(name)
                 && let Some(finding) = topic.wrong_config(found)
             {
@@ -321,6 +328,7 @@ impl ExpectedTopic<'_> {
             let absent_partitions = (0..).take(count).collect();
             return Some(Finding { absent_partitions, ..self.finding(message).unless_outdated() });
         };
+
         if self.origins.is_empty() {
             return Some(self.finding(message!(
                 "topic-never-created",
@@ -334,6 +342,7 @@ impl ExpectedTopic<'_> {
             );
             return Some(self.finding(message).unless_outdated());
         }
+
         let in_partitions = partitions.iter().find_map(|partition| {
             self.wrong_replication_factor(partition.number, &partition.replicas)
                 .or_else(|| self.wrong_brokers(partition))
@@ -435,6 +444,7 @@ impl ExpectedTopic<'_> {
         if self.may_be_deleted || requests.may_be_unwritten(self.read) {
             return None;
         }
+
         let possible = requests.possible(self.read);
         let targets: Vec<_> = possible.iter().copied().flatten().collect();
         for &target in &targets {
@@ -444,6 +454,7 @@ impl ExpectedTopic<'_> {
                 return None;
             }
         }
+
         let name = self.partition(*number);
         let may_be_cancelled = targets.len() < possible.len();
         if may_be_cancelled {
@@ -454,6 +465,7 @@ impl ExpectedTopic<'_> {
                 return Some(finding);
             }
         }
+
         let message = message!(
             "reassignment-not-applied",
             "{name} is assigned to {replicas}, although it was reassigned to {target}",
@@ -495,6 +507,7 @@ impl ExpectedTopic<'_> {
         if !origin.assignment.is_empty() {
             return None;
         }
+
         let mut spans = Vec::new();
         for PartitionInfo { number, replicas, .. } in partitions {
             if (*number as usize) < origin.partitions
@@ -504,6 +517,8 @@ impl ExpectedTopic<'_> {
                 spans.push((*number, used?));
             }
         }
+
+        // Only racks that this topic uses are known to have been available at its creation.
         let available: SortedSet<_> = spans.iter().flat_map(|(_, used)| used).collect();
         let possible = available.len().min(origin.replication_factor);
         let (number, used) = spans.iter().find(|(_, used)| used.len() < possible)?;
@@ -519,8 +534,7 @@ impl ExpectedTopic<'_> {
     /// change is a non-atomic read-modify-write of all the topic's configs
     /// (`AdminZkClient.changeTopicConfig`).
     fn may_be_overwritten(&self, changes: &Register<String>) -> bool {
-        let mut all = self.requested.configs.values().flat_map(Register::writes);
-        all.any(|(other, _)| {
+        self.requested.configs.values().flat_map(Register::writes).any(|(other, _)| {
             changes.writes().any(|(change, _)| self.read.operations.overlap(change, other))
         })
     }
@@ -529,6 +543,7 @@ impl ExpectedTopic<'_> {
         let no_changes = Register::default();
         let initial_keys = self.origins.iter().flat_map(|origin| origin.configs.keys());
         let keys: SortedSet<_> = initial_keys.chain(self.requested.configs.keys()).collect();
+
         keys.into_iter().find_map(|key| {
             let value = found.get(key)?;
             let changes = self.requested.configs.get(key).unwrap_or(&no_changes);
@@ -544,6 +559,7 @@ impl ExpectedTopic<'_> {
             {
                 return None;
             }
+
             let message = message!(
                 "config-differs",
                 "{key} of {topic} is {value} instead of {expected}",

@@ -108,8 +108,10 @@ impl CommittedState {
     /// The first transaction after `after`, up to `until`, that created, changed or deleted a
     /// znode.
     pub fn first_change(&self, path: &str, after: Zxid, until: Zxid) -> Option<Zxid> {
-        let next = self.versions_after(path, after).first();
-        next.map(|(changed, _)| *changed).filter(|changed| *changed <= until)
+        self.versions_after(path, after)
+            .first()
+            .map(|(changed, _)| *changed)
+            .filter(|changed| *changed <= until)
     }
 
     /// The first transaction after `after`, up to `until`, that created or deleted a child of a

@@ -102,8 +102,12 @@ impl Faults {
     }
 
     pub(super) fn nodes_on(&self, host: HostId) -> Vec<NodeId> {
-        let nodes = (0..).map(NodeId).zip(&self.hosts);
-        nodes.filter(|(_, on)| **on == host).map(|(node, _)| node).collect()
+        (0..)
+            .map(NodeId)
+            .zip(&self.hosts)
+            .filter(|(_, on)| **on == host)
+            .map(|(node, _)| node)
+            .collect()
     }
 
     pub(super) fn apply(&mut self, now: Instant, fault: &Fault) {
@@ -274,8 +278,10 @@ impl Faults {
 
     /// The faults that were active at any time between `from` and `to`.
     pub fn between(&self, from: Instant, to: Instant) -> impl Iterator<Item = &FaultInterval> {
-        let all = self.ended.iter().chain(&self.active);
-        all.filter(move |fault| fault.from <= to && from <= fault.to)
+        self.ended
+            .iter()
+            .chain(&self.active)
+            .filter(move |fault| fault.from <= to && from <= fault.to)
     }
 
     fn on_node_between(
@@ -360,6 +366,7 @@ impl Faults {
         times.retain(|at| (from..=to).contains(at));
         times.extend([from, to]);
         times.sort();
+
         let (mut slowest, mut fastest) = (i64::MAX, i64::MIN);
         let (mut too_high, mut too_low) = (0, 0);
         for at in times {
@@ -368,6 +375,7 @@ impl Faults {
                 slowest = slowest.min(offset);
                 fastest = fastest.max(offset);
             }
+
             // The timestamp may come from any clock at any time up to `at`.
             for node in clocks {
                 let offset = self.clock_offset(*node, at);
@@ -375,6 +383,7 @@ impl Faults {
                 too_low = fastest.saturating_sub(offset).max(too_low);
             }
         }
+
         AgeErrors {
             too_high: Duration::from_micros(too_high.unsigned_abs()),
             too_low: Duration::from_micros(too_low.unsigned_abs()),

@@ -231,6 +231,7 @@ impl History {
         let Some(deleted_at) = kafka.topics.get(topic).and_then(|topic| topic.deleted_at) else {
             return false;
         };
+
         let success = self.wait_log(client, Service::Operations).and_then(WaitLog::last_success_at);
         // Brokers that have not learnt of the deletion keep serving the old topic for a while.
         let has_used_new_topic = success > Some(deleted_at + kafka.limits.max_failover_time());
@@ -243,6 +244,7 @@ impl History {
         if !has_used_new_topic {
             return true;
         }
+
         // Only fetch requests carry the leader epoch.
         partitions.any(|partition| {
             partition.is_behind_deleted_topic()
@@ -285,9 +287,14 @@ impl History {
                 self.connecting_drivers.insert(node);
                 self.driver_started_at.insert(node, now);
             }
-            MigrationEvent::Reconnected => _ = self.driver_reconnected_at.insert(node, now),
-            _ => _ = self.connecting_drivers.remove(&node),
+            MigrationEvent::Reconnected => {
+                self.driver_reconnected_at.insert(node, now);
+            }
+            _ => {
+                self.connecting_drivers.remove(&node);
+            }
         }
+
         // A server fault can only fail a request by closing the connection.
         let started_at = self.driver_started_at.get(&node).copied().unwrap_or_default();
         let since = started_at.max(now - RECONNECTION_TIME_MAX);
@@ -327,6 +334,7 @@ impl History {
     #[inline(never)]
     fn apply_server_event(&mut self, node: NodeId, event: &QuorumPeerEvent) {
         let Some(ensemble) = self.servers.get(&node).map(|server| server.ensemble) else { return };
+
         let installed = match event {
             QuorumPeerEvent::SnapshotInstalled { leader, zxid, .. } => {
                 let leader = self.node_by_server_id(ensemble, *leader);
@@ -341,6 +349,7 @@ impl History {
             server.install_snapshot(zxid, history);
         }
         server.apply_event(event);
+
         let begins_to_lead = matches!(
             event,
             QuorumPeerEvent::LeaderEstablished { .. } | QuorumPeerEvent::StandaloneStarted
@@ -348,6 +357,7 @@ impl History {
         if begins_to_lead {
             self.adopt_history_after_wipe(node);
         }
+
         let server = &self.servers[&node];
         let committed = &mut self.ensembles[ensemble];
         let committed_before = committed.txns.len();
@@ -358,6 +368,7 @@ impl History {
                 self.kafka.apply_committed(record);
             }
         }
+
         if begins_to_lead || matches!(event, QuorumPeerEvent::FollowerServing { .. }) {
             self.metadata_wipes.caught_up(node);
             let store = MetadataStore::Ensemble(ensemble);
@@ -390,8 +401,9 @@ impl History {
     /// Whether every transaction on every ensemble member is committed.
     fn has_one_history(&self, ensemble: usize) -> bool {
         let committed = &self.ensembles[ensemble];
-        let mut entries = self.members(ensemble).flat_map(|(_, server)| server.history.iter());
-        entries.all(|entry| committed.digest(entry.zxid) == Some(entry.digest))
+        self.members(ensemble)
+            .flat_map(|(_, server)| server.history.iter())
+            .all(|entry| committed.digest(entry.zxid) == Some(entry.digest))
     }
 
     /// Records when the servers with wiped disks form a quorum.
@@ -432,6 +444,7 @@ impl History {
         let now = self.moment();
         self.kafka.begin_event(now);
         self.faults.apply(now.at, fault);
+
         match *fault {
             Fault::Pause { node } | Fault::Resume { node } => {
                 let is_paused = !world.is_up(node);
@@ -548,6 +561,7 @@ impl History {
         self.kafka.begin_event(now);
         self.faults.process_exited(now.at, node);
         self.transfers.process_exited(node);
+
         if let Some(server) = self.servers.get_mut(&node) {
             // Data lost in a power loss is detected by the first successful recovery.
             server.has_lost_power &= server.state == ObservedServerState::Recovering
@@ -562,6 +576,7 @@ impl History {
         if let Some(broker) = self.kafka.brokers.iter().find(|broker| broker.node == node) {
             self.abandoned_sessions.insert(broker.zk_session);
         }
+
         self.raft.process_exited(node);
         self.kafka.process_exited(node);
     }

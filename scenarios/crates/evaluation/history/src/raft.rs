@@ -146,7 +146,9 @@ impl RaftState {
                 replica.has_recovered = false;
             }
             (None, Some(config)) => self.add_node(node, &config),
-            (_, None) => _ = self.replicas.remove(&node),
+            (_, None) => {
+                self.replicas.remove(&node);
+            }
         }
     }
 
@@ -196,9 +198,11 @@ impl RaftState {
         {
             self.has_corrupt_majority |= self.has_damaged_majority();
         }
+
         let replica = self.replicas.get_mut(&node)?;
         self.before = if self.has_lost_metadata { None } else { Some(replica.clone()) };
         let end = replica.end();
+
         match event {
             RaftEvent::Recovered(recovered) => {
                 // A sole voter commits records before flushing them.
@@ -286,6 +290,7 @@ impl RaftState {
         if !is_replaced && self.is_committed(end) {
             return None;
         }
+
         let is_rewritten = is_replaced || !self.contains(end, self.committed);
         if is_rewritten {
             self.committed = OffsetAndEpoch::default();
@@ -294,6 +299,7 @@ impl RaftState {
             self.last_leader = Some((end.epoch, leader));
         }
         self.has_corrupt_majority &= is_rewritten;
+
         self.newly_committed.clear();
         // Walk from the new end towards the root, one epoch at a time.
         let from = self.committed.offset;
@@ -306,6 +312,7 @@ impl RaftState {
             to = history.parent;
         }
         self.newly_committed.reverse();
+
         self.committed = end;
         Some(CommittedMetadata { is_rewritten, batches: &self.newly_committed })
     }
@@ -327,6 +334,7 @@ impl RaftState {
             Some(_) => RaftRole::Leader,
             None => RaftRole::Unattached,
         };
+
         replica.state = Some(role);
         replica.epoch = state.epoch;
         replica.leader = state.leader;
@@ -334,6 +342,7 @@ impl RaftState {
             voters.iter().map(|id| ReplicaKey { id: *id, directory_id: Uuid::ZERO }).collect();
         replica.high_watermark =
             if self.committed.epoch == state.epoch { Some(self.committed.offset) } else { None };
+
         if replica.leads() {
             self.last_leader = self.last_leader.max(Some((state.epoch, node)));
         }
@@ -521,8 +530,11 @@ impl RaftState {
     /// The voter set of the last leader, or else of the first controller that has one.
     pub(super) fn voter_keys(&self) -> &[ReplicaKey] {
         let leader = self.last_leader.and_then(|(_, node)| self.replica(node));
-        let mut sources = leader.into_iter().chain(self.controllers().map(|(_, replica)| replica));
-        sources.find(|replica| !replica.voters.is_empty()).map_or(&[], |replica| &replica.voters)
+        leader
+            .into_iter()
+            .chain(self.controllers().map(|(_, replica)| replica))
+            .find(|replica| !replica.voters.is_empty())
+            .map_or(&[], |replica| &replica.voters)
     }
 
     pub fn voter_count(&self) -> usize {

@@ -20,8 +20,10 @@ impl History {
             RealEvent::TxnCommitted(entry) => self.kafka.real_txn_committed(entry),
             RealEvent::ElectionStateChanged { state, voters } => {
                 let leads = self.raft.real_election_state_changed(node, *state, voters);
-                let mut controllers = self.kafka.controllers.iter_mut();
-                let controller = controllers
+                let controller = self
+                    .kafka
+                    .controllers
+                    .iter_mut()
                     .find(|controller| controller.node == node)
                     .expect("the node is a voter");
                 controller.active_epoch =
@@ -50,6 +52,8 @@ impl History {
                 ObservedServerState::Following { leader: server.sid, epoch: server.current_epoch }
             }
         };
+
+        // A follower's mode does not name its leader, so assume the server with the latest epoch.
         let latest = self.servers.values().map(|server| (server.current_epoch, server.sid)).max();
         let (epoch, leader) = latest.expect("the ensemble includes this server");
         for server in self.servers.values_mut() {

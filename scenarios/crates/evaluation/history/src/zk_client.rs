@@ -159,6 +159,7 @@ impl ObservedZkClient {
                 self.state = SessionState::Connected;
                 self.server = Some(server.clone());
                 self.server_node = self.server_addresses.get(server).copied();
+
                 self.session_waits.succeeded(now);
                 if let Some(since) = self.disconnected_since.take() {
                     self.session_waits.end(None, Symptom::Disconnected, since, moment);
@@ -195,6 +196,7 @@ impl ObservedZkClient {
                     self.longest_wait = self.longest_wait.max(waited);
                     self.waits.end(None, Symptom::Stalls, completed.invoked_at, moment);
                 }
+
                 match outcome {
                     OperationOutcome::ConnectionLoss | OperationOutcome::SessionExpired => {
                         self.failed += 1;

@@ -68,6 +68,7 @@ fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<Subject> {
             return vec![Subject::Requests];
         }
     };
+
     if needs_all_requests {
         subjects.push(Subject::Requests);
     }
@@ -95,6 +96,7 @@ fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut InvariantContext
     {
         return;
     }
+
     let detection = Detection::new(finding.message.clone()).about(subjects(finding, kafka));
     let mut detection = Detection { location: finding.detected_at, ..detection.with(anomaly) };
     if let Some(early) = finding.early_by {
@@ -374,6 +376,7 @@ impl Invariant for GroupOffsetsAsCommitted {
         if !matches!(finding.guarantee, Guarantee::GroupOffsets | Guarantee::DeletedOffsets) {
             return;
         }
+
         let Some(group) = durable_group(finding, cx) else { return };
         let partition = cx
             .state
@@ -388,6 +391,7 @@ impl Invariant for GroupOffsetsAsCommitted {
             (leaders.count() > 1, ExemptionReason::ReplacedCoordinator),
             (is_unreplicated, ExemptionReason::UnreplicatedWrite),
         ];
+
         if finding.guarantee == Guarantee::DeletedOffsets && cx.skips(group, &reasons) {
             return;
         }
@@ -434,6 +438,7 @@ impl Invariant for HealthyMemberStays {
         if let StateChange::TopicRemoved(topic) = change {
             self.epochs_at_deletion.insert(topic.clone(), self.epochs.clone());
         }
+
         let StateChange::GroupChanged { by, group, event } = change else { return };
         match **event {
             GroupEvent::JoinReceived { session_timeout_ms, .. }
@@ -442,7 +447,9 @@ impl Invariant for HealthyMemberStays {
                 *longest =
                     Duration::from_millis(session_timeout_ms.unsigned_abs().into()).max(*longest);
             }
-            GroupEvent::EpochBumped { epoch, .. } => _ = self.epochs.insert(group.clone(), epoch),
+            GroupEvent::EpochBumped { epoch, .. } => {
+                self.epochs.insert(group.clone(), epoch);
+            }
             GroupEvent::HeartbeatAcceptedWhileLoading => {
                 self.misled_at.insert(group.clone(), cx.state.now);
             }
@@ -462,6 +469,7 @@ impl Invariant for HealthyMemberStays {
             return;
         }
         let Some(group) = durable_group(finding, cx) else { return };
+
         let spans_deletion = finding.contested.as_ref().is_some_and(|(topic, generations)| {
             let epoch = self.epochs_at_deletion.get(topic).and_then(|epochs| epochs.get(group));
             epoch.is_some_and(|epoch| generations.contains(epoch))
@@ -472,6 +480,7 @@ impl Invariant for HealthyMemberStays {
             (spans_deletion, ExemptionReason::DeletedTopic),
             (was_misled, ExemptionReason::ReplacedCoordinator),
         ];
+
         if !cx.skips(group, &reasons) {
             let anomaly = match finding.contested {
                 None => Some(Anomaly::MemberRejected(group.clone())),

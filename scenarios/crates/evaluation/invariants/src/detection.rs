@@ -81,8 +81,12 @@ impl Subject {
     /// The stored state of all transactional ids, for violations that cannot be attributed to a
     /// single id.
     pub(crate) fn all_transactional_ids(kafka: &KafkaState) -> impl Iterator<Item = Self> {
-        let ids = kafka.transactions.ids.keys();
-        ids.filter_map(|id| kafka.transaction_state_partition(id)).map(Self::whole_log)
+        kafka
+            .transactions
+            .ids
+            .keys()
+            .filter_map(|id| kafka.transaction_state_partition(id))
+            .map(Self::whole_log)
     }
 
     /// The partition that a state change affects. Used when an invariant specifies no subjects.

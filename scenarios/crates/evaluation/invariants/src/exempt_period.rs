@@ -32,8 +32,12 @@ pub(crate) fn is_too_slow_to_vote(node: NodeId, history: &History) -> bool {
 }
 
 fn has_bad_link(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
-    let mut others = history.faults.cluster_nodes().iter().filter(|other| **other != node);
-    others.any(|other| !world.has_healthy_link(node, *other))
+    history
+        .faults
+        .cluster_nodes()
+        .iter()
+        .filter(|other| **other != node)
+        .any(|other| !world.has_healthy_link(node, *other))
 }
 
 fn is_faulted(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
@@ -79,10 +83,13 @@ impl ExemptPeriodLog {
                 }
             }
         }
+
+        // End the periods whose reason no longer applies, then begin the new ones.
         let ended = self.active.extract_if(.., |period| {
             !applying.iter().any(|(reason, subject)| period.is_for(*reason, subject))
         });
         self.ended.extend(ended.map(|period| Exemption { to: Some(now), ..period }));
+
         applying.retain(|(reason, subject)| {
             !self.active.iter().any(|period| period.is_for(*reason, subject))
         });

@@ -124,6 +124,7 @@ fn moved_clock(error: &ClockError, history: &History) -> Option<Scope> {
     let shifts = |since| {
         error.clocks.iter().map(move |node| (faults.clock_shift(*node, since, *now), *node))
     };
+
     let (possible, (_, node)) = match error.age {
         None => {
             let sum = shifts(error.since).fold(Duration::ZERO, |sum, (shift, _)| sum + shift);
@@ -138,6 +139,7 @@ fn moved_clock(error: &ClockError, history: &History) -> Option<Scope> {
             (possible, shifts(Instant::ZERO).max()?)
         }
     };
+
     if possible == Duration::ZERO || possible < error.size {
         return None;
     }
@@ -150,8 +152,10 @@ fn had_disk_errors(node: NodeId, at: Instant, history: &History) -> bool {
 }
 
 fn ignored_syncs(node: NodeId, at: Instant, history: &History) -> bool {
-    let mut recent = history.faults.between(at - SYNC_TIME_MAX, at);
-    recent.any(|fault| fault.node == node && fault.kind == FaultKind::IgnoredSyncs)
+    history
+        .faults
+        .between(at - SYNC_TIME_MAX, at)
+        .any(|fault| fault.node == node && fault.kind == FaultKind::IgnoredSyncs)
 }
 
 /// Returns `true` if the subject depends on records that were on a disk when the disk was
@@ -181,11 +185,10 @@ fn may_be_corrupt(subject: &Subject, kafka: &KafkaState) -> bool {
 /// Returns `true` if the subject is affected by data loss that Kafka's design permits.
 fn is_tainted(subject: &Subject, kafka: &KafkaState) -> bool {
     match subject {
-        Subject::Records { partition, offsets } => {
-            let mut taints = kafka.partition(*partition).taints();
-            taints
-                .any(|taint| taint.offsets.start < offsets.end && offsets.start < taint.offsets.end)
-        }
+        Subject::Records { partition, offsets } => kafka
+            .partition(*partition)
+            .taints()
+            .any(|taint| taint.offsets.start < offsets.end && offsets.start < taint.offsets.end),
         Subject::Log { partition, since } => {
             kafka.partition(*partition).taints().any(|taint| taint.until >= *since)
                 || has_lost_unreplicated_commits(*partition, *since, kafka)

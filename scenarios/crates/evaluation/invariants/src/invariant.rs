@@ -360,12 +360,14 @@ impl<'a> ClientReply<'a> {
         if matches!(outcome, OperationOutcome::ConnectionLoss | OperationOutcome::SessionExpired) {
             return None;
         }
+
         let client = state.clients.get(&event.node)?;
         let server = state.servers.get(&client.server_node?)?;
         let (completed, pending) = client.last_completed.as_ref()?;
         if completed != op_id {
             return None;
         }
+
         Some(Self {
             node: event.node,
             client,

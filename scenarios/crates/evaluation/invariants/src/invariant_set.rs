@@ -77,9 +77,13 @@ pub struct InvariantSet {
     replaced_quorums: u64,
 }
 
-/// The variant of a state change, and whether it is an append or high watermark update on a
-/// follower.
-type ChangeKind = (Discriminant<StateChange>, bool);
+/// What a [`Subscription::Kafka`] predicate may depend on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct ChangeKind {
+    variant: Discriminant<StateChange>,
+    /// Whether the change is an append or a high watermark update on a follower.
+    is_on_follower: bool,
+}
 
 const WORD_BITS: usize = u64::BITS as usize;
 
@@ -140,6 +144,7 @@ impl InvariantSet {
             skips: Vec::new(),
             exempted: Vec::new(),
         });
+
         Self {
             progress: progress.collect(),
             on_server_event: indices(&invariants, |subscription| {
@@ -177,7 +182,7 @@ impl InvariantSet {
             change,
             Appended { as_leader: false, .. } | HighWatermarkMoved { as_leader: false, .. }
         );
-        let kind = (discriminant(change), is_on_follower);
+        let kind = ChangeKind { variant: discriminant(change), is_on_follower };
         if let Some((_, subscribers)) = self.on_change.iter().rfind(|(seen, _)| *seen == kind) {
             return *subscribers;
         }
@@ -232,14 +237,8 @@ impl InvariantSet {
         }
     }
 
-    #[inline(never)]
-    fn on_any_event(
-        &mut self,
-        node: NodeId,
-        event: &NodeEvent,
-        state: &History,
-        world: &dyn WorldQuery,
-    ) -> Vec<InvariantFailure> {
+    #[inline]
+    fn reset_if_history_replaced(&mut self, state: &History) {
         if self.replacements != state.metadata_wipes.replacements() {
             self.replacements = state.metadata_wipes.replacements();
             self.reset_invariants(metadata_loss::restarts);
@@ -250,56 +249,67 @@ impl InvariantSet {
             self.replaced_quorums = migration.replaced_quorums;
             self.reset_invariants(metadata_loss::remembers_quorum);
         }
-        let on_event = match event {
-            NodeEvent::ZooKeeper(_) => self.on_server_event,
-            NodeEvent::ZooKeeperClient(_) => self.on_client_event,
-            NodeEvent::Broker(BrokerEvent::Raft(_)) => self.on_raft_event,
-            _ if state.kafka.changes.is_empty() => return Vec::new(),
-            _ => InvariantIndexSet::default(),
-        };
-        let wanted = on_event.union(self.subscribers_of_all(&state.kafka.changes));
-        let server = match event {
-            NodeEvent::ZooKeeper(kind) => state.servers.get(&node).map(|server| (server, kind)),
-            _ => None,
-        };
-        let client = match event {
-            NodeEvent::ZooKeeperClient(kind) => Some(ClientEvent { node, kind }),
-            _ => None,
-        };
-        if let Some((server, kind)) = server
-            && state.kafka.changes.is_empty()
-        {
-            let event = ServerEvent { node, server, kind };
-            return self.call(on_event, state, world, |invariant, cx| {
-                invariant.on_server_event(event, cx)
-            });
-        }
-        let raft = match (event, &state.raft.before, state.raft.replica(node)) {
-            (NodeEvent::Broker(BrokerEvent::Raft(kind)), Some(before), Some(replica)) => {
-                Some(RaftReplicaEvent { before, replica, kind })
+    }
+
+    #[inline(never)]
+    fn on_any_event(
+        &mut self,
+        node: NodeId,
+        event: &NodeEvent,
+        state: &History,
+        world: &dyn WorldQuery,
+    ) -> Vec<InvariantFailure> {
+        self.reset_if_history_replaced(state);
+
+        match event {
+            NodeEvent::ZooKeeper(kind) => {
+                let server = state.servers.get(&node);
+                self.dispatch(self.on_server_event, state, world, |invariant, cx| {
+                    if let Some(server) = server {
+                        invariant.on_server_event(ServerEvent { node, server, kind }, cx);
+                    }
+                })
             }
-            _ => None,
-        };
-        if let Some(event) = raft
-            && state.kafka.changes.is_empty()
-        {
-            return self
-                .call(on_event, state, world, |invariant, cx| invariant.on_raft_event(event, cx));
+            NodeEvent::ZooKeeperClient(kind) => {
+                let event = ClientEvent { node, kind };
+                let reply = ClientReply::from_event(event, state);
+                self.dispatch(self.on_client_event, state, world, |invariant, cx| {
+                    invariant.on_client_event(event, cx);
+                    if let Some(reply) = &reply {
+                        invariant.on_reply(reply, cx);
+                    }
+                })
+            }
+            NodeEvent::Broker(BrokerEvent::Raft(kind)) => {
+                let states = state.raft.before.as_ref().zip(state.raft.replica(node));
+                self.dispatch(self.on_raft_event, state, world, |invariant, cx| {
+                    if let Some((before, replica)) = states {
+                        invariant.on_raft_event(RaftReplicaEvent { before, replica, kind }, cx);
+                    }
+                })
+            }
+            _ if state.kafka.changes.is_empty() => Vec::new(),
+            _ => self.dispatch(InvariantIndexSet::default(), state, world, |_, _| {}),
         }
-        let reply = client.and_then(|event| ClientReply::from_event(event, state));
+    }
+
+    /// Delivers an event, and then the state changes that it caused, to each invariant that
+    /// subscribes to any of them.
+    #[inline(always)]
+    fn dispatch(
+        &mut self,
+        event_subscribers: InvariantIndexSet,
+        state: &History,
+        world: &dyn WorldQuery,
+        deliver_event: impl Fn(&mut dyn Invariant, &mut InvariantContext<'_>),
+    ) -> Vec<InvariantFailure> {
+        if state.kafka.changes.is_empty() {
+            return self.call(event_subscribers, state, world, deliver_event);
+        }
+
+        let wanted = event_subscribers.union(self.subscribers_of_all(&state.kafka.changes));
         self.call(wanted, state, world, |invariant, cx| {
-            if let Some((server, kind)) = server {
-                invariant.on_server_event(ServerEvent { node, server, kind }, cx);
-            }
-            if let Some(event) = client {
-                invariant.on_client_event(event, cx);
-            }
-            if let Some(event) = raft {
-                invariant.on_raft_event(event, cx);
-            }
-            if let Some(reply) = &reply {
-                invariant.on_reply(reply, cx);
-            }
+            deliver_event(invariant, cx);
             for change in &cx.state.kafka.changes {
                 cx.change = Some(change);
                 invariant.on_change(change, cx);
@@ -326,28 +336,21 @@ impl InvariantSet {
         state: &History,
         world: &dyn WorldQuery,
     ) -> Vec<InvariantFailure> {
-        if let KafkaClientEvent::ReadBack(contents) = event {
-            self.read_brokers = contents.topics.keys().copied().collect();
-            self.stale_responses.clear();
-            self.call(self.all(), state, world, |invariant, cx| {
-                invariant.on_read_back(contents, cx)
-            });
-        }
-        if let KafkaClientEvent::JoinGroupSent { .. } = event
-            && let Some(joining) = state.kafka.client_on(node)
-        {
-            // Running members with the same instance id may fence each other at any time.
-            for other in &state.kafka.clients {
-                if other.node != node
-                    && other.shares_instance_id(joining)
-                    && other.waits.is_running()
-                {
-                    self.model.instance_id_shared(ClientId(node.0));
-                    self.model.instance_id_shared(ClientId(other.node.0));
-                }
-            }
-        }
         let mut failures = Vec::new();
+        match event {
+            KafkaClientEvent::ReadBack(contents) => {
+                self.read_brokers = contents.topics.keys().copied().collect();
+                self.stale_responses.clear();
+                failures = self.call(self.all(), state, world, |invariant, cx| {
+                    invariant.on_read_back(contents, cx)
+                });
+            }
+            KafkaClientEvent::JoinGroupSent { .. } => {
+                self.note_shared_instance_id(node, &state.kafka)
+            }
+            _ => {}
+        }
+
         for finding in self.model.observe(state.now, ClientId(node.0), event) {
             let violations = self
                 .call(self.all(), state, world, |invariant, cx| invariant.on_finding(&finding, cx));
@@ -361,6 +364,17 @@ impl InvariantSet {
             }
         }
         failures
+    }
+
+    /// Running members with the same instance id may fence each other at any time.
+    fn note_shared_instance_id(&mut self, node: NodeId, kafka: &KafkaState) {
+        let Some(joining) = kafka.client_on(node) else { return };
+        for other in &kafka.clients {
+            if other.node != node && other.shares_instance_id(joining) && other.waits.is_running() {
+                self.model.instance_id_shared(ClientId(node.0));
+                self.model.instance_id_shared(ClientId(other.node.0));
+            }
+        }
     }
 
     pub fn take_stale_responses(&mut self) -> Vec<StaleResponse> {
@@ -396,10 +410,12 @@ impl InvariantSet {
         if !self.is_tick_due(state.now) {
             return Vec::new();
         }
+
         self.next_tick_at = state.now + TICK_INTERVAL;
         self.stability.update(state, world);
         self.unsettled.update(&state.kafka, world);
         self.exempt_periods.update(state, world);
+
         self.call(self.all(), state, world, |invariant, cx| {
             invariant.on_tick(cx);
             let has_ended = cx.timers().end_tick(state.now);
@@ -430,6 +446,7 @@ impl InvariantSet {
         } else {
             wanted
         };
+
         let stability = &self.stability;
         let unsettled = &self.unsettled;
         let mut cx = InvariantContext {
@@ -443,6 +460,7 @@ impl InvariantSet {
             progress: &mut self.progress,
             change: None,
         };
+
         let invariants = &mut self.invariants[..];
         wanted.for_each(|index| {
             cx.index = index;
@@ -477,8 +495,9 @@ impl InvariantSet {
 
     /// The subjects that were skipped, each with the name of its invariant.
     pub fn skips(&self) -> impl Iterator<Item = (&'static str, &Exemption)> {
-        let all = self.progress.iter();
-        all.flat_map(|progress| progress.skips.iter().map(|skip| (progress.description.name, skip)))
+        self.progress.iter().flat_map(|progress| {
+            progress.skips.iter().map(|skip| (progress.description.name, skip))
+        })
     }
 
     /// The exemptions that suppressed violations, in order, each with the name of its invariant.
@@ -497,8 +516,10 @@ impl InvariantSet {
     pub fn exempt_periods(&self) -> Vec<(Exemption, Vec<&'static str>)> {
         let mut periods = Vec::new();
         for exempt_period in self.exempt_periods.all() {
-            let invariants = self.invariants.iter().map(|running| &running.definition.description);
-            let invariants = invariants
+            let invariants = self
+                .invariants
+                .iter()
+                .map(|running| &running.definition.description)
                 .filter(|invariant| invariant.exempt_during.contains(&exempt_period.reason));
             let names = invariants.map(|invariant| invariant.name).collect();
             periods.push((exempt_period, names));

@@ -43,11 +43,13 @@ impl Invariant for PartitionLeader {
         let kafka = &cx.state.kafka;
         let stability = cx.stability;
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
+
         for (index, partition) in cx.unsettled.iter(kafka) {
             let leader = partition.confirmed_leader;
             if leader.is_some_and(|leader| kafka.broker(leader).is_serving && is_up(leader, cx)) {
                 continue;
             }
+
             // The ELR may list a broker that a reassignment has removed.
             let eligible = partition
                 .elr
@@ -59,6 +61,7 @@ impl Invariant for PartitionLeader {
                 cx.pause((index, 0), &partition.name);
                 continue;
             }
+
             let elected = partition.state.as_ref().map_or(BrokerId::NONE, |state| state.leader);
             // The timer also does not run while the controller cannot notify the elected broker.
             let mut involved = kafka.controller().into_iter().chain([elected]);
@@ -66,6 +69,7 @@ impl Invariant for PartitionLeader {
                 cx.pause((index, 0), &partition.name);
                 continue;
             }
+
             let applies = kafka.controller().is_none_or(|id| is_stable_or_down(id, limit, cx))
                 && is_stable_or_down(elected, limit, cx)
                 && stability.partition_stable_for(partition, state) > Some(limit)
@@ -188,12 +192,14 @@ impl Invariant for BrokerRejoin {
         let stability = cx.stability;
         let limits = &kafka.limits;
         let limit = limits.max_failover_time() + limits.socket_timeout + LOG_LOADING_TIME;
+
         let mut assigned: SortedMap<BrokerId, Vec<(usize, &ObservedPartition)>> = SortedMap::new();
         for (place, partition) in cx.unsettled.iter(kafka) {
             for id in &partition.assigned_replicas {
                 assigned.entry(*id).or_default().push((place, partition));
             }
         }
+
         for (index, broker) in kafka.brokers.iter().enumerate() {
             if !broker.is_serving
                 || !kafka.is_registered(broker.node)
@@ -214,6 +220,7 @@ impl Invariant for BrokerRejoin {
                 if has_current_role {
                     continue;
                 }
+
                 let applies =
                     controlled && stability.stable_leader(partition, limit, state).is_some();
                 if cx.has_exceeded((index, place), &partition.name, limit, applies) {
@@ -271,6 +278,7 @@ impl Invariant for IsrMembership {
         let stability = cx.stability;
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         let is_controlled = stability.has_stable_controller(limit, state);
+
         for (place, partition) in cx.unsettled.iter(kafka) {
             // The last member may stay in the ISR even if it is dead.
             if partition.isr.len() <= 1 {
@@ -373,6 +381,7 @@ impl ProduceResponse {
         let Some(oldest) = self.oldest_requests.get(&(client, to)) else { return false };
         let Some(leader) = kafka.broker_by_id(to) else { return false };
         let pair = ClientPartitionLeader { client, partition: batch.partition, leader };
+
         // A request that a broker received before a power loss can only time out.
         sent >= kafka.broker(leader).registered_at
             && self.healthy_pairs.has_waited(
@@ -394,6 +403,8 @@ impl Invariant for ProduceResponse {
         let slack = RESPONSE_SLACK.max(kafka.limits.replica_fetch_backoff.saturating_mul(2));
         let limit = kafka.limits.replica_fetch_wait_max + slack;
         let failover = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
+
+        // Find the connections on which a late response is not the leader's fault.
         let mut queued = producers_behind_backlogs(cx);
         let mut without_coordinator = SortedSet::new();
         let blocked_channels = blocked_coordinator_channels(cx);
@@ -408,6 +419,7 @@ impl Invariant for ProduceResponse {
             if !can_commit {
                 queued.insert((index, leader));
             }
+
             if is_coordinator_unreachable(index, leader, cx)
                 || coordinator_of(index, kafka)
                     .is_some_and(|to| blocked_channels.contains(&(leader, to)))
@@ -420,6 +432,8 @@ impl Invariant for ProduceResponse {
                 without_coordinator.insert((index, leader));
             }
         }
+
+        // Track how long each remaining client and leader have been healthy.
         let pairs = awaited_partitions(cx).into_iter().filter_map(|(index, key)| {
             let client = kafka.clients[index].node;
             let partition = kafka.partition(key);
@@ -439,6 +453,7 @@ impl Invariant for ProduceResponse {
         self.healthy_pairs.update(state.now, pairs);
         cx.mark_evaluated_if(!self.healthy_pairs.0.is_empty());
         self.update_oldest_requests(cx);
+
         for (index, client) in kafka.clients.iter().enumerate() {
             // Late requests that are not evaluated must appear in the report.
             for batch in client.pending_batches() {
@@ -461,6 +476,7 @@ impl Invariant for ProduceResponse {
                     );
                 }
             }
+
             for batch in client.pending_batches() {
                 if !self.is_stuck(index, batch, limit, cx) {
                     continue;
@@ -596,6 +612,7 @@ impl Invariant for PreferredLeader {
         let Some(interval) = kafka.limits.rebalance_interval else { return };
         let limit = interval + REBALANCE_SLACK;
         let controlled = stability.has_stable_controller(limit, state);
+
         // A new controller starts its own schedule, and no controller rebalances leaders during a
         // reassignment.
         let is_reassigning = kafka.topics.values().any(|topic| !topic.reassignments.is_empty());
@@ -603,6 +620,7 @@ impl Invariant for PreferredLeader {
             self.controller_epoch = kafka.controller_epoch();
             cx.timers().restart();
         }
+
         for (index, broker) in kafka.brokers.iter().enumerate() {
             let mut elsewhere = Vec::new();
             for (_, partition) in cx.unsettled.iter(kafka) {
@@ -618,6 +636,7 @@ impl Invariant for PreferredLeader {
             else {
                 continue;
             };
+
             let all = kafka
                 .active_partitions()
                 .filter(|(_, partition)| prefers(partition, broker.id))
@@ -698,6 +717,7 @@ impl Invariant for IsolatedServer {
             if is_supported || !world.is_up(*node) {
                 continue;
             }
+
             let config = &server.ensemble_config;
             let ticks = config.init_limit + config.sync_limit + 2;
             let limit = config.tick_time.saturating_mul(ticks * 3 / 2);

@@ -76,6 +76,7 @@ impl StabilityTracker {
         if kafka.brokers.is_empty() {
             return;
         }
+
         let now = state.now;
         let leader = state.quorum_leader(world);
         let controller = kafka.controller_node();
@@ -87,25 +88,29 @@ impl StabilityTracker {
             self.controller = controller;
             self.led_since = now;
         }
+
         let is_neglected =
             kafka.migration.as_ref().is_some_and(|migration| migration.neglects_zk_brokers(now));
         let available = match leader {
             Some(leader) if !is_neglected => available_nodes(leader, state, world),
             _ => Vec::new(),
         };
+
         let brief = kafka.limits.brief_fault_time();
         let servers =
             state.members(kafka.ensemble).map(|(node, server)| (node, server.incarnation));
         let controllers = kafka
             .controllers
             .iter()
-            .filter(|controller| kafka.broker_on(controller.node).is_none());
-        let controllers = controllers.map(|controller| (controller.node, controller.incarnation));
+            .filter(|controller| kafka.broker_on(controller.node).is_none())
+            .map(|controller| (controller.node, controller.incarnation));
         let brokers = kafka.brokers.iter().map(|broker| (broker.node, broker.incarnation));
         for (node, incarnation) in servers.chain(controllers).chain(brokers) {
             let clock = self.nodes.entry(node).or_default();
             clock.update(available.contains(&node), incarnation, brief, now);
         }
+
+        // A link gets a clock only once it has been unhealthy.
         let available_brokers =
             kafka.brokers.iter().map(|broker| broker.node).filter(|node| available.contains(node));
         for first in available_brokers.clone() {
@@ -146,6 +151,7 @@ impl StabilityTracker {
         for clock in replicas.clone().filter_map(|node| self.nodes.get(&node)) {
             stable = stable.min(clock.since_failure(now));
         }
+
         for (&(first, second), clock) in &self.links {
             let is_used = |end| {
                 replicas.clone().any(|node| node == end) && self.stable_for(end, state).is_some()
@@ -199,11 +205,13 @@ fn available_nodes(leader: NodeId, state: &History, world: &dyn WorldQuery) -> V
     if !world.is_healthy(leader) || is_stalled(leader, state) {
         return Vec::new();
     }
+
     let servers = state.members(kafka.ensemble).map(|(node, _)| node);
     // A combined node must also meet the conditions for brokers.
     let controllers = kafka.controllers.iter().map(|controller| controller.node);
     let dedicated = controllers.filter(|node| kafka.broker_on(*node).is_none());
     let mut available: Vec<_> = servers.chain(dedicated).filter(|node| is_usable(*node)).collect();
+
     let quorum = available.len();
     let controller = kafka.controller_node().filter(|node| is_usable(*node));
     for broker in &kafka.brokers {

@@ -83,12 +83,14 @@ impl ConditionTimers {
         {
             timer.discarded = timer.discarded + paused_at.duration_since(timer.since);
         }
+
         timer.limit = limit;
         timer.since = timer.counted_since(now);
         timer.is_reported &= !timer.restarts;
         timer.paused_at = None;
         timer.restarts = false;
         timer.has_run = true;
+
         let is_overdue = now.duration_since(timer.since) >= limit;
         timer.is_blocked = is_overdue && !applies;
         let exceeded = is_overdue && applies && !timer.is_reported;

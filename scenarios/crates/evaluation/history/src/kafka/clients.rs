@@ -250,6 +250,7 @@ impl ObservedKafkaClient {
         let group = consumer.and_then(|consumer| consumer.group.as_ref());
         let mut waits = WaitLog::default();
         waits.linger = producer.map(|producer| producer.linger).unwrap_or_default();
+
         let observed_config = ObservedClientConfig {
             keeps_order: consumer.is_none()
                 && producer.is_some_and(|producer| producer.in_flight_max <= 1),
@@ -274,6 +275,7 @@ impl ObservedKafkaClient {
                 matches!(group.protocol, kafka_client::GroupProtocol::Consumer { .. })
             }),
         };
+
         Self {
             node,
             name: config.id.clone(),
@@ -368,12 +370,14 @@ impl ObservedKafkaClient {
             self.waits.process_exited();
             self.last_error = None;
         }
+
         for partition in self.producer.partitions.values_mut() {
             partition.pending.clear();
             partition.failing_since = None;
             partition.highest_acked_number = None;
             partition.last_acked = None;
         }
+
         self.call_since = None;
         self.producer.blocked_since = None;
         self.consumer.starting_since = None;
@@ -404,9 +408,11 @@ impl ObservedKafkaClient {
                 waits.push(wait);
             }
         };
+
         add(None, Symptom::Stalls, self.call_since);
         add(None, Symptom::SendBlocks, self.producer.blocked_since);
         add(None, self.starting_symptom(), self.consumer.starting_since);
+
         for (key, partition) in &self.producer.partitions {
             let oldest = partition.pending.values().next();
             add(Some(key), Symptom::Stalls, oldest.map(|batch| batch.offered_at));
@@ -415,6 +421,7 @@ impl ObservedKafkaClient {
         for (key, since) in &self.membership.orphans {
             add(Some(key), Symptom::NoMemberReads, Some(*since));
         }
+
         for (key, partition) in &self.consumer.partitions {
             if partition.is_taken_over {
                 continue;
@@ -526,6 +533,7 @@ impl ObservedKafkaClient {
             self.waits.end(None, Symptom::SendBlocks, since, now);
         }
         self.counts.offered += u64::from(records);
+
         let pending = &mut self.producer.partitions.entry(partition).or_default().pending;
         let batch = pending.entry(number).or_insert(PendingBatch {
             partition,
@@ -592,6 +600,7 @@ impl ObservedKafkaClient {
         let batch = self.batch_done(partition, number, now)?;
         self.stop_failing(partition, now);
         self.waits.succeeded(now.at);
+
         let records = u64::from(batch.records);
         self.counts.acknowledged += records;
         self.counts.duplicated += records * copies.saturating_sub(1);
@@ -604,6 +613,7 @@ impl ObservedKafkaClient {
             self.producer.reordered_batches += 1;
         }
         partition.last_acked = Some(ack);
+
         if base == Offset::UNKNOWN {
             partition.unanswered.push(UnansweredBatch {
                 crc,
@@ -613,6 +623,7 @@ impl ObservedKafkaClient {
         } else if !is_lost {
             partition.recently_acknowledged.push(((base, crc), batch.records));
         }
+
         let highest = partition.highest_acked_number;
         partition.highest_acked_number = highest.max(Some(number));
         highest.filter(|highest| *highest > number)
@@ -638,6 +649,7 @@ impl ObservedKafkaClient {
         if reason == RequestFailure::Expired {
             self.counts.expired += records;
         }
+
         let since = &mut self.producer.partitions.entry(partition).or_default().failing_since;
         *since = Some(since.unwrap_or(Instant::NEVER).min(batch.offered_at));
     }
@@ -765,6 +777,7 @@ impl ObservedKafkaClient {
         if generation <= self.membership.generation {
             return;
         }
+
         for key in partitions {
             if !self.consumer.partitions.contains_key(key) {
                 continue;

@@ -177,6 +177,7 @@ impl ClusterLimits {
             config.mechanisms.producer_retention == ProducerRetention::UntilDeletion;
         self.is_min_isr_capped |=
             config.mechanisms.high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays;
+
         let new = Self {
             replica_fetch_wait_max: config.replica_fetch_wait_max,
             replica_fetch_backoff: config.replica_fetch_backoff,
@@ -196,6 +197,7 @@ impl ClusterLimits {
             has_broker_config: true,
             ..self.clone()
         };
+
         // The first config is merged with itself, so that it replaces the defaults.
         let old = if self.has_broker_config { self.clone() } else { new.clone() };
         *self = Self {

@@ -26,11 +26,13 @@ impl KafkaState {
                 } else {
                     self.partitions[partition.index()].record_consumed(base, last, crc)
                 };
+
                 let next = *next;
                 let first = Offset(next.0 - i64::from(*records));
                 self.groups.consumed(client, partition, first, next);
                 let position = self.clients[index].consumed(partition, first, next, now);
                 self.orphan_adopted(index, partition);
+
                 if let Some(reader) = self.clients[index].reader {
                     let reader = &mut self.readers[reader];
                     reader.consumed(partition, base..next);
@@ -39,6 +41,7 @@ impl KafkaState {
                         reader.passed_compacted(partition, from..first);
                     }
                 }
+
                 let skipped = position
                     .and_then(|position| self.partition(partition).first_committed(position, base));
                 let batch =

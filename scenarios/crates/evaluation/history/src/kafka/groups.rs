@@ -223,6 +223,7 @@ impl KafkaState {
                 for id in stored_here {
                     self.groups.loaded(id.clone(), groups.iter().find(|group| group.id == id));
                 }
+
                 let at = self.replica_key(by, partition);
                 self.changes.push(StateChange::GroupsLoaded { at, groups: groups.clone() });
             }
@@ -234,6 +235,7 @@ impl KafkaState {
                     self.groups.apply(group, event);
                     self.groups.note_commit(group, event, self.now);
                 }
+
                 let group = group.clone();
                 let event = Box::new(event.clone());
                 self.changes.push(StateChange::GroupChanged { by, group, event });

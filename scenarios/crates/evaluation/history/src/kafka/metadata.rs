@@ -92,6 +92,7 @@ impl KafkaState {
         if self.metadata_owner() == MetadataOwner::ZooKeeper {
             self.note_late_expansion(partition, &isr);
         }
+
         let is_allowed = self.allows_unclean_election(&self.partition(partition).name);
         let observed = &mut self.partitions[partition.index()];
         let was_in_sync = observed.state.as_ref().is_none_or(|was| was.isr.contains(&now.leader));
@@ -100,6 +101,7 @@ impl KafkaState {
         if is_unclean && let Some(was) = was.clone() {
             self.changes.push(StateChange::LedFromOutsideIsr { partition, was, now: now.clone() });
         }
+
         let observed = self.partition(partition);
         let redundancy = if !now.leader.is_some() {
             Some(Redundancy::Offline)
@@ -116,6 +118,7 @@ impl KafkaState {
         {
             self.note_redundancy(state, Some(partition));
         }
+
         self.changes.push(StateChange::PartitionStateChanged { partition, was, now });
         self.update_confirmed_leader(partition);
     }
@@ -165,6 +168,7 @@ impl KafkaState {
         observed.exists = false;
         observed.deletions += 1;
         observed.deleted_at = Some(self.now);
+
         if let Some(migration) = &mut self.migration
             && migration.is_claimed
             && !migration.zk_brokers.is_empty()
@@ -172,6 +176,7 @@ impl KafkaState {
             let fenced = self.metadata.brokers.iter().filter(|(_, broker)| broker.fenced);
             migration.hybrid_deletions.insert(topic.into(), fenced.map(|(id, _)| *id).collect());
         }
+
         observed.deleted_assignment = observed.assignment.clone();
         for number in std::mem::take(&mut observed.assignment).keys() {
             let key = self.key_or_insert(&TopicPartition::new(topic, *number));

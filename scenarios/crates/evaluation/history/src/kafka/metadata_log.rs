@@ -89,6 +89,7 @@ impl KafkaState {
             }
             _ => {}
         }
+
         if let Some(combined) = self.brokers.iter_mut().find(|broker| broker.node == node) {
             combined.controller_epoch = self.controllers[by].active_epoch;
         }
@@ -104,6 +105,7 @@ impl KafkaState {
             if let Some(migration) = &mut self.migration {
                 migration.batch_committed(batch.last_offset, self.now);
             }
+
             let mut delta = MetadataDelta::default();
             for (offset, value) in (batch.base_offset.0..).zip(&batch.records) {
                 match MetadataRecord::decode(value) {
@@ -129,6 +131,7 @@ impl KafkaState {
                     }
                 }
             }
+
             self.apply_delta(&delta, batch.last_offset);
             self.maybe_hand_to_kraft();
         }
@@ -147,12 +150,15 @@ impl KafkaState {
         {
             return;
         }
+
         if let Some(migration) = &mut self.migration {
             migration.copy_difference = migration.difference(&self.metadata);
         }
         self.hand_metadata_to(MetadataOwner::KRaft);
         self.topics_to_be_deleted.clear();
         self.registrations.current.clear();
+
+        // Apply the whole image as one delta, in place of what was observed in ZooKeeper.
         let image = &self.metadata;
         let gone = self
             .topics
@@ -170,6 +176,7 @@ impl KafkaState {
             ..MetadataDelta::default()
         };
         self.apply_delta(&delta, Offset::ZERO);
+
         self.keep_only_losses();
         self.changes.push(StateChange::OwnerChanged);
     }
@@ -226,6 +233,7 @@ impl KafkaState {
         if self.metadata_owner() != MetadataOwner::KRaft {
             return;
         }
+
         for (topic, image) in &delta.deleted_topics {
             for partition in &image.partitions {
                 let name = TopicPartition::new(topic.clone(), partition.partition_id);
@@ -242,6 +250,7 @@ impl KafkaState {
             observed.config = None;
             observed.reassignments.clear();
         }
+
         for id in &delta.brokers {
             let broker = self.metadata.brokers.get(id);
             if let Some(broker) = broker {
@@ -254,6 +263,7 @@ impl KafkaState {
             }
             self.registrations_changed();
         }
+
         for topic in &delta.configs {
             let observed = self.topics.entry(topic.clone()).or_default();
             observed.config_changed_at = if observed.exists { Some(self.now) } else { None };
@@ -262,15 +272,18 @@ impl KafkaState {
             self.changes.push(StateChange::ConfigAnnounced);
             observed.config = Some(self.metadata.topics[topic].config.clone());
         }
+
         for names in delta.partitions.chunk_by(|first, other| first.topic == other.topic) {
             for name in names {
                 let now =
                     self.metadata.partition(name).expect("a changed partition exists").clone();
                 self.registration_changed(name, &now);
             }
+
             let topic = &names[0].topic;
-            let partitions = self.metadata.topics[topic].partitions.iter();
-            let now: Assignment = partitions
+            let now: Assignment = self.metadata.topics[topic]
+                .partitions
+                .iter()
                 .map(|partition| (partition.partition_id, partition.replicas.clone()))
                 .collect();
             if *self.topics[topic].assignment != now {
@@ -336,6 +349,7 @@ impl KafkaState {
             ongoing.remove(&name.partition)
         };
         let previous = previous.unwrap_or_default();
+
         let observed = self.partition(key);
         // The record that completes a reassignment may elect the replica that has just caught up.
         let has_joined = !previous.removing.is_empty()
@@ -343,6 +357,7 @@ impl KafkaState {
             && observed.state.as_ref().is_some_and(|was| previous.removing.contains(&was.leader));
         let is_eligible = has_joined
             || self.broker_by_id(now.leader).is_some_and(|leader| observed.is_electable(leader));
+
         if observed.state.is_some()
             && (previous != change || observed.assigned_replicas != now.replicas)
         {
@@ -351,11 +366,13 @@ impl KafkaState {
             let change = Arc::new(change);
             self.changes.push(StateChange::ReassignmentStarted { at: key, target, change });
         }
+
         let elr = self.broker_keys(&now.elr);
         let last_leader = self.broker_keys(&now.last_known_elr);
         let observed = &mut self.partitions[key.index()];
         observed.elr = elr;
         observed.last_known_elr = last_leader;
+
         let state = TopicPartitionState {
             controller_epoch: self.controller_epoch(),
             leader: now.leader,

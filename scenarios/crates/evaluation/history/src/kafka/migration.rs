@@ -139,6 +139,7 @@ impl ObservedMigration {
                 });
             }
         }
+
         let version = self.znodes.get(path).map_or(0, |(_, version)| version + 1);
         self.znodes.insert(path.into(), (data, version));
     }
@@ -154,6 +155,7 @@ impl ObservedMigration {
                 ));
             }
         }
+
         for (name, topic) in &image.topics {
             let json = self.data(&znode::topic_path(name));
             let replicas: SortedMap<_, _> = topic
@@ -176,6 +178,7 @@ impl ObservedMigration {
                 ));
             }
         }
+
         for (topic, partition) in image.partitions() {
             let name = TopicPartition::new(topic.clone(), partition.partition_id);
             let Some(stored) = self.stored_state(&name) else { continue };
@@ -189,6 +192,7 @@ impl ObservedMigration {
                 ));
             }
         }
+
         let next_id =
             znode::next_producer_id_block_start(self.data(znode::LATEST_PRODUCER_ID_BLOCK));
         if next_id.unwrap_or(0) < image.next_producer_id {

@@ -239,6 +239,7 @@ impl KafkaState {
         let key =
             ClientKey(u16::try_from(self.clients.len()).expect("the client count fits in a u16"));
         self.set_role(node, NodeRole::Client(key));
+
         let mut client = ObservedKafkaClient::new(node, config);
         if let ClientKind::Consumer(consumer) = &config.kind {
             let new = Reader::new(&config.id, consumer);
@@ -251,6 +252,7 @@ impl KafkaState {
                 self.readers.push(new);
             }
         }
+
         for other in &mut self.clients {
             other.expect_transactions_of(&client);
             client.expect_transactions_of(other);
@@ -327,6 +329,7 @@ impl KafkaState {
         if self.real_logs.is_some() {
             self.real_disk_wiped(key);
         }
+
         if how != DiskDamage::Corrupted {
             return;
         }
@@ -334,6 +337,7 @@ impl KafkaState {
         let is_in_any_directory = LOG_FILE_NAMES.contains(path) || path.parse::<u64>().is_ok();
         let names_any = self.partitions.iter().any(|partition| partition.matches_path(path))
             && !is_in_any_directory;
+
         for partition in &mut self.partitions {
             let Some(replica) = partition.replica(key) else { continue };
             if !names_any || partition.matches_path(path) {
@@ -562,6 +566,7 @@ impl KafkaState {
         broker.has_unchecked_corruption = clean_shutdown
             && broker.was_disk_corrupted
             && (broker.has_unchecked_corruption || disk_damage == DiskDamage::Corrupted);
+
         if disk_damage != DiskDamage::Undamaged {
             for log in recovered {
                 self.match_topic_id(by, log);
@@ -572,6 +577,7 @@ impl KafkaState {
             .map(|log| (self.replica_key(by, &log.partition).partition, log))
             .collect();
         self.retired.replicas.retain(|(on, _), key| *on != by || recovered.contains_key(key));
+
         for (number, partition) in (0..).zip(&mut self.partitions) {
             let key = PartitionKey(number);
             if let Some(log) = recovered.get(&key) {
@@ -612,6 +618,7 @@ impl KafkaState {
             partition.taint(partition.replicas[leader.index()].epoch, &lost, self.now);
             let committed = partition.committed.end();
             let log_end = partition.replicas[leader.index()].log.end();
+
             if committed < committed_before {
                 for reader in &mut self.readers {
                     reader.truncated(key, committed, &lost);
@@ -622,6 +629,7 @@ impl KafkaState {
             for client in &self.partitions[key.index()].clients {
                 self.clients[usize::from(client.0)].truncated(key, log_end, now);
             }
+
             self.record_losses(key, leader, lost);
             let lost = self.partitions[key.index()].advance_committed(leader, high_watermark);
             self.record_losses(key, leader, lost);
@@ -644,6 +652,7 @@ impl KafkaState {
         if lost.is_empty() {
             return;
         }
+
         // Flushing protects against a power loss, but not against disk replacement.
         let is_flushed = self.flushes_every_batch(&self.partition(key).name.topic)
             && !self.partition(key).loss_events.iter().any(|event| event.is_disk_replaced);
@@ -652,10 +661,12 @@ impl KafkaState {
         let has_external_damage = self.may_have_lost_metadata || has_duplicate_id;
         let topic = &self.partitions[key.index()].name.topic;
         let partition = self.partition(key).name.partition;
+
         for LostBatch { batch, is_committed, cause } in lost {
             for client in &mut self.clients {
                 client.batch_lost(key, batch.base_offset, batch.crc);
             }
+
             let is_lost_data =
                 matches!(cause, Some(LossCause::LostDiskData | LossCause::LastReplica));
             let mut cause = if is_lost_data && is_flushed { None } else { cause };
@@ -663,6 +674,7 @@ impl KafkaState {
                 cause = Some(LossCause::ExternalDamage);
             }
             let records = u64::from(batch.count);
+
             // Consecutive batches that were lost in the same way are reported as one loss.
             if let Some(loss) = self.lost.on_leaders.last_mut()
                 && loss.partition == partition
@@ -687,6 +699,7 @@ impl KafkaState {
                     leader,
                 });
             }
+
             let index = self.lost.on_leaders.len() - 1;
             match self.changes.last_mut() {
                 Some(StateChange::RecordsLost { index: last, records: sum }) if *last == index => {
@@ -703,6 +716,7 @@ impl KafkaState {
         let NodeRole::Client(client) = self.role_of(node) else { return };
         let index = usize::from(client.0);
         self.clients[index].started_at = self.now;
+
         let ObservedKafkaClient { reader, topic, .. } = &self.clients[index];
         let topic = reader.map(|reader| &*self.readers[reader].topic).or(topic.as_deref());
         let partitions = (0..).map(PartitionKey).zip(&self.partitions);
@@ -710,6 +724,7 @@ impl KafkaState {
             .filter(|(_, partition)| topic.is_none_or(|name| *name == *partition.name.topic));
         self.clients[index].consumer.committed_at_start =
             readable.map(|(key, partition)| (key, partition.lowest_visible_end())).collect();
+
         let mut assigned = Vec::new();
         if let Some(reader) = self.clients[index].reader {
             let keys = self.partitions_of(&self.readers[reader]);
@@ -728,6 +743,7 @@ impl KafkaState {
                 assigned = keys;
             }
         }
+
         let now = self.moment();
         self.clients[index].process_started(&assigned, now);
     }
@@ -746,11 +762,11 @@ impl KafkaState {
     pub fn has_successor(&self, node: NodeId) -> bool {
         let Some(client) = self.client_on(node) else { return false };
         let id = &client.transactional_id;
-        let mut others =
-            self.clients.iter().filter(|other| other.node != node && other.waits.is_running());
-        others.any(|other| {
-            id.is_some() && other.transactional_id == *id || other.shares_instance_id(client)
-        })
+        self.clients.iter().filter(|other| other.node != node && other.waits.is_running()).any(
+            |other| {
+                id.is_some() && other.transactional_id == *id || other.shares_instance_id(client)
+            },
+        )
     }
 
     /// Called when records arrive. If a group has lost the member that owned this partition, the
@@ -846,6 +862,7 @@ impl KafkaState {
                 // so a duplicate can still arrive.
                 let is_single_attempt = !self.clients[index].admin.has_abandoned_request
                     && now.at <= self.clients[index].started_at + guarantees::SINGLE_ATTEMPT_TIME;
+
                 self.clients[index].call_ended(now);
                 self.clients[index].admin.results.insert(id.clone(), result.clone());
                 if result.exit_code == 0 {

@@ -347,6 +347,7 @@ impl ObservedPartition {
             }
         }
         self.highest_epoch = self.highest_epoch.max(now.leader_epoch);
+
         if was.as_ref().is_some_and(|was| was.leader_epoch < now.leader_epoch) {
             if let Some(leader) = leader {
                 self.add_lossy_leader(leader, now.leader_epoch);
@@ -360,6 +361,7 @@ impl ObservedPartition {
                 });
             }
         }
+
         self.isr = isr;
         for (index, replica) in self.replicas.iter_mut().enumerate() {
             // A replica that is added to the ISR again must have caught up.
@@ -394,24 +396,34 @@ impl ObservedPartition {
         let epoch = self.replicas[leader.index()].epoch;
         self.add_lossy_leader(leader, LeaderEpoch(epoch.0.saturating_add(1)));
         let (skipped, start) = self.committed_before_log_of(leader);
+
         // This moves the cursor to the first committed batch that the leader lacks.
         self.find_divergence(leader, Offset(i64::MAX));
         let common = self.replicas[leader.index()].compared.committed_index;
         let truncated = self.committed.truncate_at_index(common);
+        // No cursor may point past the end of the shortened committed log.
         for replica in &mut self.replicas {
             if replica.compared.committed_index > common {
                 let log_index = replica.log.index_of(self.committed.end());
                 replica.compared = ComparisonCursor { committed_index: common, log_index };
             }
         }
+
+        // Only batches that were acknowledged count as lost.
         let log = &self.replicas[leader.index()].log;
-        let committed = skipped.into_iter().chain(truncated);
-        let committed = committed.filter(|batch| batch.acked.is_acked() && !log.has_records(batch));
-        let committed: Vec<_> = committed.collect();
-        let acked = self.acked_uncommitted.extract_if(.., |_, batch| !log.has_records(batch));
-        let acked: Vec<_> = acked.map(|(_, batch)| batch).collect();
+        let committed: Vec<_> = skipped
+            .into_iter()
+            .chain(truncated)
+            .filter(|batch| batch.acked.is_acked() && !log.has_records(batch))
+            .collect();
+        let acked: Vec<_> = self
+            .acked_uncommitted
+            .extract_if(.., |_, batch| !log.has_records(batch))
+            .map(|(_, batch)| batch)
+            .collect();
         let mut lost = self.batches_lost(committed, true);
         lost.extend(self.batches_lost(acked, false));
+
         self.deleted_before = self.deleted_before.max(start);
         lost
     }
@@ -481,6 +493,7 @@ impl ObservedPartition {
             if batch.base_offset < self.committed.end() {
                 continue;
             }
+
             // Several leaders may have acknowledged a batch at this offset. Only one survives.
             let here = (batch.base_offset, 0)..=(batch.base_offset, u32::MAX);
             while let Some(key) =
@@ -511,6 +524,7 @@ impl ObservedPartition {
         let Some(replica) = self.replicas.get(broker.index()) else {
             return AckedRecords { is_in_log: true, lost: Vec::new(), leader: broker };
         };
+
         if !level.is_all() && replica.role != ReplicaRole::Leading {
             // The response was delayed by another partition's flush, and the broker has since
             // become a follower of this partition.
@@ -523,6 +537,7 @@ impl ObservedPartition {
                 return AckedRecords { is_in_log: true, lost, leader };
             }
         }
+
         let mut lost = Vec::new();
         let is_in_log =
             replica.log.containing(base).is_some() && replica.log.containing(last).is_some();
@@ -534,12 +549,14 @@ impl ObservedPartition {
                 committed.is_some_and(|batch| self.committed.mark_acked(&batch, level));
             return AckedRecords { is_in_log: is_committed, lost: Vec::new(), leader: broker };
         }
+
         let mut index = replica.log.index_of(base);
         while let Some(batch) = replica.log.get(index).filter(|batch| batch.base_offset <= last) {
             index += 1;
             if self.committed.mark_acked(batch, level) {
                 continue;
             }
+
             let batch = BatchInfo { acked: level, ..*batch };
             let is_missing =
                 other_leader.and_then(|leader| self.replica(leader)).is_some_and(|leader| {
@@ -641,6 +658,7 @@ impl ObservedPartition {
             self.consumed.push(batch);
             return None;
         }
+
         match self.consumed.containing(base) {
             Some(before) if *before == batch => None,
             Some(before) => {
@@ -693,12 +711,14 @@ impl ObservedPartition {
                 self.replicas[broker.index()].log.push(*removed);
             }
         }
+
         let is_confirmed = self.confirmed_leader == Some(broker);
         let replica = self.replica_mut(broker);
         let end = batch.next_offset();
         let overwrites = batch.base_offset < replica.log.end();
         replica.log.push(batch);
         replica.max_log_end = replica.max_log_end.max(end);
+
         // A leader's own appends do not replace what it lost. Its confirmation accounts for that.
         if replica.role != ReplicaRole::Leading || is_confirmed {
             replica.lost_range.take_if(|lost| end >= lost.to);
@@ -754,6 +774,7 @@ impl ObservedPartition {
     ) -> OpenedReplica {
         let was_known = self.replica(broker).is_some();
         self.undo_lost_truncation(broker, disk_damage, recovered);
+
         let replica = self.replica_mut(broker);
         let previous_log_end = replica.log.end();
         let max_log_end = replica.max_log_end;
@@ -764,6 +785,7 @@ impl ObservedPartition {
         if end < previous_log_end {
             self.mark_lost_from(broker, disk_damage, end);
         }
+
         let replica = self.replica_mut(broker);
         if replica.log.is_empty() {
             replica.log = Batches::starting_at(start);
@@ -774,10 +796,12 @@ impl ObservedPartition {
         replica.high_watermark = recovered.high_watermark;
         replica.max_high_watermark = recovered.high_watermark;
         replica.max_log_end = end;
+
         // A follower may never have received the first records of an epoch.
         let complete_from = start.max(self.cleaned_before);
         let epochs = self.replica_mut(broker).log.epoch_start_offsets(complete_from);
         self.reset_comparison(broker);
+
         OpenedReplica {
             clean_shutdown,
             disk_damage,
@@ -833,6 +857,7 @@ impl ObservedPartition {
                 still_in_isr: in_isr,
             });
         }
+
         if from <= replica.log_start {
             let lost_range = replica.lost_range.take();
             *replica = ObservedReplica { lost_range, ..ObservedReplica::default() };
@@ -863,6 +888,7 @@ impl ObservedPartition {
         // Once retention has deleted records, a follower cannot compare its own with them. It keeps
         // them below its log start offset, where no client can read them.
         let deleted_before = replica.log_start.min(self.deleted_before);
+
         let found = loop {
             let (Some(expected), Some(stored)) =
                 (committed.get(committed_index), replica.log.get(log_index))
@@ -887,6 +913,7 @@ impl ObservedPartition {
                 log_index += 1;
             }
         };
+
         replica.compared = ComparisonCursor { committed_index, log_index };
         found
     }

@@ -69,6 +69,7 @@ impl KafkaState {
                 let partition = self.key_or_insert(partition);
                 let key = BatchKey { partition, base, crc: *crc };
                 self.transactions.batch_acked(client, key, number, *records);
+
                 let copies = self.copies_of_retried_batch(client, partition, number);
                 let is_lost = self.partition(partition).was_lost(base, *crc);
                 let previous = self.clients[index].last_acked(partition);
@@ -78,6 +79,7 @@ impl KafkaState {
                 if self.partition(partition).deletions > 0 {
                     self.stop_failing_at_removed(index);
                 }
+
                 if *acks != 0 {
                     let ack = ReceivedAck {
                         batch: ClientBatch { client, partition, number, base },
@@ -142,6 +144,7 @@ impl KafkaState {
         let Some(broker) = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to)) else {
             return;
         };
+
         let by = ReplicaKey { broker, partition };
         self.changes.push(StateChange::BatchRefused {
             client,

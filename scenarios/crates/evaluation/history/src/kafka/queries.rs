@@ -383,6 +383,7 @@ impl KafkaState {
                     offsets.start.max(accounting.start)..offsets.end,
                 )
             };
+
             let end = self.partition(key).committed.end();
             let compacted: u64 = accounting.compacted.0.iter().map(records).sum();
             counts.committed += records(&(accounting.start..end)) - compacted;
@@ -403,8 +404,11 @@ impl KafkaState {
         for (key, batches) in client.unanswered_batches() {
             let partition = self.partition(key);
             let logs = partition.leader_replica().map(|replica| &replica.log).into_iter();
-            let stored = logs.chain([&partition.committed]).flat_map(|log| log.from_index(0));
-            let stored: SortedSet<u32> = stored.map(|batch| batch.crc).collect();
+            let stored: SortedSet<u32> = logs
+                .chain([&partition.committed])
+                .flat_map(|log| log.from_index(0))
+                .map(|batch| batch.crc)
+                .collect();
             for batch in batches {
                 if batch.sent_at + OUTAGE_MIN < now && !stored.contains(&batch.crc) {
                     missing += u64::from(batch.records);

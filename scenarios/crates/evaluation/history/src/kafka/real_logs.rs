@@ -44,6 +44,7 @@ impl KafkaState {
     /// reassignment, but for real Kafka this must be inferred from the znode.
     pub(crate) fn real_txn_committed(&mut self, entry: &TxnLogEntry) {
         self.apply_committed(entry);
+
         let mut started = Vec::new();
         for change in &self.changes {
             let StateChange::AssignmentChanged { topic, was, now } = change else { continue };
@@ -66,6 +67,7 @@ impl KafkaState {
                 }
             }
         }
+
         // Invariants must learn of a reassignment before they see the assignment change.
         self.changes.splice(0..0, started);
     }
@@ -145,6 +147,7 @@ impl KafkaState {
                 lost.push(*batch);
             }
         }
+
         let leader =
             self.partition(key).state.as_ref().and_then(|state| self.broker_by_id(state.leader));
         let partition = &mut self.partitions[key.index()];

@@ -29,6 +29,7 @@ impl KafkaState {
                 let batch = BatchInfo::new(*base, *last, crc, *epoch);
                 self.partitions[at.partition.index()].appended(by, batch);
                 self.brokers[by.index()].first_append_at.get_or_insert(now);
+
                 // Once another broker is the leader, records appended by a former leader will never
                 // be read.
                 let confirmed = self.partition(at.partition).confirmed_leader;
@@ -104,6 +105,7 @@ impl KafkaState {
                 replica.isr_keys = isr_keys;
                 replica.high_watermark = *high_watermark;
                 replica.max_high_watermark = replica.max_high_watermark.max(*high_watermark);
+
                 self.role_changed(at, ReplicaRole::Leading, *epoch, *high_watermark);
             }
             BrokerEvent::BecameFollower {
@@ -168,11 +170,13 @@ impl KafkaState {
             let highest = &mut self.partitions[named.index()].max_high_watermark;
             *highest = to.max(*highest);
         }
+
         let partition = &mut self.partitions[at.partition.index()];
         let replica = partition.replica_mut(at.broker);
         let was = std::mem::replace(&mut replica.high_watermark, to);
         replica.max_high_watermark = replica.max_high_watermark.max(to);
         self.changes.push(StateChange::HighWatermarkMoved { at, was, to, as_leader });
+
         if as_leader {
             partition.max_high_watermark = partition.max_high_watermark.max(to);
             if partition.confirmed_leader == Some(at.broker) {
@@ -183,6 +187,7 @@ impl KafkaState {
                 partition.stale_leader_committed(epoch, to, self.now);
             }
         }
+
         let partition = &mut self.partitions[at.partition.index()];
         // Check for divergence only when the high watermark advances. A truncation lowers it, and
         // more truncations may follow.

@@ -155,8 +155,11 @@ impl ObservedTransactions {
 
     /// The index of a producer's current transaction.
     pub fn current(&self, producer: ProducerIdAndEpoch) -> Option<usize> {
-        let mut sessions = self.producers.values().filter_map(|observed| observed.session.as_ref());
-        sessions.find(|session| session.producer == producer).map(|session| session.transaction)
+        self.producers
+            .values()
+            .filter_map(|observed| observed.session.as_ref())
+            .find(|session| session.producer == producer)
+            .map(|session| session.transaction)
     }
 
     /// The producers with open transactions in this log, each with the transaction's first offset.
@@ -226,11 +229,14 @@ impl ObservedTransactions {
             self.batches.insert(batch, Some(producer));
             return Vec::new();
         };
+
         self.batches.insert(batch, None);
         self.markers.insert((producer, batch), result);
         let key = (producer, batch.partition);
         let mut ended = Vec::new();
         self.fences.entry(key).or_default().insert((epoch, batch));
+
+        // The marker may decide the outcome of batches that were waiting for one.
         for (batch, index) in self.unmarked.remove(&key).unwrap_or_default() {
             match self.outcome(batch, partition) {
                 BatchOutcome::Committed => {
@@ -268,10 +274,13 @@ impl ObservedTransactions {
                 highest.stored_at = now.changed_at;
             }
         }
+
         let latest = self.ids.entry(id.clone()).or_insert(now);
+        // Ignore what a replaced coordinator stores.
         if now.coordinator_epoch < latest.coordinator_epoch {
             return None;
         }
+
         let was = latest.producer;
         let is_open =
             matches!(latest.state, TransactionState::Ongoing | TransactionState::Prepare(_));
@@ -422,6 +431,7 @@ impl KafkaState {
                     coordinator_epoch: *coordinator_epoch,
                     is_loaded: *is_loaded,
                 };
+
                 let latest = self.transactions.ids.get(id).map(|latest| latest.coordinator_epoch);
                 if latest <= Some(*coordinator_epoch) {
                     self.transactions.partitions.insert(id.clone(), stored.partitions.clone());

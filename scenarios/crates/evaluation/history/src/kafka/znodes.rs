@@ -49,7 +49,9 @@ impl KafkaState {
                 let Some(path) = path.strip_prefix(&self.chroot) else { return };
                 let data = data.clone().unwrap_or_default();
                 match KafkaZnode::from_path(path, "") {
-                    Some(KafkaZnode::Broker(id)) => _ = self.ephemerals.brokers.insert(id, session),
+                    Some(KafkaZnode::Broker(id)) => {
+                        self.ephemerals.brokers.insert(id, session);
+                    }
                     Some(KafkaZnode::Controller) => {
                         if let Txn::Create { ephemeral, .. } = txn {
                             migration.is_controller_ephemeral = *ephemeral != EphemeralType::Void;
@@ -62,7 +64,7 @@ impl KafkaState {
                 migration.znode_written(path, data);
             }
             Txn::Delete { path } => {
-                _ = migration.znodes.remove(path.strip_prefix(&self.chroot).unwrap_or_default())
+                migration.znodes.remove(path.strip_prefix(&self.chroot).unwrap_or_default());
             }
             Txn::CloseSession if is_behind_kraft => {
                 self.ephemerals.brokers.retain(|_, owner| *owner != session)
@@ -84,6 +86,7 @@ impl KafkaState {
         if !is_behind_kraft || migration.is_claimed {
             return false;
         }
+
         migration.brokers_of_rollback = migration.zk_brokers.clone();
         let znodes = migration.znodes.clone();
         self.controller_epoch = migration.zk_epoch();
@@ -96,9 +99,12 @@ impl KafkaState {
                 migration.jumped_partitions.insert(name);
             }
         }
+
         self.hand_metadata_to(MetadataOwner::ZooKeeper);
         self.registrations.current = self.ephemerals.brokers.keys().copied().collect();
         self.registrations_changed();
+
+        // Rebuild the observed topics from the znodes.
         for name in self.metadata.topics.keys().cloned().collect::<Vec<_>>() {
             if !znodes.contains_key(&znode::topic_path(&name)) {
                 self.topic_removed(&name);
@@ -120,6 +126,7 @@ impl KafkaState {
                 );
             }
         }
+
         self.keep_only_losses();
         self.changes.push(StateChange::OwnerChanged);
         true

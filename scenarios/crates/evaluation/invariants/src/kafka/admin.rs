@@ -87,12 +87,14 @@ impl Invariant for CommandEffects {
                 } else {
                     None
                 };
+                // Concurrent commands for one topic may undo each other, so neither is judged.
                 for other in &mut self.unacknowledged {
                     if changed_topic(&other.command) == Some(topic) {
                         other.skip = Some(ExemptionReason::ConcurrentCommand);
                         skip = other.skip;
                     }
                 }
+
                 let client = *client;
                 let command = command.clone();
                 self.unacknowledged.push(StartedCommand { client, command, before, skip });
@@ -105,6 +107,7 @@ impl Invariant for CommandEffects {
                 };
                 cx.mark_evaluated_if(started.skip.is_none());
                 let Some((what, anomaly)) = started.missing_effect(kafka) else { return };
+
                 let who = &kafka.client(*client).name;
                 if let Some(reason) = started.skip {
                     cx.skips(who, &[(true, reason)]);
@@ -145,6 +148,7 @@ impl StartedCommand {
         if now.deletions > before.deletions || kafka.topics_to_be_deleted.contains(topic) {
             return None;
         }
+
         match &*self.command {
             Command::DeleteTopic { .. } if before.exists => {
                 Some((message!("topic-still-exists", "{topic} still exists"), None))
@@ -229,10 +233,12 @@ impl Invariant for OperationCompletion {
     fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
+        // A new controller gets the full time limit.
         if self.controller_epoch != kafka.controller_epoch() {
             self.controller_epoch = kafka.controller_epoch();
             cx.timers().restart();
         }
+
         for (index, (name, topic)) in kafka.topics.iter().enumerate() {
             if !topic.exists {
                 continue;
@@ -256,6 +262,7 @@ impl Invariant for OperationCompletion {
                     );
                 }
             }
+
             if kafka.topics_to_be_deleted.contains(name) && topic.reassignments.is_empty() {
                 let limit = time_limit(kafka);
                 let applies = topic.assignment.values().flatten().all(|id| {
@@ -420,6 +427,7 @@ impl Invariant for BrokerCleanup {
             if is_back || has_restarted && leftover.partition.is_none() {
                 return false;
             }
+
             leftover.may_have_missed_request |= !is_notified || has_restarted;
             let who = &broker.name;
             if !cx.has_exceeded(
@@ -434,6 +442,7 @@ impl Invariant for BrokerCleanup {
             {
                 return false;
             }
+
             match leftover.partition {
                 Some(number) => cx.fail(message!(
                     "moved-replica-kept",
@@ -513,10 +522,12 @@ impl Invariant for ConfigPropagation {
             }
             outdated
         });
+
         for &(key, broker) in outdated.iter() {
             if announced_config(key, kafka).is_none() {
                 continue;
             }
+
             let partition = kafka.partition(key);
             let limit = time_limit(kafka);
             let applies = is_controlled(broker, limit, cx);

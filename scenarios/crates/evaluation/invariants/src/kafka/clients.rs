@@ -61,6 +61,7 @@ impl Invariant for AckedOffset {
                     }
                     return;
                 }
+
                 let may_be_of_deleted_topic =
                     partition.state.is_none() || is_recreated && !self.on_new_topic.contains(&key);
                 if cx.skips(
@@ -69,6 +70,7 @@ impl Invariant for AckedOffset {
                 ) {
                     return;
                 }
+
                 let BatchDescription { who, number, at } = describe(batch, kafka);
                 let message = message!(
                     "ack-without-leader",
@@ -149,6 +151,7 @@ impl Invariant for OnceInOrder {
         if !ack.is_idempotent || *copies == 1 && !is_out_of_order(ack, cx) {
             return;
         }
+
         let BatchDescription { who, number, at } = describe(batch, &cx.state.kafka);
         let (anomaly, what) = match copies {
             2.. => (
@@ -274,8 +277,9 @@ impl RefusalReasons {
     ) -> bool {
         let recent =
             replica.log.len().saturating_sub(BATCHES_RETAINED)..batch.receiver_batches_before;
-        let mut recent = recent.map_while(|index| replica.log.get(index));
-        recent.any(|stored| stored.crc == batch.crc && stored.base_offset >= replica.log_start)
+        recent
+            .map_while(|index| replica.log.get(index))
+            .any(|stored| stored.crc == batch.crc && stored.base_offset >= replica.log_start)
             && self.loaded_at.get(&(by.partition, by.broker)) < batch.closed_at.as_ref()
     }
 }
@@ -306,11 +310,13 @@ impl Invariant for RefusalReasons {
         if let StateChange::ReplicaOpened(at, _) | StateChange::Truncated { at, .. } = change {
             self.loaded_at.insert((at.partition, at.broker), cx.state.now);
         }
+
         let StateChange::BatchRefused { client, by, batch, error, number } = change else { return };
         let kafka = &cx.state.kafka;
         let client = kafka.client(*client);
         let Some(replica) = kafka.replica(*by) else { return };
         cx.mark_evaluated();
+
         // Producer ids expire according to the wall clock.
         let clocks = [client.node, kafka.broker(by.broker).node];
         let until_expiry = kafka
@@ -338,6 +344,7 @@ impl Invariant for RefusalReasons {
             }
             _ => return,
         };
+
         let who = &client.name;
         let leader = kafka.describe_replica(*by);
         let mut detection = Detection::new(message!(
@@ -399,6 +406,7 @@ impl Invariant for ReadBelowHighWatermark {
             ),
             _ => return,
         };
+
         let partition = cx.state.kafka.partition(partition);
         let name = &partition.name;
         cx.mark_evaluated();
@@ -514,11 +522,13 @@ impl Invariant for ConsumerPositions {
         if !is_retained || is_member && !is_rejected {
             return;
         }
+
         // A group may have committed an offset for a topic that was later deleted.
         let may_be_of_deleted_topic = kafka.may_know_deleted_topic(client, &partition.name.topic)
             || is_member && partition.deletions > 0;
         let has_lost_data = partition.replicas.iter().any(|replica| replica.lost_range.is_some());
         cx.mark_evaluated_if(!may_be_of_deleted_topic && !has_lost_data);
+
         let who = &client.name;
         let name = &partition.name;
         let end = client.consumer.committed_at_start.get(&key).copied().unwrap_or_default();
@@ -539,6 +549,7 @@ impl Invariant for ConsumerPositions {
         } else {
             return;
         };
+
         let reasons = [
             (may_be_of_deleted_topic, ExemptionReason::DeletedTopic),
             (has_lost_data, ExemptionReason::LostRecords),
@@ -592,6 +603,7 @@ impl Invariant for FetchWait {
         let who = &client.name;
         let timeout = client.config.request_timeout;
         let limit = timeout + kafka.limits.max_failover_time();
+
         let since = self.connected_since.entry(key).or_insert(state.now);
         if timeout >= FETCH_TIMEOUT_MIN
             && state.now.duration_since(*since) > timeout + FETCH_TIMEOUT_MIN

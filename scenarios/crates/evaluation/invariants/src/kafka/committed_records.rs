@@ -30,16 +30,17 @@ impl PermissibleLosses {
 
     /// `what` completes a sentence that starts with "3 records of orders".
     pub(super) fn take(&mut self, what: Phrase) -> Vec<PermissibleLoss> {
-        let losses = std::mem::take(&mut self.0).into_iter();
-        let losses = losses.map(|((topic, cause), (records, first_detected_at))| {
-            let id = cause.keyword();
-            let why = cause.phrase();
-            let message = message!(
-                "records-lost",
-                "records in topic {topic} {@what} ({records} in total; {id}: {@why})"
-            );
-            PermissibleLoss { topic, cause, records, first_detected_at, message }
-        });
+        let losses = std::mem::take(&mut self.0).into_iter().map(
+            |((topic, cause), (records, first_detected_at))| {
+                let id = cause.keyword();
+                let why = cause.phrase();
+                let message = message!(
+                    "records-lost",
+                    "records in topic {topic} {@what} ({records} in total; {id}: {@why})"
+                );
+                PermissibleLoss { topic, cause, records, first_detected_at, message }
+            },
+        );
         losses.collect()
     }
 }
@@ -317,6 +318,7 @@ impl Invariant for JoiningReplicas {
             return;
         }
         cx.mark_evaluated_if(!is_deleted);
+
         let committed = leader.high_watermark.max(partition.committed.end());
         let who = kafka.describe_replica(at);
         let name = &kafka.broker(joining).name;
@@ -329,6 +331,7 @@ impl Invariant for JoiningReplicas {
         {
             return;
         }
+
         if epoch < leader.epoch {
             let newest = leader.epoch;
             let anomaly =
@@ -419,6 +422,7 @@ fn report_missing_records(
             "{who} has high watermark {to}, but {name} ({@status}) has different records below it"
         )
     };
+
     let anomaly =
         Anomaly::ElectableWithoutRecords(kafka.broker(member).node, partition.name.clone());
     let missing = Subject::MissingRecords { leader: at, on: member, end: to };
@@ -450,11 +454,13 @@ impl Invariant for HighWatermarkOrder {
             StateChange::RoleChanged(at, role) if role.is_leader => (at, role.high_watermark),
             _ => return,
         };
+
         let Some(replica) = kafka.replica(at) else { return };
         cx.mark_evaluated();
         let start = replica.log_start;
         let end = replica.log.end();
         let epoch = replica.epoch;
+
         if to < start || to > end {
             let who = kafka.describe_replica(at);
             cx.fail(message!(
@@ -462,6 +468,7 @@ impl Invariant for HighWatermarkOrder {
                 "the high watermark {to} of {who} is outside the log ({start} to {end})"
             ));
         }
+
         if let StateChange::HighWatermarkMoved { was, as_leader: true, .. } = *change
             && to < was
         {
@@ -504,8 +511,11 @@ impl Invariant for CommittedTruncation {
         if *to >= end || to >= was || !is_in_sync {
             return;
         }
-        let truncated = committed.from_index(committed.index_of(*to)).iter();
-        let mut truncated = truncated.take_while(|batch| batch.base_offset < *was);
+
+        let mut truncated = committed
+            .from_index(committed.index_of(*to))
+            .iter()
+            .take_while(|batch| batch.base_offset < *was);
         if truncated.any(|batch| partition.loss_cause(batch).is_none())
             && !skips_replica(at.broker, partition, lost_data, cx)
         {
@@ -546,10 +556,12 @@ impl Invariant for MaximalIsr {
                 self.last_isrs.insert((*partition, was.leader_epoch), was.isr.to_vec());
             }
         }
+
         let StateChange::LeaderIsrChanged(at) = change else { return };
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let Some(leader) = partition.replica(at.broker) else { return };
+
         // A KRaft controller shrinks the ISR within an epoch, and the leader finds out later.
         let may_learn_late = kafka.metadata_owner() == MetadataOwner::KRaft;
         if let Some(last) = self.last_isrs.get(&(at.partition, leader.epoch))
@@ -564,6 +576,7 @@ impl Invariant for MaximalIsr {
                  cluster metadata"
             ));
         }
+
         if partition.confirmed_leader != Some(at.broker) {
             return;
         }
@@ -622,6 +635,7 @@ impl Invariant for MinInSyncReplicas {
             }
             _ => return,
         };
+
         let Some(leader) = kafka.replica(at) else { return };
         let key = (at.partition, at.broker);
         let Some(last) = last else {
@@ -629,6 +643,7 @@ impl Invariant for MinInSyncReplicas {
             self.joining.remove(&key);
             return;
         };
+
         let in_sync = leader.isr_keys.len();
         let needed = kafka.lowest_min_isr(kafka.partition(at.partition));
         cx.mark_evaluated_if(needed > 1);
@@ -644,6 +659,7 @@ impl Invariant for MinInSyncReplicas {
             if cx.skips(&partition.name, &[(suffices, ExemptionReason::PendingIsrChange)]) {
                 return;
             }
+
             let who = kafka.describe_replica(at);
             cx.fail(message!(
                 "ack-under-min-isr",
@@ -736,6 +752,7 @@ impl Invariant for RetentionTime {
                 }
                 let appended = &mut self.appended[index];
                 let end = batch.next_offset();
+
                 // Records that an earlier leader appended at or after this offset have been
                 // truncated.
                 while appended.pop_back_if(|group| group.end > batch.base_offset).is_some() {}
@@ -744,8 +761,10 @@ impl Invariant for RetentionTime {
                         group.end = end;
                     }
                     _ => {
-                        let clients = kafka.partition(at.partition).clients.iter();
-                        let created_at = clients
+                        let created_at = kafka
+                            .partition(at.partition)
+                            .clients
+                            .iter()
                             .flat_map(|key| kafka.client(*key).pending_batches_of(at.partition))
                             .find(|(_, pending)| pending.crc == batch.crc)
                             .map_or(Instant::ZERO, |(_, pending)| pending.offered_at);
@@ -760,6 +779,7 @@ impl Invariant for RetentionTime {
                     newest = newest.max(Some(group.created_at));
                 }
                 let Some(age) = newest.map(|since| now.duration_since(since)) else { return };
+
                 let partition = kafka.partition(at.partition);
                 let leads =
                     kafka.replica(at).is_some_and(|replica| replica.role == ReplicaRole::Leading);
@@ -768,6 +788,7 @@ impl Invariant for RetentionTime {
                 if partition.requested_log_start == Some(to) || follows_another_replica {
                     return;
                 }
+
                 let retention = kafka.retention(&partition.name.topic);
                 let may_be_older = cx.state.has_guests && newest == Some(Instant::ZERO);
                 let reasons = [
@@ -779,6 +800,7 @@ impl Invariant for RetentionTime {
                     ),
                 ];
                 cx.mark_evaluated_if(reasons.iter().all(|(applies, _)| !applies));
+
                 if retention.is_none_or(|limit| age + APPEND_GROUPING + CLOCK_ERROR_MAX < limit)
                     && !cx.skips(&partition.name, &reasons)
                     && !skips_new_config(at, cx)

@@ -103,6 +103,7 @@ impl Invariant for ControllerEpochs {
             if broker.zk_connected_at.is_none() {
                 continue;
             }
+
             let who = &broker.name;
             let limit = kafka.limits.max_failover_time();
             let stable = cx
@@ -216,12 +217,14 @@ fn wrong_assignment(
             ));
         }
     }
+
     if !was.is_empty() || state.kafka.manually_assigned_topics.contains(topic) {
         return None;
     }
     if state.kafka.metadata_owner() == MetadataOwner::KRaft {
         return uneven_stripes(topic, now, &state.kafka);
     }
+
     let history = &state.kafka.registrations.history;
     // Start with the list that was current `METADATA_AGE_MAX` ago.
     let recent = history
@@ -231,6 +234,7 @@ fn wrong_assignment(
     if history[recent..].iter().any(|(_, brokers)| is_round_robin(brokers, now)) {
         return None;
     }
+
     let replicas: Vec<Vec<_>> =
         now.values().map(|ids| ids.iter().map(|id| id.0).collect()).collect();
     Some(message!(
@@ -258,6 +262,7 @@ fn uneven_stripes(topic: &str, assignment: &Assignment, kafka: &KafkaState) -> O
     if !spans_too_few_racks && !has_uneven_leaders {
         return None;
     }
+
     Some(message!(
         "uneven-assignment",
         "{topic} has the uneven assignment {replicas}",
@@ -280,6 +285,7 @@ fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
         let rack = if has_racks { rack.as_deref() } else { None };
         by_rack.entry(rack).or_default().push(*id);
     }
+
     if let Some(ids) = by_rack.get_mut(&None) {
         // Without racks, the list is in hash order (`MetadataCache.getAliveBrokers`). The leaders
         // reveal that order only if there is a partition for each broker.
@@ -290,6 +296,8 @@ fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
         }
         ids.sort_by_key(|id| leaders.iter().position(|leader| leader == id));
     }
+
+    // Order the brokers so that their racks alternate.
     let mut in_turn = Vec::new();
     for turn in 0..brokers.len() {
         for (rack, ids) in &by_rack {
@@ -298,6 +306,8 @@ fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
             }
         }
     }
+
+    // Kafka picks the start and the shift at random, so any pair is acceptable.
     for start in 0..in_turn.len() {
         for shift in 0..in_turn.len() {
             if is_placed_from(assignment, &in_turn, by_rack.len(), start, shift) {
@@ -323,6 +333,7 @@ fn is_placed_from(
         let shift = shift + partition / n;
         let followers = (0..n.saturating_sub(1) * racks)
             .map(|step| in_turn[(first + 1 + (shift * racks + step) % (n - 1)) % n]);
+
         let mut expected = Vec::new();
         let mut used_racks = SortedSet::new();
         for (id, rack) in [in_turn[first]].into_iter().chain(followers) {
@@ -377,6 +388,7 @@ impl Invariant for PartitionGrowth {
         {
             self.targets.entry(partition.clone()).or_default().push(target.clone());
         }
+
         let StateChange::AssignmentChanged { topic, was, now } = change else { return };
         cx.mark_evaluated_if(!was.is_empty());
         let before = was.len();
@@ -386,6 +398,7 @@ impl Invariant for PartitionGrowth {
             was: was.clone(),
             now: now.clone(),
         };
+
         if after < before {
             cx.fail_with(
                 anomaly(),
@@ -395,6 +408,7 @@ impl Invariant for PartitionGrowth {
                 ),
             );
         }
+
         for (number, old) in was.iter() {
             let Some(new) = now.get(number) else { continue };
             if old == new || self.was_requested(topic, *number, new) {
@@ -579,6 +593,7 @@ impl ReassignmentOrder {
                 waiting.adding.retain(|id| !now.isr.contains(id));
             }
         }
+
         self.waiting.retain(|key, Reassignment { adding, removing }| {
             let partition = cx.state.kafka.partition(*key);
             let Some(state) = &partition.state else { return false };
@@ -589,6 +604,7 @@ impl ReassignmentOrder {
             else {
                 return !adding.is_empty();
             };
+
             cx.mark_evaluated_if(!removing.is_empty());
             let removed = removing.iter().find(|id| !partition.assigned_replicas.contains(id));
             let Some(old) = removed else { return true };

@@ -79,6 +79,7 @@ impl Invariant for GroupProgress {
                 let is_current =
                     partition.is_some_and(|partition| partition.confirmed_leader == Some(*by));
                 self.apply(group, event, is_current);
+
                 if let GroupEvent::OffsetFetched(name, found) = &**event
                     && let Some(bounds) = self.commits.get(&(group.clone(), name.clone()))
                     && let Some(lowest) = bounds.lowest
@@ -132,6 +133,7 @@ impl Invariant for GroupProgress {
                 let member = kafka.client(*client);
                 cx.mark_evaluated();
                 let one = &member.name;
+
                 for (key, (owner, started_at)) in &self.owners {
                     if key.group != *group || key.generation != *generation {
                         continue;
@@ -172,6 +174,7 @@ impl Invariant for GroupProgress {
                         _ => {}
                     }
                 }
+
                 for &partition in partitions {
                     let key =
                         OwnershipKey { group: group.clone(), generation: *generation, partition };
@@ -246,6 +249,7 @@ impl Invariant for GenerationFencing {
         let is_current = durable_partition(group, cx)
             .is_some_and(|partition| partition.confirmed_leader == Some(*by));
         cx.mark_evaluated_if(is_current && *stored > 0);
+
         match **event {
             GroupEvent::Removed => *stored = 0,
             _ if !is_current => {}
@@ -356,12 +360,14 @@ impl Invariant for OffsetRetention {
                 .extend(groups.iter().map(|group| ((at.broker, group.id.clone()), group.members)));
             self.changed_at.retain(|(on, _), _| *on != at.broker);
         }
+
         let StateChange::GroupChanged { by, group, event } = change else { return };
         cx.mark_evaluated_if(matches!(
             **event,
             GroupEvent::OffsetsRemoved { have_expired: true, .. }
         ));
         let member_count = self.members.entry((*by, group.clone())).or_default();
+
         match **event {
             GroupEvent::GenerationStarted { members, .. } => {
                 *member_count = members;
@@ -376,7 +382,9 @@ impl Invariant for OffsetRetention {
             }
             // Offsets that a transaction commits later belong to a new group, which has had no
             // members.
-            GroupEvent::Removed => _ = self.changed_at.remove(&(*by, group.clone())),
+            GroupEvent::Removed => {
+                self.changed_at.remove(&(*by, group.clone()));
+            }
             GroupEvent::OffsetsRemoved { have_expired: true, .. } if *member_count > 0 => {
                 cx.fail(message!(
                     "active-offsets-expired",
@@ -442,6 +450,7 @@ impl Invariant for MemberSessions {
         let clock = cx.world.clock(broker.node).unwrap_or(cx.state.now);
         let timeout_ms = self.timeouts.entry(group.clone()).or_insert(i32::MAX);
         let coordinated = self.groups.entry((*by, group.clone())).or_default();
+
         match &**event {
             GroupEvent::JoinReceived { session_timeout_ms, .. }
             | GroupEvent::MemberJoined { session_timeout_ms, .. } => {
@@ -460,6 +469,7 @@ impl Invariant for MemberSessions {
                 cx.mark_evaluated();
                 coordinated.unbalanced_since =
                     if coordinated.is_rebalancing { None } else { Some(cx.state.now) };
+
                 let Some(heard_at) = coordinated.last_heartbeats.remove(member) else { return };
                 let who = &broker.name;
                 let silence = clock.duration_since(heard_at);
@@ -525,6 +535,7 @@ impl Invariant for JoinResponses {
             cx.mark_evaluated();
             self.waiting.retain(|join| (join.at, join.request) != (by, request));
         }
+
         let StateChange::GroupChanged { by, group, event } = change else { return };
         match **event {
             GroupEvent::JoinReceived { request, .. } => self.waiting.push(WaitingJoin {
@@ -615,7 +626,7 @@ impl Invariant for AllPartitionsAssigned {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         match change {
             StateChange::PartitionsFound { client, count } => {
-                _ = self.found.insert(*client, *count)
+                self.found.insert(*client, *count);
             }
             StateChange::GroupChanged { group, event, .. } => {
                 if let GroupEvent::GenerationStarted { generation: number, members } = **event {
@@ -660,12 +671,14 @@ impl AllPartitionsAssigned {
         let member = members.get_mut(&client)?;
         member.found_before = member.found_at_last;
         member.found_at_last = *self.found.get(&client)?;
+
         let found = members.values().map(|member| member.found_before).min()?;
         let assigned: usize = members.values().map(|member| member.assigned).sum();
         cx.mark_evaluated_if(members.len() == *size);
         if members.len() != *size || assigned >= found as usize {
             return None;
         }
+
         let may_have_returned = members.keys().any(|key| {
             let member = state.kafka.client(*key);
             member.is_static() && member.waits.has_ever_exited
@@ -673,6 +686,7 @@ impl AllPartitionsAssigned {
         if cx.skips(group, &[(may_have_returned, ExemptionReason::StaticMember)]) {
             return None;
         }
+
         // Without its members, the generation is not reported again at the next heartbeat.
         members.clear();
         Some(message!(
@@ -792,6 +806,7 @@ impl Invariant for GroupGaps {
             if !group.is_group || group.resets_to_end || !group.has_started {
                 continue;
             }
+
             cx.mark_evaluated();
             for (partition, offsets) in kafka.skipped_retained_records(group) {
                 let name = &kafka.partition(partition).name;

@@ -73,10 +73,12 @@ impl Invariant for MetadataPropagation {
         if self.next_comparison_at.is_none_or(|at| state.now < at) {
             return;
         }
+
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         let stability = cx.stability;
         let is_quiet = state.now >= self.changed_at + PROPAGATION_TIME;
         let before = std::mem::take(&mut self.outdated);
+
         for ((key, incarnation), cache) in &self.caches {
             let broker = kafka.broker(*key);
             if broker.incarnation != *incarnation || !kafka.is_registered(broker.node) {
@@ -92,10 +94,12 @@ impl Invariant for MetadataPropagation {
                     cx.mark_evaluated();
                     continue;
                 }
+
                 let earlier = before.get(&(*key, index)).filter(|(state, _)| state == actual);
                 let mut since = earlier.map_or(state.now, |(_, since)| *since);
                 let is_late = is_quiet
                     || state.now.duration_since(since) > PROPAGATION_DELAY_MAX + PROPAGATION_TIME;
+                // `Instant::NEVER` marks an entry that has already been reported.
                 if is_late
                     && since != Instant::NEVER
                     && stability.has_stable_controller(limit, state)
@@ -116,6 +120,7 @@ impl Invariant for MetadataPropagation {
                 self.outdated.insert((*key, index), (actual.clone(), since));
             }
         }
+
         let is_settled = is_quiet && self.outdated.is_empty();
         self.next_comparison_at =
             if is_settled { None } else { Some(state.now + COMPARISON_INTERVAL) };

@@ -36,6 +36,7 @@ impl Invariant for MetadataCopy {
             return;
         };
         cx.mark_evaluated_if(matches!(change, StateChange::OwnerChanged));
+
         let problem = match (change, kafka.metadata_owner()) {
             (StateChange::OwnerChanged, _) => migration.copy_difference.clone(),
             (StateChange::TopicRemoved(topic), MetadataOwner::ZooKeeper) => Some(message!(
@@ -84,6 +85,7 @@ impl Invariant for DualWrite {
         let Some(migration) = &kafka.migration else { return };
         let phase = migration.phase(&kafka.metadata);
         let is_due = matches!(phase, MigrationPhase::Copying | MigrationPhase::DualWrite);
+
         if let Some((offset, _)) = migration.unwritten
             && is_due
         {
@@ -101,6 +103,7 @@ impl Invariant for DualWrite {
                 cx.fail_with(Anomaly::DualWriteBehind, message);
             }
         }
+
         if phase == MigrationPhase::DualWrite
             && self.compared != migration.last_change
             && migration
@@ -154,14 +157,15 @@ impl Invariant for Finalization {
             && **record == MetadataRecord::zk_migration_state(ZkMigrationState::PostMigration)
         {
             cx.mark_evaluated();
-            let left = cx
+            let left: Vec<_> = cx
                 .state
                 .kafka
                 .metadata
                 .brokers
                 .values()
-                .filter(|broker| broker.is_migrating_zk_broker);
-            let left: Vec<_> = left.map(|broker| broker.broker_id).collect();
+                .filter(|broker| broker.is_migrating_zk_broker)
+                .map(|broker| broker.broker_id)
+                .collect();
             if !left.is_empty() {
                 let ids = BrokerIds(&left);
                 cx.fail_with(
@@ -199,6 +203,7 @@ impl Invariant for Rollback {
             return;
         };
         cx.mark_evaluated();
+
         let own = kafka.controller_epoch();
         for (topic, partition) in kafka.metadata.partitions() {
             let name = TopicPartition::new(topic.clone(), partition.partition_id);
@@ -215,6 +220,7 @@ impl Invariant for Rollback {
             cx.fail_with(Anomaly::NoLeader(name), message);
             break;
         }
+
         if let Some(difference) = migration.difference(&kafka.metadata) {
             cx.fail_with(
                 Anomaly::RollbackDiffers,

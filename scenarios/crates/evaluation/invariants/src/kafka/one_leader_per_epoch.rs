@@ -46,6 +46,7 @@ impl Invariant for LeaderInIsr {
                 "{name} is led by broker {leader}, which is not in the ISR"
             ));
         }
+
         let assigned = &partition.assigned_replicas;
         // Several changes may have been committed together.
         let mut latest = partition.state.iter().flat_map(|state| &state.isr);
@@ -118,6 +119,7 @@ impl OneLeaderPerEpoch {
                  epoch"
             ));
         }
+
         let index = at.partition.index();
         if self.writers.len() <= index {
             self.writers.resize_with(index + 1, Vec::new);
@@ -131,6 +133,7 @@ impl OneLeaderPerEpoch {
             writers.push((epoch, at.broker));
             return None;
         };
+
         let who = kafka.describe_replica(at);
         let other = &kafka.broker(*other).name;
         Some(message!(
@@ -178,6 +181,7 @@ impl Invariant for EpochFencing {
                         "the leader epoch of {name} decreases from {old} to {new}"
                     ));
                 }
+
                 let old = was.controller_epoch;
                 let new = now.controller_epoch;
                 // During a migration, the controller epoch may come from either ZooKeeper or KRaft.
@@ -227,6 +231,7 @@ impl EpochFencing {
                  {previous_epoch}"
             ));
         }
+
         let current = broker.broker_epoch?;
         let outdated = broker_epoch != BrokerEpoch::UNKNOWN && broker_epoch < current;
         if !outdated || sent <= broker.registered_at {
@@ -268,6 +273,7 @@ impl Invariant for NewLeaderEpochs {
         {
             self.shrinking.insert((at.partition, leader.epoch));
         }
+
         let StateChange::PartitionStateChanged { partition, was: Some(was), now } = change else {
             return;
         };
@@ -277,6 +283,7 @@ impl Invariant for NewLeaderEpochs {
         if was.leader_epoch != epoch {
             return;
         }
+
         if was.leader != now.leader {
             cx.fail(message!(
                 "leader-changed-in-epoch",
@@ -362,6 +369,7 @@ fn commits_beyond_isr(
     if epoch >= newest || to <= leader.log_start {
         return None;
     }
+
     let is_deleted = kafka.topics_to_be_deleted.contains(&partition.name.topic);
     let member = partition.isr.iter().find(|member| {
         let replica = partition.replicas.get(member.index());
@@ -371,6 +379,7 @@ fn commits_beyond_isr(
             && !cx.skips(&partition.name, &[(is_deleted, ExemptionReason::BeingRemoved)])
             && !skips_replica(**member, partition, lost_data, cx)
     })?;
+
     let who = kafka.describe_replica(at);
     let member = &kafka.broker(*member).name;
     Some(message!(

@@ -62,6 +62,7 @@ impl Invariant for ActiveIsrMembers {
             self.fenced_in_copy = kafka.metadata.brokers.keys().copied().collect();
             return;
         }
+
         self.fenced_in_copy.retain(|id| !kafka.metadata.is_active(*id));
         for (topic, partition) in affected_partitions(change, kafka) {
             let PartitionRegistration { partition_id, isr, leader, .. } = partition;
@@ -69,6 +70,7 @@ impl Invariant for ActiveIsrMembers {
             if !leader.is_some() && isr.len() <= 1 {
                 continue;
             }
+
             let name = format_args!("{topic}-{partition_id}");
             for id in isr.iter().filter(|id| !kafka.metadata.is_active(**id)) {
                 let is_copied = self.fenced_in_copy.contains(id);
@@ -126,14 +128,14 @@ impl Invariant for EligibleReplicas {
                 ));
             }
         }
+
         match change {
             StateChange::RecordCommitted(_, record) => {
                 let MetadataRecord::RegisterBroker(broker) = &**record else { return };
                 let kept = partitions
                     .iter()
-                    .find(|(_, partition)| partition.elr.contains(&broker.broker_id));
-                let kept =
-                    kept.map(|(topic, partition)| format!("{topic}-{}", partition.partition_id));
+                    .find(|(_, partition)| partition.elr.contains(&broker.broker_id))
+                    .map(|(topic, partition)| format!("{topic}-{}", partition.partition_id));
                 self.kept.insert(broker.broker_id, kept);
             }
             StateChange::BeganServing(by) => {
@@ -228,6 +230,7 @@ impl Invariant for BrokerEpochs {
             }
             _ => {}
         }
+
         if let StateChange::RecordCommitted(offset, record) = change
             && !matches!(**record, MetadataRecord::PartitionChange(_))
         {
@@ -263,6 +266,7 @@ impl Invariant for BrokerSessions {
         let StateChange::ControllerActed { by, event } = change else { return };
         let controller = &cx.state.kafka.controllers[*by];
         let now = cx.world.clock(controller.node).unwrap_or(cx.state.now);
+
         match **event {
             ControllerEvent::Activated { .. } => {
                 self.last_contacts.retain(|(other, _), _| other != by);
@@ -347,6 +351,7 @@ impl Invariant for BootstrapRecords {
         cx.mark_evaluated();
         let is_first = !self.has_records;
         self.has_records = true;
+
         let begins_bootstrap = match &**record {
             MetadataRecord::BeginTransaction(begin) => {
                 begin.name.as_deref() != Some("ZK Migration")
@@ -401,6 +406,7 @@ impl LastingEligibility {
         let was = self.image.partition(&name)?;
         let mut now = was.clone();
         now.merge(change);
+
         let min_isr = self.image.dynamic_config(topic, BrokerId::NONE, "min.insync.replicas")?;
         let min_isr = was.replicas.len().min(min_isr.parse().ok()?);
         let may_be_unclean = kafka.allows_unclean_election(&name)
@@ -413,6 +419,7 @@ impl LastingEligibility {
         if now.isr.len() >= min_isr || (may_be_unclean && now.leader != was.leader) {
             return None;
         }
+
         cx.mark_evaluated();
         let dropped = was.isr.iter().chain(&was.elr).find(|id| {
             now.replicas.contains(id)
@@ -475,6 +482,7 @@ impl Invariant for PartitionEpochFencing {
         let kafka = &cx.state.kafka;
         let controller = &kafka.controllers[*by];
         cx.mark_evaluated();
+
         // A replaced controller accepts any change that matches its own state, but cannot commit
         // it.
         if controller.active_epoch == Some(kafka.controller_epoch())

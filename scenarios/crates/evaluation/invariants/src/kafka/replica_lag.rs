@@ -140,6 +140,7 @@ impl Invariant for ReplicaLag {
                         "{who} shrinks its ISR, although all members have all records"
                     ));
                 }
+
                 let Some(since) = progress.and_then(|progress| progress.caught_up_at) else {
                     return;
                 };
@@ -168,7 +169,10 @@ impl Invariant for ReplicaLag {
     fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let now = cx.state.now;
+        // The leader checks twice per `replica.lag.time.max.ms`, so it may need 1.5 times that
+        // long.
         let limit = kafka.limits.replica_lag_max.1.saturating_mul(3).divided_by(2) + SHRINK_SLACK;
+
         // Up to Kafka 2.6, the ISR expiration task blocks while an ISR update for any partition
         // waits for ZooKeeper.
         let waiting_brokers = LazyCell::new(|| {
@@ -178,6 +182,7 @@ impl Invariant for ReplicaLag {
                 replicas.filter(|(_, replica)| replica.exists && replica.isr_update_pending);
             pending.map(|(broker, _)| broker).collect::<SortedSet<usize>>()
         });
+
         for progress in self.progress.iter_mut().flatten() {
             let at = progress.leader;
             let partition = kafka.partition(at.partition);
@@ -192,6 +197,7 @@ impl Invariant for ReplicaLag {
                 progress.log_end = leader.log.end();
                 continue;
             }
+
             if partition.confirmed_leader == Some(at.broker)
                 && cx.world.is_healthy(broker.node)
                 && !broker.is_stopping
@@ -203,6 +209,7 @@ impl Invariant for ReplicaLag {
                 if !cx.has_exceeded(condition, &partition.name, limit, late > Duration::ZERO) {
                     continue;
                 }
+
                 let who = kafka.describe_replica(at);
                 let message = message!(
                     "isr-not-shrunk",

@@ -39,8 +39,12 @@ pub struct ReplicaAgreement;
 impl Invariant for ReplicaAgreement {
     fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         let is_any_replicated = cx.state.kafka.partitions.iter().any(|partition| {
-            let replicas = partition.replicas.iter();
-            replicas.filter(|replica| replica.max_high_watermark > Offset::ZERO).count() > 1
+            partition
+                .replicas
+                .iter()
+                .filter(|replica| replica.max_high_watermark > Offset::ZERO)
+                .count()
+                > 1
         });
         cx.mark_evaluated_if(is_any_replicated);
     }
@@ -53,6 +57,7 @@ impl Invariant for ReplicaAgreement {
         let newest = partition.state.as_ref().map(|state| state.leader_epoch);
         let follows =
             matches!(replica.role, ReplicaRole::Following(_)) && Some(replica.epoch) == newest;
+
         let corrupt = replica.log.containing(*from);
         let corrupt =
             corrupt.is_some_and(|batch| kafka.may_have_corrupt_epoch(at.partition, batch));
@@ -69,6 +74,7 @@ impl Invariant for ReplicaAgreement {
             (corrupt, ExemptionReason::CorruptDisk),
             (is_deleted, ExemptionReason::RemovedRecords),
         ];
+
         if (follows || partition.confirmed_leader == Some(at.broker))
             && !cx.skips(&partition.name, &reasons)
         {
@@ -107,6 +113,7 @@ impl Invariant for LogMatching {
         let partition = kafka.partition(at.partition);
         let base = batch.base_offset;
         let epoch = batch.epoch;
+
         let conflicts = partition.replicas.iter().enumerate().find(|(index, replica)| {
             *index != at.broker.index()
                 && replica.log.end() > base
@@ -115,6 +122,7 @@ impl Invariant for LogMatching {
                     .containing(base)
                     .is_some_and(|other| other.epoch == epoch && other != batch)
         });
+
         if let Some((other, _)) = conflicts {
             let who = &kafka.broker(at.broker).name;
             let other = &kafka.brokers[other].name;
@@ -190,12 +198,14 @@ fn epoch_decreases(at: ReplicaKey, cx: &mut InvariantContext<'_>) -> Option<(Ano
     if now >= was || now == LeaderEpoch::UNKNOWN {
         return None;
     }
+
     let is_corrupt = kafka.may_have_corrupt_epoch(at.partition, last)
         || kafka.may_have_corrupt_epoch(at.partition, before);
     let name = &kafka.partition(at.partition).name;
     if cx.skips(name, &[(is_corrupt, ExemptionReason::CorruptDisk)]) {
         return None;
     }
+
     let who = kafka.describe_replica(at);
     let message = message!(
         "batch-epoch-decreased",
@@ -216,13 +226,15 @@ fn epoch_cache_mismatch(
     // After a crash, the log start offset may move back. The leader epoch cache no longer covers
     // the records that reappear.
     let deleted_before = kafka.partition(at.partition).deleted_before;
-    let mut epochs =
-        opened.epochs.iter().enumerate().filter(|(_, (_, start))| *start >= deleted_before);
-    let wrong = epochs.find(|(index, (epoch, start))| {
-        let cached = cache.iter().find(|(cached, _)| cached == epoch);
-        // The first epoch may have started before the part of the log that is compared.
-        cached.is_none_or(|(_, cached)| cached != start && *index != 0)
-    });
+    let wrong =
+        opened.epochs.iter().enumerate().filter(|(_, (_, start))| *start >= deleted_before).find(
+            |(index, (epoch, start))| {
+                let cached = cache.iter().find(|(cached, _)| cached == epoch);
+                // The first epoch may have started before the part of the log that is compared.
+                cached.is_none_or(|(_, cached)| cached != start && *index != 0)
+            },
+        );
+
     let who = kafka.describe_replica(at);
     let message = match wrong {
         _ if !ascends => message!(
@@ -239,6 +251,7 @@ fn epoch_cache_mismatch(
         }
         None => return None,
     };
+
     let mut batches = kafka.replica(at)?.log.from_index(0).iter();
     let corrupt = opened.disk_damage > DiskDamage::PowerLoss
         || batches.any(|batch| kafka.may_have_corrupt_epoch(at.partition, batch));
@@ -296,6 +309,7 @@ impl Invariant for LogRecovery {
         if let StateChange::LogStartMoved { at, to, .. } = *change {
             self.log_starts.insert((at.partition, at.broker, to));
         }
+
         let StateChange::ReplicaOpened(at, opened) = change else { return };
         let point = opened.recovered.recovery_point;
         let end = opened.recovered.end;
@@ -309,6 +323,7 @@ impl Invariant for LogRecovery {
         if end < point {
             self.outdated.push(OutdatedRecoveryPoint { at: *at, point, log_end: end });
         }
+
         let is_damaged = opened.disk_damage > DiskDamage::PowerLoss;
         cx.mark_evaluated_if(opened.was_known && !is_damaged);
         let name = &cx.state.kafka.partition(at.partition).name;
@@ -328,6 +343,7 @@ fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<Message> {
     if !opened.was_known {
         return None;
     }
+
     if opened.disk_damage == DiskDamage::Undamaged || opened.clean_shutdown {
         if now == was {
             return None;
@@ -342,6 +358,7 @@ fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<Message> {
             "{@how}: its log ended at {was} and now ends at {now}"
         ));
     }
+
     let flushed = flushed.min(was);
     if now > was.max(most) {
         Some(message!(
@@ -429,6 +446,7 @@ impl Invariant for Checkpoints {
             StateChange::ReplicaDeleted(at) => self.deleted.push(*at),
             _ => {}
         }
+
         let StateChange::CheckpointWritten { by, kind, offsets } = change else { return };
         let kafka = &cx.state.kafka;
         let mut truncated = Vec::new();
@@ -442,6 +460,7 @@ impl Invariant for Checkpoints {
             }
             CheckpointKind::LogStart => {}
         }
+
         let topology_version = kafka.topology_version();
         let recreated = recreated_replicas(*by, kafka);
         let now = CheckedCheckpoint { offsets: offsets.clone(), topology_version, recreated };
@@ -450,6 +469,7 @@ impl Invariant for Checkpoints {
         // increase, so an earlier result remains valid.
         let still_true =
             *kind != CheckpointKind::LogStart && before.topology_version == topology_version;
+
         for (index, entry) in offsets.iter().enumerate() {
             if still_true && before.offsets.get(index) == Some(entry) {
                 continue;
@@ -464,6 +484,7 @@ impl Invariant for Checkpoints {
             let Some(partition) = partition else { continue };
             let Some(replica) = partition.replica(*by) else { continue };
             cx.mark_evaluated();
+
             let (what, limit) = match kind {
                 CheckpointKind::HighWatermark if deleted.contains(&name) => {
                     (phrase!("high-watermark", "high watermark"), partition.max_high_watermark)
@@ -493,6 +514,7 @@ impl Invariant for Checkpoints {
                 cx.report(Detection::new(message).about([disk]));
             }
         }
+
         // Some entries were checked leniently, so the next checkpoint cannot reuse these results.
         if !truncated.is_empty() || !deleted.is_empty() {
             self.last.remove(&(*by, *kind));
@@ -516,6 +538,7 @@ fn unsynced_segment(
     if end <= replica.log_start || !is_unsynced(by, name, base, cx) {
         return None;
     }
+
     let who = &broker.name;
     Some(message!(
         "checkpoint-not-synced",
@@ -571,6 +594,7 @@ impl Invariant for FlushBeforeAck {
         if let StateChange::Appended { at, .. } = change {
             self.suspected.retain(|ack| ack.replica != *at || ack.at != cx.state.now);
         }
+
         let StateChange::AckSent { at, last, is_all, .. } = *change else { return };
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
@@ -578,10 +602,12 @@ impl Invariant for FlushBeforeAck {
         if !kafka.limits.flushes_every_batch || !kafka.flushes_every_batch(&partition.name.topic) {
             return;
         }
+
         let name = &partition.name;
         let topic = kafka.topics.get(&name.topic);
         let has_changed = leader.epoch > LeaderEpoch(0)
             || topic.is_none_or(|topic| topic.config_changed_at.is_some());
+
         for member in leader.isr_keys.iter().filter(|member| is_all || **member == at.broker) {
             let Some(replica) = partition.replica(*member) else { continue };
             let need_not_wait = has_changed || kafka.broker(*member).incarnation > 1;
@@ -707,6 +733,7 @@ impl Invariant for LogDeletion {
         if let StateChange::ReassignmentStarted { at, .. } = change {
             self.reassigned.insert(*at);
         }
+
         let StateChange::ReplicaDeleted(at) = change else { return };
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
@@ -714,6 +741,7 @@ impl Invariant for LogDeletion {
         let who = &broker.name;
         let name = &partition.name;
         cx.mark_evaluated();
+
         let reasons = [
             (partition.deletions > 0, ExemptionReason::DeletedTopic),
             (self.reassigned.contains(&at.partition), ExemptionReason::BeingRemoved),

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use broker::event::TransactionState;
 use broker::topic_names::TRANSACTION_STATE;
 use history::kafka::{
-    BatchKey, BatchOutcome, BrokerKey, KafkaState, ObservedKafkaClient, PartitionKey, ReplicaRole,
-    StateChange, StoredTransaction,
+    BatchKey, BatchOutcome, BrokerKey, ClientKey, KafkaState, ObservedKafkaClient, PartitionKey,
+    ReplicaKey, ReplicaRole, StateChange, StoredTransaction,
 };
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::TransactionResult::Commit;
-use kafka_wire::id::{Offset, ProducerIdAndEpoch};
+use kafka_wire::id::{Offset, ProducerIdAndEpoch, TransactionResult};
 use locales::{message, phrase};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
@@ -40,6 +40,7 @@ fn can_write_markers(id: &str, cx: &InvariantContext<'_>) -> bool {
     let Some(state_log) = kafka.transaction_state_partition(id) else { return false };
     let Some(coordinator) = kafka.partition(state_log).confirmed_leader else { return false };
     let from = kafka.broker(coordinator).node;
+
     // A coordinator sends all pending markers for a broker in a single request.
     let ids = kafka.transactions.ids.keys().filter(|other| {
         let stored = kafka.transaction_state_partition(other);
@@ -95,6 +96,7 @@ impl Invariant for ReadCommitted {
         cx.mark_evaluated_if(
             kafka.client(client).config.reads_committed && !kafka.transactions.ids.is_empty(),
         );
+
         let outcome = kafka.transactions.outcome(batch, partition);
         let (what, skip) = match (outcome, is_dropped) {
             (BatchOutcome::Open, _) => {
@@ -122,6 +124,7 @@ impl Invariant for ReadCommitted {
         if cx.skips(&partition.name, skip.as_slice()) {
             return;
         }
+
         let who = &kafka.client(client).name;
         let does = if is_dropped {
             phrase!("verb-drops", "skips")
@@ -169,6 +172,7 @@ impl Invariant for Atomicity {
         let transaction = &kafka.transactions.transactions[index];
         let who = &kafka.client(transaction.client).name;
         cx.mark_evaluated();
+
         let message = match (transaction.committed, transaction.aborted) {
             (Some(committed), Some(aborted)) => {
                 message!(
@@ -196,6 +200,7 @@ impl Invariant for Atomicity {
             }
             _ => return,
         };
+
         if self.reported.insert(index) {
             let batches = transaction.committed.into_iter().chain(transaction.aborted);
             // Records in a deleted topic have no outcome, and their offsets are reused by the
@@ -235,54 +240,71 @@ pub struct ZombieFencing;
 
 impl Invariant for ZombieFencing {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
-        let kafka = &cx.state.kafka;
-        if let StateChange::TransactionalAppend { at, producer } = *change
-            && let Some(replica) = kafka.replica(at)
-            && let Some(marker) =
-                kafka.transactions.fencing_marker(producer, at.partition, &replica.log)
-        {
-            // Producer ids expire according to the wall clock.
-            let until_expiry =
-                (Instant::ZERO + kafka.limits.producer_expiration).duration_since(cx.state.now);
-            let partition = kafka.partition(at.partition);
-            // Older releases drop a producer's state when its last record is deleted, even if
-            // markers follow that record.
-            let kept_from =
-                if kafka.limits.forgets_deleted_producers { Offset::ZERO } else { marker };
-            let is_removed = replica.log_start > kept_from || partition.cleaned_before > marker;
-            let reasons = [
-                (is_removed, ExemptionReason::RemovedRecords),
-                (until_expiry == Duration::ZERO, ExemptionReason::ExpiredProducer),
-            ];
-            if !cx.skips(&partition.name, &reasons) {
-                let who = kafka.describe_replica(at);
-                let message = message!(
-                    "fenced-producer-writes",
-                    "{who} accepts a write from {producer}, although the marker at offset \
-                     {marker} fenced that epoch"
-                );
-                let detection =
-                    Detection::new(message).about([Subject::records_from(at.partition, marker)]);
-                let logs = Subject::all_transactional_ids(kafka).filter_map(|log| log.partition());
-                let clocks = clocks_of(logs.chain([at.partition]), kafka);
-                cx.report(detection.off_by(until_expiry, clocks, Instant::ZERO));
+        match *change {
+            StateChange::TransactionalAppend { at, producer } => {
+                check_fenced_append(at, producer, cx)
             }
+            StateChange::TransactionEnded(index) => check_fenced_commit(index, cx),
+            _ => {}
         }
-        let StateChange::TransactionEnded(index) = *change else { return };
-        let transaction = &cx.state.kafka.transactions.transactions[index];
-        cx.mark_evaluated_if(transaction.fenced_by.is_some());
-        if let Some(later) = transaction.fenced_by
-            && transaction.requested == Some(Commit)
-            && transaction.is_confirmed
-        {
-            let client = kafka.client(transaction.client);
-            let message = message!(
-                "fenced-producer-commits",
-                "{producer} commits a transaction, although it was fenced by {later}",
-                producer = client.name
-            );
-            cx.report(Detection::new(message).about(state_of(client, kafka)));
-        }
+    }
+}
+
+fn check_fenced_append(
+    at: ReplicaKey,
+    producer: ProducerIdAndEpoch,
+    cx: &mut InvariantContext<'_>,
+) {
+    let kafka = &cx.state.kafka;
+    let Some(replica) = kafka.replica(at) else { return };
+    let Some(marker) = kafka.transactions.fencing_marker(producer, at.partition, &replica.log)
+    else {
+        return;
+    };
+
+    // Producer ids expire according to the wall clock.
+    let until_expiry =
+        (Instant::ZERO + kafka.limits.producer_expiration).duration_since(cx.state.now);
+    let partition = kafka.partition(at.partition);
+    // Older releases drop a producer's state when its last record is deleted, even if
+    // markers follow that record.
+    let kept_from = if kafka.limits.forgets_deleted_producers { Offset::ZERO } else { marker };
+    let is_removed = replica.log_start > kept_from || partition.cleaned_before > marker;
+    let reasons = [
+        (is_removed, ExemptionReason::RemovedRecords),
+        (until_expiry == Duration::ZERO, ExemptionReason::ExpiredProducer),
+    ];
+    if cx.skips(&partition.name, &reasons) {
+        return;
+    }
+
+    let who = kafka.describe_replica(at);
+    let message = message!(
+        "fenced-producer-writes",
+        "{who} accepts a write from {producer}, although the marker at offset \
+         {marker} fenced that epoch"
+    );
+    let detection = Detection::new(message).about([Subject::records_from(at.partition, marker)]);
+    let logs = Subject::all_transactional_ids(kafka).filter_map(|log| log.partition());
+    let clocks = clocks_of(logs.chain([at.partition]), kafka);
+    cx.report(detection.off_by(until_expiry, clocks, Instant::ZERO));
+}
+
+fn check_fenced_commit(index: usize, cx: &mut InvariantContext<'_>) {
+    let kafka = &cx.state.kafka;
+    let transaction = &kafka.transactions.transactions[index];
+    cx.mark_evaluated_if(transaction.fenced_by.is_some());
+    if let Some(later) = transaction.fenced_by
+        && transaction.requested == Some(Commit)
+        && transaction.is_confirmed
+    {
+        let client = kafka.client(transaction.client);
+        let message = message!(
+            "fenced-producer-commits",
+            "{producer} commits a transaction, although it was fenced by {later}",
+            producer = client.name
+        );
+        cx.report(Detection::new(message).about(state_of(client, kafka)));
     }
 }
 
@@ -308,28 +330,40 @@ pub struct ProducerEpochs;
 
 impl Invariant for ProducerEpochs {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
-        if let StateChange::RecordsLost { index, records } = *change {
-            let loss = &cx.state.kafka.losses()[index];
-            if *loss.topic == *TRANSACTION_STATE && loss.cause == Some(LossCause::AcksOne) {
-                let who = loss.leader;
-                cx.fail(message!(
-                    "transaction-states-lost",
-                    "broker {who} is missing transaction state changes that had already taken \
-                     effect ({records} in total)"
-                ));
-            }
+        match change {
+            StateChange::RecordsLost { index, records } => check_state_loss(*index, *records, cx),
+            StateChange::ProducerReplaced { id, was, now } => check_epoch_order(id, *was, *now, cx),
+            _ => {}
         }
-        let StateChange::ProducerReplaced { id, was, now } = change else { return };
-        cx.mark_evaluated();
-        // The producer id changes only when its epochs are exhausted.
-        let is_later =
-            if was.id == now.id { now.epoch > was.epoch } else { was.epoch >= i16::MAX - 1 };
-        if !is_later {
-            cx.fail(message!(
-                "producer-epoch-decreased",
-                "the coordinator's state for transactional id {id} regresses from {was} to {now}"
-            ));
-        }
+    }
+}
+
+fn check_state_loss(index: usize, records: u64, cx: &mut InvariantContext<'_>) {
+    let loss = &cx.state.kafka.losses()[index];
+    if *loss.topic == *TRANSACTION_STATE && loss.cause == Some(LossCause::AcksOne) {
+        let who = loss.leader;
+        cx.fail(message!(
+            "transaction-states-lost",
+            "broker {who} is missing transaction state changes that had already taken \
+             effect ({records} in total)"
+        ));
+    }
+}
+
+fn check_epoch_order(
+    id: &str,
+    was: ProducerIdAndEpoch,
+    now: ProducerIdAndEpoch,
+    cx: &mut InvariantContext<'_>,
+) {
+    cx.mark_evaluated();
+    // The producer id changes only when its epochs are exhausted.
+    let is_later = if was.id == now.id { now.epoch > was.epoch } else { was.epoch >= i16::MAX - 1 };
+    if !is_later {
+        cx.fail(message!(
+            "producer-epoch-decreased",
+            "the coordinator's state for transactional id {id} regresses from {was} to {now}"
+        ));
     }
 }
 
@@ -364,11 +398,13 @@ impl Invariant for TransactionCompletion {
             if !is_expired {
                 continue;
             }
+
             let condition = (index, 0);
             if !can_write_markers(id, cx) {
                 cx.pause(condition, id);
                 continue;
             }
+
             let limit = kafka.limits.transaction_abort_interval
                 + kafka.limits.socket_timeout
                 + kafka.limits.max_failover_time();
@@ -462,6 +498,7 @@ impl Invariant for MarkersBeforeCompletion {
         let id = &stored.id;
         let producer = stored.producer.id;
         let is_replaced = stored.coordinator_epoch < kafka.transactions.ids[id].coordinator_epoch;
+
         match stored.state {
             _ if stored.is_loaded || is_replaced => {}
             TransactionState::Prepare(_) => {}
@@ -476,30 +513,43 @@ impl Invariant for MarkersBeforeCompletion {
             }
             TransactionState::Empty | TransactionState::Complete(_) => {
                 for ((_, key), added) in self.added_at.extract_if(|(of, _), _| *of == producer) {
-                    let partition = kafka.partition(key);
-                    cx.mark_evaluated();
-                    let marker = kafka.transactions.next_marker(producer, key, added.committed_end);
-                    let is_deleted = added.deletions != Some(partition.deletions)
-                        || kafka.topics_to_be_deleted.contains(&partition.name.topic);
-                    if marker.is_none_or(|at| at >= partition.max_high_watermark)
-                        && !cx
-                            .skips(&partition.name, &[(is_deleted, ExemptionReason::DeletedTopic)])
-                    {
-                        let who = &kafka.broker(stored.by).name;
-                        let name = &partition.name;
-                        let message = message!(
-                            "marker-missing",
-                            "{who} completes the transaction of {id}, which is still \
-                             open in {name}"
-                        );
-                        let detection = Detection::new(message)
-                            .about([Subject::Log { partition: key, since: added.at }])
-                            .with(Anomaly::MarkerMissing(name.clone(), producer));
-                        cx.report(detection.about(Subject::transactional_id(id, kafka)));
-                    }
+                    check_marker(stored, key, &added, cx);
                 }
             }
         }
+    }
+}
+
+/// Checks that a partition of a completed transaction has a committed marker.
+fn check_marker(
+    stored: &StoredTransaction,
+    key: PartitionKey,
+    added: &AddedPartition,
+    cx: &mut InvariantContext<'_>,
+) {
+    let kafka = &cx.state.kafka;
+    let id = &stored.id;
+    let producer = stored.producer.id;
+    let partition = kafka.partition(key);
+    cx.mark_evaluated();
+
+    let marker = kafka.transactions.next_marker(producer, key, added.committed_end);
+    let is_deleted = added.deletions != Some(partition.deletions)
+        || kafka.topics_to_be_deleted.contains(&partition.name.topic);
+    if marker.is_none_or(|at| at >= partition.max_high_watermark)
+        && !cx.skips(&partition.name, &[(is_deleted, ExemptionReason::DeletedTopic)])
+    {
+        let who = &kafka.broker(stored.by).name;
+        let name = &partition.name;
+        let message = message!(
+            "marker-missing",
+            "{who} completes the transaction of {id}, which is still \
+             open in {name}"
+        );
+        let detection = Detection::new(message)
+            .about([Subject::Log { partition: key, since: added.at }])
+            .with(Anomaly::MarkerMissing(name.clone(), producer));
+        cx.report(detection.about(Subject::transactional_id(id, kafka)));
     }
 }
 
@@ -542,35 +592,56 @@ impl CoordinatedId {
 
 impl Invariant for CoordinatorAborts {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
-        if let StateChange::TransactionStored(stored) = change {
-            let key = CoordinatedId::new(stored.by, &stored.id, &cx.state.kafka);
-            let idle_at = match (stored.state, self.states.get(&key)) {
-                (TransactionState::Empty | TransactionState::Complete(_), _) => cx.state.now,
-                (_, Some((_, idle_at))) if !stored.is_loaded => *idle_at,
-                _ => Instant::ZERO,
-            };
-            self.states.insert(key, ((**stored).clone(), idle_at));
+        match change {
+            StateChange::TransactionStored(stored) => self.remember(stored, cx),
+            StateChange::ProducerFenced { by, id, epoch, has_timed_out } => {
+                self.check_abort(*by, id, *epoch, *has_timed_out, cx);
+            }
+            _ => {}
         }
-        let StateChange::ProducerFenced { by, id, epoch, has_timed_out } = change else { return };
-        let key = CoordinatedId::new(*by, id, &cx.state.kafka);
+    }
+}
+
+impl CoordinatorAborts {
+    fn remember(&mut self, stored: &StoredTransaction, cx: &InvariantContext<'_>) {
+        let key = CoordinatedId::new(stored.by, &stored.id, &cx.state.kafka);
+        let idle_at = match (stored.state, self.states.get(&key)) {
+            (TransactionState::Empty | TransactionState::Complete(_), _) => cx.state.now,
+            (_, Some((_, idle_at))) if !stored.is_loaded => *idle_at,
+            // The transaction may have started at any time, under another coordinator.
+            _ => Instant::ZERO,
+        };
+        self.states.insert(key, (stored.clone(), idle_at));
+    }
+
+    fn check_abort(
+        &self,
+        by: BrokerKey,
+        id: &Arc<str>,
+        epoch: i16,
+        has_timed_out: bool,
+        cx: &mut InvariantContext<'_>,
+    ) {
+        let key = CoordinatedId::new(by, id, &cx.state.kafka);
         let Some((stored, idle_at)) = self.states.get(&key) else {
             cx.skips(id, &[(true, ExemptionReason::UnknownTransaction)]);
             return;
         };
-        let who = &cx.state.kafka.broker(*by).name;
+        let who = &cx.state.kafka.broker(by).name;
         cx.mark_evaluated();
+
         let timeout = stored.timeout;
         let age = cx.state.now.duration_since(*idle_at);
-        if *epoch <= stored.producer.epoch {
+        if epoch <= stored.producer.epoch {
             cx.fail(message!(
                 "abort-without-fencing",
                 "{who} aborts the transaction of {id} without fencing its producer"
             ));
-        } else if *has_timed_out && age < timeout {
+        } else if has_timed_out && age < timeout {
             let kafka = &cx.state.kafka;
             let has_started_here = *idle_at > Instant::ZERO;
             let clocks = if has_started_here {
-                vec![kafka.broker(*by).node]
+                vec![kafka.broker(by).node]
             } else {
                 coordinators(id, kafka)
             };
@@ -617,22 +688,36 @@ pub struct FatalProducerErrors {
 
 impl Invariant for FatalProducerErrors {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
-        if let StateChange::ProducerFenced { id, .. } = change {
-            self.fenced_at.insert(id.clone(), cx.state.now);
+        match change {
+            StateChange::ProducerFenced { id, .. } => {
+                self.fenced_at.insert(id.clone(), cx.state.now);
+            }
+            StateChange::TransactionStored(stored) if stored.is_loaded => {
+                self.loaded.insert(stored.id.clone(), stored.producer);
+            }
+            StateChange::ProducerFailed { client, producer, code, ending } => {
+                self.check_failure(*client, *producer, *code, *ending, cx);
+            }
+            _ => {}
         }
-        if let StateChange::TransactionStored(stored) = change
-            && stored.is_loaded
-        {
-            self.loaded.insert(stored.id.clone(), stored.producer);
-        }
-        let StateChange::ProducerFailed { client, producer, code, ending } = *change else {
-            return;
-        };
+    }
+}
+
+impl FatalProducerErrors {
+    fn check_failure(
+        &self,
+        client: ClientKey,
+        producer: ProducerIdAndEpoch,
+        code: ErrorCode,
+        ending: Option<TransactionResult>,
+        cx: &mut InvariantContext<'_>,
+    ) {
         let kafka = &cx.state.kafka;
         let client = kafka.client(client);
         let id = client.transactional_id.as_ref().expect("the client is transactional");
         let Some(stored) = kafka.transactions.ids.get(id) else { return };
         cx.mark_evaluated();
+
         let has_loaded_later_epoch = self
             .loaded
             .get(id)
@@ -652,6 +737,7 @@ impl Invariant for FatalProducerErrors {
                 ending != Some(result)
             }
         };
+
         let has_reason = is_fenced || code == ErrorCode::INVALID_TXN_STATE && has_other_outcome;
         let reasons = [(has_replaced_coordinator(id, kafka), ExemptionReason::ReplacedCoordinator)];
         if !has_reason && !cx.skips(id, &reasons) {

@@ -162,11 +162,13 @@ impl ConnectionCauses {
                 if let Some(issue) = client.explain_metadata_wait(now) {
                     client.last_metadata_wait = Some(EndedWait { issue, at: now });
                 }
+
                 client.metadata_wait = None;
                 client.full_buffers.clear();
                 for attempt in client.attempts.values_mut() {
                     attempt.is_awaited_for_metadata = false;
                 }
+
                 // In a consume-transform-produce client, the consumer and the producer each request
                 // metadata for their own topic.
                 let topic = leaders.first().map(|(name, _)| &name.topic);
@@ -183,7 +185,9 @@ impl ConnectionCauses {
                     history.kafka.broker_by_id(to).map(|key| history.kafka.broker(key));
                 client.join = coordinator.map(|broker| (broker.node, broker.incarnation));
             }
-            KafkaClientEvent::SendBufferFilled { to } => _ = client.full_buffers.insert(to),
+            KafkaClientEvent::SendBufferFilled { to } => {
+                client.full_buffers.insert(to);
+            }
             KafkaClientEvent::JoinGroupEnded => client.join = None,
             _ => {}
         }
@@ -199,8 +203,10 @@ impl ConnectionCauses {
     }
 
     pub fn believed_leader(&self, client: NodeId, name: &TopicPartition) -> Option<BrokerId> {
-        let mut leaders = self.believed_leaders(client).iter();
-        leaders.find(|(partition, _)| partition == name).map(|(_, leader)| *leader)
+        self.believed_leaders(client)
+            .iter()
+            .find(|(partition, _)| partition == name)
+            .map(|(_, leader)| *leader)
     }
 
     pub fn metadata_source(&self, client: NodeId) -> Option<BrokerId> {
@@ -224,11 +230,14 @@ impl ConnectionCauses {
         {
             return Some(KnownIssue::JoinWaitsForDeadCoordinator);
         }
+
         // A group member has a dedicated connection to its coordinator, with a node id that no
         // broker uses.
-        let mut attempts = client.attempts.iter();
-        let to_coordinator =
-            attempts.find(|(to, _)| to.0 >= 0 && history.kafka.broker_by_id(**to).is_none());
+        let to_coordinator = client
+            .attempts
+            .iter()
+            .find(|(to, _)| to.0 >= 0 && history.kafka.broker_by_id(**to).is_none());
+
         // If no broker is reachable, the wait is not the client's fault.
         let has_alternative = history.kafka.brokers.iter().any(|broker| {
             world.is_up(broker.node)
@@ -238,6 +247,7 @@ impl ConnectionCauses {
         if !has_alternative {
             return None;
         }
+
         to_coordinator
             .and_then(|(_, attempt)| attempt.explain(now))
             .or_else(|| client.explain_metadata_wait(now))
@@ -262,8 +272,10 @@ impl ConnectionCauses {
     /// Returns the known issue if a client is stalled opening a connection that it needed for a
     /// metadata request.
     pub fn explain_metadata_attempt(&self, client: NodeId, now: Instant) -> Option<KnownIssue> {
-        let attempts = self.clients.get(&client)?.attempts.values();
-        attempts
+        self.clients
+            .get(&client)?
+            .attempts
+            .values()
             .filter(|attempt| attempt.was_awaited_for_metadata)
             .find_map(|attempt| attempt.explain(now))
     }

@@ -104,7 +104,9 @@ impl ControllerCauses {
                     self.rejected_isrs.insert(partition.clone(), stored.leader_epoch);
                 }
             }
-            BrokerEvent::IsrUpdated { partition, .. } => _ = self.rejected_isrs.remove(partition),
+            BrokerEvent::IsrUpdated { partition, .. } => {
+                self.rejected_isrs.remove(partition);
+            }
             BrokerEvent::AddsPartitionsUnconditionally { topic, read, total } => {
                 let topic = topic.clone();
                 let read = read.clone();
@@ -182,9 +184,12 @@ impl ControllerCauses {
             Anomaly::NoLeader(name) => {
                 let cancelled = self.cancelled.get(name)?;
                 let now = find(name, kafka)?;
-                let mut isr = now.state.as_ref()?.isr.iter();
-                let is_cause =
-                    isr.all(|id| cancelled.contains(id) && !now.assigned_replicas.contains(id));
+                let is_cause = now
+                    .state
+                    .as_ref()?
+                    .isr
+                    .iter()
+                    .all(|id| cancelled.contains(id) && !now.assigned_replicas.contains(id));
                 is_cause.then_some(KnownIssue::CancellationRemovesLastReplica)
             }
             Anomaly::ReassignmentUnfinished(name) if self.not_resumed.get(name) == controller => {

@@ -46,10 +46,12 @@ impl DirectoryCauses {
         let Some(was) = self.image.partition(&name) else { return };
         let mut now = was.clone();
         now.merge(change);
+
         self.passed_over.remove(&name);
         if now.isr.len() > was.isr.len().max(1) {
             self.erased.remove(&name);
         }
+
         let moved = now
             .replicas
             .iter()

@@ -33,6 +33,7 @@ impl EligibleReplicaCauses {
                     // An offline partition keeps a non-empty ISR only while ELR is disabled.
                     self.erased.insert(name.clone(), KnownIssue::ElrEnabledWhileLeaderless);
                 }
+
                 self.incomplete.retain(|(partition, id), _| {
                     if partition != name {
                         return true;
@@ -42,6 +43,7 @@ impl EligibleReplicaCauses {
                         now.leader == *id && (!was.isr.contains(id) || was.isr == [*id]);
                     is_electable || was_elected
                 });
+
                 if now.isr.len() < kafka.min_insync_replicas(&name.topic) {
                     for id in now.elr.iter().filter(|id| !now.replicas.contains(id)) {
                         self.incomplete.insert((name.clone(), *id), KnownIssue::EligibleWithoutLog);

@@ -201,6 +201,7 @@ impl KnownCauses {
             }
             _ => {}
         }
+
         for change in &kafka.changes {
             self.controller.on_change(change, kafka);
             self.directories.on_change(change);
@@ -208,6 +209,7 @@ impl KnownCauses {
             self.producers.on_change(change, kafka);
             self.registrations.on_change(change, kafka);
             self.transactions.on_change(change, kafka);
+
             match change {
                 StateChange::TopicRemoved(topic) => {
                     self.replicas.topic_removed(topic);
@@ -250,6 +252,7 @@ impl KnownCauses {
         else {
             return;
         };
+
         let kafka = &history.kafka;
         let named = anomaly.partition().and_then(|name| Subject::named(name, kafka));
         let places = if named.is_some() || matches!(anomaly, Anomaly::TransactionSplit(_)) {
@@ -258,6 +261,7 @@ impl KnownCauses {
             // Any other anomaly is a corruption of the metadata.
             vec![None]
         };
+
         for place in places {
             if !self.corruptions.contains(&(cause, place)) {
                 self.corruptions.push((cause, place));
@@ -288,14 +292,14 @@ impl KnownCauses {
                 self.corruption_of(awaited.as_slice())?;
             }
         }
+
         self.corruption_of(subjects)
     }
 
     /// Returns the known issue, if any, that corrupted data on which these subjects (nodes,
     /// partitions or records) depend. Every subject depends on the metadata.
     fn corruption_of(&self, subjects: &[Subject]) -> Option<KnownIssue> {
-        let mut corruptions = self.corruptions.iter();
-        let found = corruptions.find(|(_, place)| {
+        let found = self.corruptions.iter().find(|(_, place)| {
             place.is_none() || subjects.iter().any(|subject| subject.partition() == *place)
         });
         found.map(|(cause, _)| *cause)
@@ -430,8 +434,7 @@ impl CauseSearch<'_> {
     fn blocked_pipeline(&self, client: NodeId) -> Option<KnownIssue> {
         let kafka = &self.history.kafka;
         let pipeline = kafka.client_on(client).filter(|client| client.output_topic.is_some())?;
-        let mut pending = pipeline.pending_batches();
-        pending.find_map(|batch| {
+        pipeline.pending_batches().find_map(|batch| {
             self.wait(client, &kafka.partition(batch.partition).name).or_else(|| {
                 self.causes.connections.explain_metadata_attempt(client, self.history.now)
             })
@@ -460,14 +463,17 @@ impl CauseSearch<'_> {
                 // `send` and transaction completion wait for the preceding batches.
                 (None, Symptom::SendBlocks | Symptom::Stalls) => continue,
                 // A newly started consumer has not reached any partition yet.
-                (None, Symptom::CannotRead) => {
-                    let mut partitions = self.causes.connections.believed_leaders(client).iter();
-                    partitions.find_map(|(name, _)| self.wait(client, name))?
-                }
+                (None, Symptom::CannotRead) => self
+                    .causes
+                    .connections
+                    .believed_leaders(client)
+                    .iter()
+                    .find_map(|(name, _)| self.wait(client, name))?,
                 (None, _) => return None,
             };
             first.get_or_insert(issue);
         }
+
         // A transactional producer with no pending batch is waiting for its coordinator.
         first.or_else(|| self.causes.connections.explain_attempt(client, self.history.now))
     }

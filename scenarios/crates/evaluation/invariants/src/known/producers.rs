@@ -89,6 +89,7 @@ impl ProducerCauses {
         if *error != ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {
             return;
         }
+
         let producer = kafka.client(*client);
         let id = |number| ClientBatchId { client: *client, partition: by.partition, number };
         let issue = if let Some(snapshot) =
@@ -105,6 +106,7 @@ impl ProducerCauses {
         } else {
             return;
         };
+
         for (number, pending) in producer.pending_batches_of(by.partition) {
             if pending.first_sent_at.is_some() {
                 self.forgotten.insert(id(number), issue);

@@ -107,9 +107,12 @@ impl TransactionCauses {
                 let producer = stored.producer.id;
                 self.ids.insert(producer, stored.id.clone());
                 self.producers.insert(stored.id.clone(), stored.producer);
+
                 match stored.state {
                     _ if stored.is_loaded => {}
-                    TransactionState::Ongoing => _ = self.ending.remove(&producer),
+                    TransactionState::Ongoing => {
+                        self.ending.remove(&producer);
+                    }
                     TransactionState::Prepare(result)
                         if !self.ending.contains(&producer)
                             && self.abandoned_ends.contains(&(stored.producer, result)) =>
@@ -120,6 +123,7 @@ impl TransactionCauses {
                     }
                     _ => {}
                 }
+
                 if stored.is_loaded {
                     self.forgotten
                         .extend(self.only_loaded.iter().copied().filter(|(id, _)| *id == producer));
@@ -130,6 +134,7 @@ impl TransactionCauses {
                 } else {
                     self.only_loaded.retain(|(id, _)| *id != producer);
                 }
+
                 self.unfinished.retain(|(id, _)| *id != producer);
                 if matches!(stored.state, TransactionState::Ongoing | TransactionState::Prepare(_))
                 {
@@ -187,9 +192,11 @@ impl TransactionCauses {
     pub fn explain_unstable_offsets(&self, group: &str, kafka: &KafkaState) -> Option<KnownIssue> {
         let partition = kafka.offsets_partition(group)?;
         let key = kafka.find_partition_key(&partition.name.topic, partition.name.partition)?;
-        let mut open =
-            kafka.transactions.open_in(key, &partition.leader_replica()?.log).into_iter();
-        open.find_map(|(producer, first)| self.explain_hanging((producer, key), first, kafka))
+        kafka
+            .transactions
+            .open_in(key, &partition.leader_replica()?.log)
+            .into_iter()
+            .find_map(|(producer, first)| self.explain_hanging((producer, key), first, kafka))
     }
 
     /// Returns the known issue if a transaction was ended partway through, or if records that were
@@ -205,13 +212,15 @@ impl TransactionCauses {
         }
 
         let split = &kafka.transactions.transactions[transaction];
-        let mut batches = split.committed.into_iter().chain(split.aborted);
-        let missing_marker = batches.find_map(|BatchKey { partition, .. }| {
-            if self.left_open.contains(&(producer, partition)) {
-                return Some(KnownIssue::HangingTransaction);
-            }
-            self.explain_missing_marker((producer, partition))
-        });
+        let missing_marker = split.committed.into_iter().chain(split.aborted).find_map(
+            |BatchKey { partition, .. }| {
+                if self.left_open.contains(&(producer, partition)) {
+                    return Some(KnownIssue::HangingTransaction);
+                }
+                self.explain_missing_marker((producer, partition))
+            },
+        );
+
         if missing_marker.is_none() && self.ended_by_stale_marker.contains(&transaction) {
             return Some(KnownIssue::UnregisteredBrokerLeads);
         }
@@ -228,18 +237,20 @@ impl TransactionCauses {
         let state = kafka.transactions.ids.get(transactional_id).map(|latest| latest.state);
         let is_ending = matches!(state, Some(TransactionState::Prepare(_)));
         let previous = ProducerIdAndEpoch { epoch: stored.epoch - 1, ..stored };
-        let mut participants = self.unfinished.iter().filter(|(id, _)| *id == producer);
-        let is_rejected = participants.any(|&(_, key)| {
-            let Some(leader) = kafka.partition(key).leader_replica() else { return false };
-            let transactions = &kafka.transactions;
-            if transactions.fencing_marker(stored, key, &leader.log).is_some() {
-                return true;
-            }
-            // A retried marker is rejected once the next transaction has started (KIP-1228).
-            is_ending
-                && transactions.fencing_marker(previous, key, &leader.log).is_some()
-                && transactions.open_in(key, &leader.log).contains_key(&producer)
-        });
+
+        let is_rejected =
+            self.unfinished.iter().filter(|(id, _)| *id == producer).any(|&(_, key)| {
+                let Some(leader) = kafka.partition(key).leader_replica() else { return false };
+                let transactions = &kafka.transactions;
+                if transactions.fencing_marker(stored, key, &leader.log).is_some() {
+                    return true;
+                }
+                // A retried marker is rejected once the next transaction has started (KIP-1228).
+                is_ending
+                    && transactions.fencing_marker(previous, key, &leader.log).is_some()
+                    && transactions.open_in(key, &leader.log).contains_key(&producer)
+            });
+
         let is_cause = is_rejected && !state_log.loss_events.is_empty();
         is_cause.then_some(KnownIssue::HangingTransaction)
     }

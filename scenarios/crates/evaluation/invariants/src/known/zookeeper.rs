@@ -42,7 +42,9 @@ impl ZooKeeperCauses {
                 server.recovered_snapshot = snapshot;
             }
             QuorumPeerEvent::SnapshotLeftUnsynced { zxid } => server.unsynced_snapshot = zxid,
-            QuorumPeerEvent::EpochEnteredEarly { epoch } => _ = server.early_epochs.insert(epoch),
+            QuorumPeerEvent::EpochEnteredEarly { epoch } => {
+                server.early_epochs.insert(epoch);
+            }
             QuorumPeerEvent::Synced { last_zxid } => server.synced_to = last_zxid,
             QuorumPeerEvent::EpochRenameLeftUnsynced { epoch } => {
                 server.renamed_epochs.insert(epoch);
@@ -59,6 +61,7 @@ impl ZooKeeperCauses {
         else {
             return None;
         };
+
         let server = self.servers.get(node)?;
         let has_lost_power = history.servers.get(node).is_some_and(|server| server.has_lost_power);
         match *anomaly {

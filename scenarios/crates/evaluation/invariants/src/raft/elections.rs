@@ -53,6 +53,7 @@ impl RaftInvariant for SingleQuorumLeader {
         if !replica.leads() {
             return None;
         }
+
         cx.mark_evaluated();
         if let Some(first) = self.leaders.insert(epoch, id) {
             return Some(message!(
@@ -61,6 +62,7 @@ impl RaftInvariant for SingleQuorumLeader {
                  {first})"
             ));
         }
+
         let has_majority = cx.state.raft.is_majority(&replica.voters, &|_, voter| {
             self.votes.contains(&GrantedVote { epoch, candidate: id, voter: voter.id })
         });
@@ -106,6 +108,7 @@ impl RaftInvariant for DurableElectionState {
                 "votes for {candidate} in epoch {epoch} without persisting the vote"
             ));
         }
+
         let RaftEvent::Transitioned { role, .. } = kind else { return None };
         cx.mark_evaluated();
         // A replica may forget its vote once it knows the epoch's leader.
@@ -117,6 +120,7 @@ impl RaftInvariant for DurableElectionState {
                 "becomes a candidate although it is not a voter"
             ));
         }
+
         let violation = if replica.epoch < before.epoch {
             message!(
                 "raft-epoch-decreased",
@@ -135,6 +139,7 @@ impl RaftInvariant for DurableElectionState {
                 epoch = replica.epoch
             )
         };
+
         let has_lost_state = replica.is_damaged && before.state.is_none();
         let node = format_args!("node {}", replica.id);
         if cx.skips(&node, &[(has_lost_state, ExemptionReason::LostRecords)]) {
@@ -278,6 +283,7 @@ impl RaftInvariant for PreVoteMajority {
         if !is_candidate_after_pre_vote(event, cx) {
             return None;
         }
+
         cx.mark_evaluated();
         let has_majority = cx.state.raft.is_majority(&replica.voters, &|_, voter| {
             let vote = GrantedVote { epoch: before.epoch, candidate: replica.id, voter: voter.id };
@@ -321,6 +327,7 @@ impl RaftInvariant for StableLeadership {
         if !is_candidate_after_pre_vote(event, cx) {
             return None;
         }
+
         cx.mark_evaluated_if(before.epoch > LeaderEpoch(0));
         let is_disruptive = cx.state.raft.is_majority(&before.voters, &|_, voter| {
             voter.appends_since.is_some_and(|since| since < before.state_since)

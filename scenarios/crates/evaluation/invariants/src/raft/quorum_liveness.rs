@@ -58,8 +58,10 @@ impl Invariant for IsolatedQuorumLeader {
             if has_majority || leader.is_timer_stalled || !world.is_healthy(node) {
                 continue;
             }
+
             let limit = leader.config.quorum.check_quorum_timeout().saturating_mul(2)
                 + IN_FLIGHT_FETCH_TIME;
+            // The high watermark is part of the key, so every commit starts a new timer.
             let progress = (node.0 as usize, leader.high_watermark.unwrap_or_default().0 as usize);
             if cx.has_exceeded(progress, &format_args!("node {}", leader.id), limit, true) {
                 cx.fail(message!(
@@ -105,6 +107,7 @@ impl Invariant for QuorumProgress {
         };
         let leader = raft.leader(world).and_then(|node| raft.replica(node));
         cx.mark_evaluated_if(raft.high_watermark().0 > 0);
+
         // The high watermark is part of the key, so every commit starts a new timer.
         let progress = (0, raft.high_watermark().0 as usize);
         let starts =
@@ -117,6 +120,7 @@ impl Invariant for QuorumProgress {
         if leader.is_some_and(|leader| leader.log_end <= raft.high_watermark()) {
             return;
         }
+
         let can_progress = running().all(|(node, replica)| {
             is_fast(node, cx)
                 && replica.state.is_some()
@@ -173,15 +177,18 @@ impl Invariant for VoterCatchUp {
                 ));
                 return;
             }
+
             let lags = (1..raft.high_watermark().0).contains(&voter.log_end.0)
                 && voter.state.is_some()
                 && raft.voters().contains(&node);
             if !lags {
                 continue;
             }
+
             let can_replicate = !voter.is_timer_stalled
                 && is_fast(node, cx)
                 && leader.is_some_and(|leader| world.has_healthy_connection(node, leader));
+            // The log end offset is part of the key, so any progress starts a new timer.
             let progress = (node.0 as usize, voter.log_end.0 as usize);
             let limit = election_round(voter).saturating_mul(CATCH_UP_ROUNDS_MAX);
             let who = format_args!("node {}", voter.id);

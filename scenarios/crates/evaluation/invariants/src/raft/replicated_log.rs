@@ -41,6 +41,7 @@ impl Invariant for QuorumLeaderCompleteness {
         let is_elected =
             matches!(event.kind, RaftEvent::Transitioned { role: RaftRole::Leader, .. });
         cx.mark_evaluated_if(is_elected && committed.offset > Offset::ZERO);
+
         let mut message = match event.kind {
             RaftEvent::Transitioned { role: RaftRole::Leader, .. }
                 if epoch > committed.epoch && !raft.contains(end, committed) =>
@@ -65,6 +66,7 @@ impl Invariant for QuorumLeaderCompleteness {
             }
             _ => return,
         };
+
         if let Some((_, damaged)) = raft.controllers().find(|(_, replica)| replica.is_damaged) {
             message = message!(
                 "raft-after-disk-loss",
@@ -105,8 +107,10 @@ impl RaftInvariant for MajorityReachedHighWatermark {
         if !leader.leads() {
             return None;
         }
+
         cx.mark_evaluated();
         let committed = raft.prefix(leader.end(), *offset);
+        // A sole voter commits records before flushing them.
         let has_flushed = |voter: &RaftReplica| {
             raft.contains(voter.flushed, committed)
                 || (voter.id == leader.id && leader.voters.len() == 1)
@@ -114,6 +118,7 @@ impl RaftInvariant for MajorityReachedHighWatermark {
         if raft.is_majority(&leader.voters, &|_, voter| has_flushed(voter)) {
             return None;
         }
+
         let may_have_been_durable =
             raft.is_majority(&leader.voters, &|_, voter| voter.is_damaged || has_flushed(voter));
         if cx.skips(&"the quorum", &[(may_have_been_durable, ExemptionReason::LostRecords)]) {
@@ -155,6 +160,7 @@ impl RaftInvariant for MonotonicHighWatermark {
         let old = event.before.high_watermark.unwrap_or_default();
         let end = replica.end();
         let epoch = replica.epoch;
+
         if !(old..=end.offset).contains(&offset) {
             return Some(message!(
                 "raft-watermark-invalid",
@@ -256,11 +262,13 @@ impl RaftInvariant for CommittedMetadataStays {
             }
             return Some(event.kind.message());
         }
+
         let kept = match event.kind {
             RaftEvent::Truncated { .. } | RaftEvent::SnapshotFetched(_) => before.high_watermark?,
             RaftEvent::Recovered(_) => before.high_watermark?.min(before.flushed.offset),
             _ => return None,
         };
+
         let has_lost_data = before.is_damaged && matches!(event.kind, RaftEvent::Recovered(_));
         cx.mark_evaluated_if(!has_lost_data);
         if end >= kept || cx.skips(&node, &[(has_lost_data, ExemptionReason::LostRecords)]) {

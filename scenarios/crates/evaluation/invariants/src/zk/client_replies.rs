@@ -73,9 +73,11 @@ impl Invariant for LinearizableWrites {
         let ClientReply { committed, ensemble, zxid, .. } = *reply;
         let Some(min_zxids) = self.min_zxids.remove(&(reply.node, reply.op)) else { return };
         cx.mark_evaluated();
+
         let last = &mut self.last_completed[ensemble];
         *last = (*last).max(zxid);
         let min = min_zxids[ensemble];
+
         let state = cx.state;
         let mut fail = |what: Message| {
             cx.fail(message!(
@@ -90,6 +92,7 @@ impl Invariant for LinearizableWrites {
                 "requested after the reply at {min}, but ordered before it"
             ));
         }
+
         let Some(record) = committed.record(zxid) else {
             return fail(message!(
                 "reply-before-commit",
@@ -101,6 +104,7 @@ impl Invariant for LinearizableWrites {
                 if let Some(why) = wrong_success(reply, record) {
                     fail(why);
                 }
+
                 let members = state.members(ensemble).map(|(_, server)| server);
                 let holders: Vec<_> = members
                     .filter(|server| {
@@ -123,6 +127,7 @@ impl Invariant for LinearizableWrites {
                          servers"
                     ));
                 }
+
                 let write =
                     AcknowledgedWrite { digest: record.digest, client: reply.node, op: reply.op };
                 self.acknowledged.insert((ensemble, zxid), write);
@@ -182,6 +187,7 @@ fn wrong_success(reply: &ClientReply<'_>, record: &TxnLogEntry) -> Option<Messag
             "the committed transaction differs from the requested operation"
         ));
     }
+
     let before = |path: &str| reply.committed.znode_at(path, zxid_before(reply.zxid));
     match (&record.txn, reply.operation) {
         (Txn::Create { path: created, .. }, _) => {
@@ -332,6 +338,7 @@ impl Invariant for SessionOrder {
         if session != reply.session {
             return;
         }
+
         cx.mark_evaluated();
         if reply.op <= op {
             cx.fail(message!(
@@ -376,6 +383,7 @@ impl Invariant for ConsistentReads {
             }
             return;
         }
+
         if let Some((session, written)) = self.last_writes.get(&reply.node)
             && *session == reply.session
             && reply.zxid < *written
@@ -386,6 +394,7 @@ impl Invariant for ConsistentReads {
                 reply = reply.describe()
             ));
         }
+
         cx.mark_evaluated();
         // A zxid with the counter 0 only marks the start of an epoch.
         let is_transaction = reply.zxid.counter() != 0;
@@ -415,6 +424,7 @@ fn wrong_read(reply: &ClientReply<'_>) -> Option<Message> {
     else {
         return None;
     };
+
     let znode = reply.committed.znode_at(path, reply.zxid);
     let is_correct = match reply.outcome {
         OperationOutcome::ServerError(error_code::NO_NODE) => znode.is_none(),
@@ -446,6 +456,7 @@ fn wrong_read(reply: &ClientReply<'_>) -> Option<Message> {
     if is_correct {
         return None;
     }
+
     Some(match znode {
         None => message!("actual-no-znode", "the znode did not exist"),
         Some(znode) => message!(
@@ -536,6 +547,7 @@ impl Invariant for SequentialZnodes {
                 reply = reply.describe()
             ));
         };
+
         // Replies may arrive in any order, so each is compared with its neighbours by zxid.
         let parent = (reply.ensemble, parent_path(created).into());
         let given = self.suffixes.entry(parent).or_default();
@@ -551,6 +563,7 @@ impl Invariant for SequentialZnodes {
                 reply = reply.describe()
             ));
         }
+
         given.insert(reply.zxid, suffix);
     }
 }
@@ -654,7 +667,9 @@ impl Invariant for ReadOnlyZnodes {
                     self.read_only.insert((ensemble, path.clone()));
                 }
             }
-            Txn::Delete { path } => _ = self.read_only.remove(&(ensemble, path.clone())),
+            Txn::Delete { path } => {
+                self.read_only.remove(&(ensemble, path.clone()));
+            }
             Txn::SetData { path, .. } if self.read_only.contains(&(ensemble, path.clone())) => {
                 cx.fail(message!(
                     "acl-ignored",

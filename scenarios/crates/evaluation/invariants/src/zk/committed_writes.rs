@@ -88,16 +88,19 @@ impl Durability {
         let ensemble = leader.ensemble;
         self.committed.insert((ensemble, zxid.epoch()), zxid);
         let holders = self.holders.remove(&(ensemble, zxid)).unwrap_or_default();
+        // Commits are in order, so earlier proposals of this epoch need no more tracking.
         let before = (ensemble, Zxid::new(zxid.epoch(), 0))..(ensemble, zxid);
         while let Some(key) = self.holders.range(before.clone()).next().map(|(key, _)| *key) {
             self.holders.remove(&key);
         }
+
         let voters = state.voters_of(leader);
         let holders: Vec<NodeId> = holders.into_iter().collect();
         let servers = holders.iter().filter_map(|node| state.servers.get(node));
         if voters.is_quorum(servers.map(|server| server.sid)) {
             return None;
         }
+
         let needed = majority_of(voters.len());
         let names: Vec<&str> = holders.iter().map(|node| server_name(state, *node)).collect();
         let on = match names.as_slice() {
@@ -120,6 +123,7 @@ fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<Messa
     if leader.history.fingerprint_at(committed.last_zxid()) == committed.fingerprint() {
         return None;
     }
+
     let mut missing = committed
         .txns
         .iter()
@@ -142,8 +146,9 @@ fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<Messa
 /// misses such a gap if later writes have overwritten the missing ones.
 fn gap_in_history(follower: &ObservedZkServer, state: &History) -> Option<Message> {
     let committed = state.committed_state(follower).txns.iter().map(|(zxid, _)| *zxid);
-    let mut delivered = committed.take_while(|zxid| *zxid <= follower.last_processed);
-    let missing = delivered.find(|zxid| follower.entry(*zxid).is_none())?;
+    let missing = committed
+        .take_while(|zxid| *zxid <= follower.last_processed)
+        .find(|zxid| follower.entry(*zxid).is_none())?;
     Some(message!(
         "zab-follower-incomplete",
         "{server} becomes a follower but is missing committed transaction {missing}",
@@ -237,6 +242,7 @@ impl SyncBeforeAck {
                 saved = saved.max(snapshot.zxid);
             }
         }
+
         for entry in server.history.iter().filter(|entry| entry.zxid > saved) {
             let is_synced = match &entry.log_position {
                 Some((file, _)) => {
@@ -288,6 +294,7 @@ impl Invariant for SyncBeforeAck {
             }
             _ => {}
         }
+
         let QuorumPeerEvent::Acknowledged { zxid } = event.kind else { return };
         cx.mark_evaluated_if(!event.server.ensemble_config.skips_sync);
         let Some(entry) = event.server.entry(*zxid) else {
@@ -296,6 +303,7 @@ impl Invariant for SyncBeforeAck {
                 "{name} acknowledges {zxid}, which it does not have"
             ));
         };
+
         if !is_durable(entry, event.node, cx.world) && !is_stored_as_configured(entry, event.server)
         {
             let place = match &entry.log_position {
@@ -352,7 +360,9 @@ impl Invariant for HistoryRecovery {
             QuorumPeerEvent::Logged { .. } | QuorumPeerEvent::Applied { .. } => {
                 self.truncated_to.remove(&node);
             }
-            QuorumPeerEvent::Synced { last_zxid } => _ = self.synced_to.insert(node, *last_zxid),
+            QuorumPeerEvent::Synced { last_zxid } => {
+                self.synced_to.insert(node, *last_zxid);
+            }
             QuorumPeerEvent::Recovered { last_zxid, .. } => {
                 if let Some(to) = self.truncated_to.remove(&node)
                     && server.last_zxid() > to
@@ -364,6 +374,7 @@ impl Invariant for HistoryRecovery {
                          {last_zxid}"
                     ));
                 }
+
                 cx.mark_evaluated_if(server.history_before_recovery.last_zxid() > Zxid::ZERO);
                 compare_with_history(node, server, cx);
                 let synced = self.synced_to.insert(node, *last_zxid);
@@ -385,6 +396,7 @@ fn compare_with_history(node: NodeId, server: &ObservedZkServer, cx: &mut Invari
     if before.fingerprint_at(last) == now.fingerprint_at(last) {
         return;
     }
+
     let gap = before.iter().find(|entry| entry.zxid <= last && now.entry(entry.zxid).is_none());
     match gap {
         Some(entry) => cx.fail_with(
@@ -409,8 +421,12 @@ fn lost_durable(
 ) -> Option<Message> {
     let name = &server.name;
     let last = server.history.last_zxid();
-    let mut beyond = server.history_before_recovery.iter().filter(|entry| entry.zxid > last);
-    let zxid = beyond.find(|entry| is_durable(entry, node, world))?.zxid;
+    let zxid = server
+        .history_before_recovery
+        .iter()
+        .filter(|entry| entry.zxid > last)
+        .find(|entry| is_durable(entry, node, world))?
+        .zxid;
     Some(message!(
         "history-too-short",
         "{name} recovers transactions only up to {last}, although {zxid} is on its disk"

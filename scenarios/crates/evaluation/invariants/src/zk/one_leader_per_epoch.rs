@@ -175,6 +175,7 @@ impl EpochOrder {
         if before.wipes != server.wipe_count {
             *before = PersistedEpochs { wipes: server.wipe_count, ..PersistedEpochs::default() };
         }
+
         let name = &server.name;
         let accepted = server.accepted_epoch;
         let current = server.current_epoch;
@@ -198,6 +199,7 @@ impl EpochOrder {
                 ),
             );
         }
+
         before.accepted = accepted;
         before.current = current;
     }
@@ -233,6 +235,7 @@ impl EpochOrder {
         let accepted = server.accepted_epoch;
         let current = server.current_epoch;
         cx.mark_evaluated();
+
         if accepted < before.accepted || current < before.current {
             cx.fail(message!(
                 "zab-epoch-decreased",
@@ -245,6 +248,7 @@ impl EpochOrder {
                 "{name} is in epoch {current}, but has only accepted {accepted}"
             ));
         }
+
         before.accepted = accepted;
         before.current = current;
     }
@@ -285,6 +289,7 @@ impl Invariant for EpochPromises {
         let name = &server.name;
         let accepted = server.accepted_epoch;
         let wipe_count = server.wipe_count;
+
         match *kind {
             QuorumPeerEvent::EpochPromised { epoch } => {
                 cx.mark_evaluated();

@@ -46,6 +46,7 @@ impl Invariant for Ephemerals {
         let QuorumPeerEvent::Applied { record, ephemerals_removed, .. } = event.kind else {
             return;
         };
+
         let committed = cx.state.committed_state(event.server);
         let zxid = record.header.zxid;
         let session = record.header.session;
@@ -54,6 +55,7 @@ impl Invariant for Ephemerals {
         if !is_exact || !is_committed || !matches!(record.txn, Txn::CloseSession) {
             return;
         }
+
         let all = committed.ephemerals_removed.get(&zxid).copied().unwrap_or_default();
         cx.mark_evaluated_if(all > 0);
         if all != *ephemerals_removed {
@@ -186,6 +188,7 @@ impl Invariant for SessionExpiry {
                 self.faulted_at.insert(*node, cx.state.now);
             }
         }
+
         let state = cx.state;
         for (node, leader) in &mut self.leaders {
             if !cx.world.is_healthy(*node) {
@@ -246,6 +249,7 @@ impl Invariant for SessionExpiry {
                         "{name} expires session {session} but is not the leader"
                     ));
                 };
+
                 let mut owners =
                     cx.state.clients.iter().filter(|(_, client)| client.session == *session);
                 let timeout = Duration::from_millis(timeout_ms);
@@ -270,6 +274,7 @@ impl Invariant for SessionExpiry {
                         fault_free_since,
                     ));
                 }
+
                 leader.expired.push((*session, cx.state.now));
                 let heard = leader.last_heard.remove(session);
                 let idle = now.duration_since(heard.unwrap_or(leader.leads_since));
@@ -358,6 +363,7 @@ impl ExpiredReplies {
         if committed.closing_sessions.contains(&session) || !self.reported.insert(session) {
             return;
         }
+
         let elsewhere =
             cx.state.ensembles.iter().any(|ensemble| ensemble.sessions.contains_key(&session));
         let why = if committed.sessions.contains_key(&session) {
@@ -429,6 +435,7 @@ impl Invariant for SessionFencing {
             // proposals.
             self.last_cxids.retain(|key, _| key.leader != event.node);
         }
+
         let QuorumPeerEvent::Proposed(record) = event.kind else { return };
         let TxnHeader { session, cxid, zxid, .. } = record.header;
         let key = SessionOnLeader { leader: event.node, epoch: zxid.epoch(), session };
@@ -439,6 +446,7 @@ impl Invariant for SessionFencing {
         if cxid <= 0 || txn_error(&record.txn).is_some() {
             return;
         }
+
         let name = &event.server.name;
         cx.mark_evaluated();
         let last = self.last_cxids.insert(key, cxid);
@@ -516,6 +524,7 @@ impl Invariant for SessionOwnership {
         cx.mark_evaluated_if(matches!(event.kind, QuorumPeerEvent::SessionCreated { .. }));
         let leader = event.node;
         let epoch = event.server.current_epoch;
+
         match *event.kind {
             QuorumPeerEvent::SessionCreated { session, .. }
                 if cx.state.committed_state(event.server).sessions.contains_key(&session) =>

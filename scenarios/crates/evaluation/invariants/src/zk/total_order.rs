@@ -86,6 +86,7 @@ impl Invariant for PrefixConsistency {
         if !self.fuzzy_snapshots.entry(node).or_default().is_exact_after(kind) {
             return;
         }
+
         let name = &server.name;
         let tree = *tree_digest;
         if let QuorumPeerEvent::Applied { record, .. } = kind {
@@ -110,6 +111,7 @@ impl Invariant for PrefixConsistency {
             }
             return;
         }
+
         let last = server.last_zxid();
         let history = (server.ensemble, server.history.fingerprint_at(last));
         let (first, by) = *self.trees.entry(history).or_insert((tree, node));
@@ -183,8 +185,9 @@ impl Invariant for TotalOrder {
 /// so synchronisation must undo transactions that were never committed.
 fn uncommitted_in_tree(follower: &ObservedZkServer, state: &History) -> Option<Message> {
     let history = follower.history.iter().map(|entry| entry.zxid);
-    let mut applied = history.take_while(|zxid| *zxid <= follower.last_processed);
-    let zxid = applied.find(|zxid| state.committed_state(follower).digest(*zxid).is_none())?;
+    let zxid = history
+        .take_while(|zxid| *zxid <= follower.last_processed)
+        .find(|zxid| state.committed_state(follower).digest(*zxid).is_none())?;
     Some(message!(
         "uncommitted-in-tree",
         "{server} serves a data tree that contains {zxid}, which was never committed",
@@ -207,6 +210,7 @@ fn delivery_error(
             "{name} applies {zxid} out of order, after {before}"
         ));
     }
+
     let committed_state = state.committed_state(server);
     if server.is_serving() {
         match committed_state.digest(zxid) {
@@ -226,6 +230,7 @@ fn delivery_error(
             Some(_) => {}
         }
     }
+
     let next = committed_state.txns.partition_point(|(committed, _)| *committed <= before);
     let (next, _) = committed_state.txns.get(next)?;
     if *next >= zxid || position.may_be_further {

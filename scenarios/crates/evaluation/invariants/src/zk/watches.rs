@@ -174,6 +174,7 @@ impl SessionWatches {
                 if data || children {
                     return true;
                 }
+
                 let again = self.may_fire_twice.iter().position(|deleted| deleted == path);
                 let Some(index) = again else { return false };
                 self.may_fire_twice.remove(index);
@@ -219,6 +220,7 @@ impl SessionWatches {
             }
             _ => return,
         };
+
         self.session = reply.session;
         let watch = PendingWatch {
             registered_at: reply.zxid,
@@ -242,6 +244,7 @@ impl SessionWatches {
         });
         let server = server.and_then(|server| cx.state.servers.get(&server));
         let limit = Duration::from_millis(client.timeout_ms * 2) + SLACK;
+
         self.pending.retain(|(table, path), watch| {
             let missed = server.and_then(|server| {
                 let committed = cx.state.committed_state(server);
@@ -251,6 +254,7 @@ impl SessionWatches {
                 watch.overdue_since = None;
                 return true;
             };
+
             let since = *watch.overdue_since.get_or_insert(cx.state.now);
             let overdue = cx.state.now.duration_since(since) > limit;
             if overdue {
