@@ -362,6 +362,7 @@ impl EpochReuse {
     fn topic_removed(&mut self, topic: &str) {
         self.led.retain(|(name, _), _| *name.topic != *topic);
         self.reused_epochs.retain(|(name, _), _| *name.topic != *topic);
+        self.resumed_at.retain(|((name, _), _), _| *name.topic != *topic);
     }
 }
 
@@ -527,4 +528,25 @@ fn incarnation(node: NodeId, kafka: &KafkaState) -> u64 {
 
 fn leader_of(name: &TopicPartition, kafka: &KafkaState) -> Option<ReplicaOnNode> {
     Some((name.clone(), kafka.node_of(kafka.leader(&name.topic, name.partition)?)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn resumed_leader_of_removed_topic_explains_nothing() {
+        let issue = KnownIssue::EpochReusedAfterPowerLoss;
+        let name = TopicPartition::new("orders", 0);
+        let anomaly = Anomaly::WrongEpochStart(NodeId(1), name.clone(), Offset(7));
+        let kafka = KafkaState::default();
+        let mut causes = ReplicaCauses::default();
+        causes.epoch_reuse.resumed_at.insert(((name, NodeId(1)), Offset(7)), issue);
+
+        causes.topic_removed("payments");
+        assert_eq!(causes.explain(&anomaly, &kafka), Some(issue));
+
+        causes.topic_removed("orders");
+        assert_eq!(causes.explain(&anomaly, &kafka), None);
+    }
 }
