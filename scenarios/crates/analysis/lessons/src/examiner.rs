@@ -65,7 +65,7 @@ impl<'a> Examiner<'a> {
     }
 
     fn error(&self, message: String) -> ScenarioError {
-        ScenarioError::new(&self.playground.scenario.source.file, message, "")
+        ScenarioError::in_file(&self.playground.scenario.source.file, message)
     }
 
     /// Whether `fact` holds at time `at`. `run` must be the completed run, with its recording.

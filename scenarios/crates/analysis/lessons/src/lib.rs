@@ -1,6 +1,7 @@
 //! Interactive lessons. Each step shows part of a simulated run and may ask the learner for a
 //! prediction. The simulation determines the correct answers and grades the final challenge.
 
+mod error;
 mod examiner;
 mod file;
 pub mod playground;
@@ -15,6 +16,8 @@ use scenario::ScenarioError;
 
 use serde::{Deserialize, Serialize};
 use toml::de::DeTable;
+
+pub use error::PlaygroundError;
 
 use crate::playground::{Fork, Playground};
 use examiner::Examiner;
@@ -88,7 +91,7 @@ impl Lesson {
 
     fn error(&self, message: impl std::fmt::Display) -> ScenarioError {
         let path = &self.source.lesson.name;
-        ScenarioError::new(path, format!("{path}: {message}"), "")
+        ScenarioError::in_file(path, format!("{path}: {message}"))
     }
 
     /// Returns the scenario with the named variants applied.
@@ -120,7 +123,7 @@ impl Lesson {
         &self,
         variant: Option<&String>,
         seed: u64,
-    ) -> Result<(Run, Vec<Scene>), ScenarioError> {
+    ) -> Result<(Run, Vec<Scene>), PlaygroundError> {
         let playground = self.variant(variant)?;
         let seed = playground.scenario.seed.unwrap_or(seed);
         let traffic = Some(TrafficWindow::complete(Instant::ZERO));
@@ -218,7 +221,7 @@ impl Lesson {
         options: &[usize],
         fork: &Fork,
         seed: u64,
-    ) -> Result<ChallengeResult, ScenarioError> {
+    ) -> Result<ChallengeResult, PlaygroundError> {
         let challenge = self.challenge()?;
         let given = self.challenge_with(options)?;
         let seed = given.scenario.seed.unwrap_or(seed);
@@ -243,7 +246,7 @@ impl Lesson {
     ///
     /// # Errors
     /// The errors of [`Self::scenes`] and [`Self::grade`].
-    pub fn check(&self, seed: u64) -> Result<(Vec<Scene>, Vec<String>), ScenarioError> {
+    pub fn check(&self, seed: u64) -> Result<(Vec<Scene>, Vec<String>), PlaygroundError> {
         let mut scenes: Vec<Scene> = Vec::new();
         for (index, step) in self.file.steps.iter().enumerate() {
             // One run yields the scenes of all steps that share its variant.
@@ -273,7 +276,7 @@ impl Lesson {
         &self,
         challenge: &Challenge,
         seed: u64,
-    ) -> Result<Option<String>, ScenarioError> {
+    ) -> Result<Option<String>, PlaygroundError> {
         let mut solution = Fork::default();
         for (at, action) in &challenge.solution.moves {
             let at = what_if::parse_duration(at).map_err(|message| self.error(message))?;

@@ -20,6 +20,8 @@ use scenario::time::{Anchor, TimePoint};
 use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, plan, record};
 use serde::Deserialize;
 
+use crate::error::PlaygroundError;
+
 /// The maximum number of minutes by which a run can be extended. Every action re-runs the whole
 /// scenario.
 const EXTRA_MINUTES_MAX: u64 = 60;
@@ -130,11 +132,8 @@ impl Playground {
         let path = &scenario.source.file;
         if scenario.build_cluster(None).is_none() {
             let help = "define the cluster in the scenario, or open it with `rehearsal ui`";
-            return Err(ScenarioError::new(
-                path,
-                "this scenario reads its cluster from files",
-                help,
-            ));
+            return Err(ScenarioError::in_file(path, "this scenario reads its cluster from files")
+                .with_help(help));
         }
         let cluster = TargetCluster::FromScenario.resolve(&scenario)?;
         Ok(Self { scenario, cluster, imported: Vec::new() })
@@ -149,7 +148,7 @@ impl Playground {
         fork: &Fork,
         seed: u64,
         observer: &mut RunObserver<'_>,
-    ) -> Result<(Run, String), ScenarioError> {
+    ) -> Result<(Run, String), PlaygroundError> {
         self.run_plan(fork, seed, |plan| runner::run(plan, &self.cluster, observer))
     }
 
@@ -162,7 +161,7 @@ impl Playground {
         fork: &Fork,
         seed: u64,
         observer: RunObserver<'_>,
-    ) -> Result<(Run, String), ScenarioError> {
+    ) -> Result<(Run, String), PlaygroundError> {
         self.run_plan(fork, seed, |plan| {
             runner::run(plan, &self.cluster, &mut observer.with_report(plan))
         })
@@ -173,7 +172,7 @@ impl Playground {
         fork: &Fork,
         seed: u64,
         run: impl FnOnce(&plan::Plan) -> Run,
-    ) -> Result<(Run, String), ScenarioError> {
+    ) -> Result<(Run, String), PlaygroundError> {
         let scenario = self.scenario_with(fork)?;
         let mut run = run(&plan::make_plan(&scenario, &self.cluster, seed));
         add_cluster_errors(&mut run, &self.cluster);
@@ -182,17 +181,12 @@ impl Playground {
         Ok((run, file))
     }
 
-    pub(crate) fn scenario_with(&self, fork: &Fork) -> Result<Scenario, ScenarioError> {
+    pub(crate) fn scenario_with(&self, fork: &Fork) -> Result<Scenario, PlaygroundError> {
         if fork.actions.is_empty() && fork.extra_minutes == 0 {
             return Ok(self.scenario.clone());
         }
         if fork.extra_minutes > EXTRA_MINUTES_MAX {
-            let message = format!("a run can be extended by at most {EXTRA_MINUTES_MAX} minutes");
-            return Err(ScenarioError::new(
-                "",
-                message,
-                "save the scenario and increase its `duration`",
-            ));
+            return Err(PlaygroundError::ExtensionTooLong { minutes_max: EXTRA_MINUTES_MAX });
         }
         let duration = self.scenario.duration.value + Duration::from_secs(60 * fork.extra_minutes);
         let mut base = record::portable(&self.scenario, &self.cluster, &self.imported);
@@ -214,8 +208,7 @@ impl Playground {
             builder = match action {
                 ManualAction::Node(verb, name) => {
                     let Some(step) = build::step(verb, Selector::node(name)) else {
-                        let message = format!("`{verb}` is not a node action");
-                        return Err(ScenarioError::new("", message, ""));
+                        return Err(PlaygroundError::UnknownAction { verb: verb.clone() });
                     };
                     builder.step(by_hand(step, at))
                 }
@@ -228,14 +221,13 @@ impl Playground {
                 }
                 ManualAction::ExpireSession(name) => {
                     let Some(step) = self.expire_session(name) else {
-                        let message = format!("`{name}` is not a broker with a session to expire");
-                        return Err(ScenarioError::new("", message, ""));
+                        return Err(PlaygroundError::NoSession { name: name.clone() });
                     };
                     builder.step(by_hand(step, at))
                 }
                 ManualAction::Produce(topic, acks) => {
-                    let acks = what_if::parse_acks(acks).map_err(|help| {
-                        ScenarioError::new("", format!("`acks` cannot be `{acks}`"), &help)
+                    let acks = what_if::parse_acks(acks).map_err(|cause| {
+                        PlaygroundError::InvalidAcks { acks: acks.clone(), cause }
                     })?;
                     builder.client(next_client().does(produce(topic).acks(acks).batches(1)))
                 }
@@ -244,7 +236,11 @@ impl Playground {
         }
         let scenario = without_expectations(builder.try_into()?)?;
         let problems = scenario.check(&self.cluster);
-        if problems.is_empty() { Ok(scenario) } else { Err(problems.into()) }
+        if problems.is_empty() {
+            Ok(scenario)
+        } else {
+            Err(PlaygroundError::Input(problems.into()))
+        }
     }
 
     /// Returns a step that blocks a broker's heartbeats until its session expires. A broker that
@@ -348,9 +344,9 @@ fn reject_application(scenario: &Scenario) -> Result<(), ScenarioError> {
     }
     let help =
         "if you trust its command, use `rehearsal run FILE --allow-commands --html report.html`";
-    Err(ScenarioError::new(
+    Err(ScenarioError::in_file(
         &scenario.source.file,
         "the web UI cannot run a scenario with an [application]",
-        help,
-    ))
+    )
+    .with_help(help))
 }

@@ -16,6 +16,7 @@ use scenario::selector::Selector;
 use scenario::{Scenario, ScenarioError};
 
 use crate::alert_report::{AlertCase, AlertReport, Firing, OutageAlerts, SkippedRule};
+use crate::error::AlertError;
 use crate::exporter::{Exporter, Naming, series_id};
 use crate::history::{hide_startup_errors, with_history};
 use crate::promtool::{self, RuleResults};
@@ -66,7 +67,7 @@ impl Rules {
     ///
     /// # Errors
     /// Returns an installation hint, or the first invalid rule.
-    pub fn check(&self) -> Result<(), ScenarioError> {
+    pub fn check(&self) -> Result<(), AlertError> {
         promtool::check(&self.0)
     }
 }
@@ -176,7 +177,7 @@ impl<'a> AlertTester<'a> {
         seed: u64,
         healthy: Option<&Metrics>,
         on_progress: &mut dyn FnMut(Instant),
-    ) -> Result<ScrapedRun, ScenarioError> {
+    ) -> Result<ScrapedRun, AlertError> {
         let inputs = self.usable_rules().flat_map(|index| self.inputs_of(index));
         let needed =
             BTreeSet::from_iter(inputs.filter_map(|selector| self.metric_named(&selector.name)));
@@ -191,8 +192,7 @@ impl<'a> AlertTester<'a> {
         let (mut metrics, outages) =
             runner::scrape_beyond_end(&plan, cluster, options, extension, on_progress);
         if metrics.scrapes == 0 {
-            let message = "alerts cannot be tested, because the cluster never finishes starting";
-            return Err(ScenarioError::new("", message, "inject the first fault later"));
+            return Err(AlertError::ClusterNeverStarts);
         }
         let startup = CLIENT_START_TIME.as_micros().div_ceil(interval.as_micros()) as u32;
         let original = metrics.clone();
@@ -210,9 +210,7 @@ impl<'a> AlertTester<'a> {
         }
         let mut ids = BTreeSet::new();
         if let Some((id, _)) = input.iter().find(|(id, _)| !ids.insert(id)) {
-            let message = format!("several nodes would have the same series, `{id}`");
-            let help = "a label must tell the nodes apart, as in --label instance={node}";
-            return Err(ScenarioError::new("", message, help));
+            return Err(AlertError::DuplicateSeries { id: id.clone() });
         }
         let rules = Vec::from_iter(self.usable_rules().map(|index| (index, &self.rules[index])));
         let mut evaluation =
@@ -235,12 +233,11 @@ impl<'a> AlertTester<'a> {
         &self,
         cases: &[FaultCase<'_>],
         on_progress: &dyn Fn(&str, Instant),
-    ) -> Result<AlertReport, ScenarioError> {
+    ) -> Result<AlertReport, AlertError> {
         assert!(!cases.is_empty(), "the first case provides the healthy cluster");
         let FaultCase { scenario, cluster, run, .. } = cases[0];
         if scenario.application.is_some() {
-            let message = "alerts cannot be tested on a scenario with an `[application]`";
-            return Err(ScenarioError::new("", message, "use simulated clients instead"));
+            return Err(AlertError::HasApplication);
         }
         let observe = |name: &str, scenario, cluster, seed, healthy: Option<&Metrics>| {
             self.observe(scenario, cluster, seed, healthy, &mut |at| on_progress(name, at))

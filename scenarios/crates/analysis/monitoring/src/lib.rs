@@ -11,6 +11,7 @@
 
 mod alert_report;
 mod alerts;
+mod error;
 mod exporter;
 mod history;
 mod open_metrics;
@@ -20,6 +21,7 @@ mod selectors;
 
 pub use alert_report::{AlertCase, AlertReport, Firing, OutageAlerts, SkippedRule};
 pub use alerts::{AlertTester, FaultCase};
+pub use error::AlertError;
 pub use exporter::{Exporter, Naming};
 pub use open_metrics::{OPEN_METRICS_TYPE, current_samples, time_series};
 pub use rules::Rules;

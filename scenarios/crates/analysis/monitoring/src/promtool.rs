@@ -11,9 +11,9 @@ use std::process::{Command, Output};
 
 use machine::Duration;
 use report::metrics::{Metrics, Series};
-use scenario::ScenarioError;
 use serde_json::{Value, json};
 
+use crate::error::AlertError;
 use crate::rules::Rule;
 
 const PROGRAM: &str = "promtool";
@@ -29,26 +29,17 @@ pub(crate) struct RuleResults {
     pub matched: BTreeSet<usize>,
 }
 
-fn failure(message: String) -> ScenarioError {
-    ScenarioError::new("", message, "")
-}
-
 /// Writes `files` as JSON, which is also YAML, and runs `promtool` next to them.
-fn run(arguments: [&str; 3], files: &[(&str, Value)]) -> Result<(Output, String), ScenarioError> {
-    let cannot_write = |error| failure(format!("cannot write a temporary file: {error}"));
-    let directory = tempfile::tempdir().map_err(cannot_write)?;
+fn run(arguments: [&str; 3], files: &[(&str, Value)]) -> Result<(Output, String), AlertError> {
+    let directory = tempfile::tempdir().map_err(AlertError::TemporaryFile)?;
     for (name, content) in files {
-        std::fs::write(directory.path().join(name), content.to_string()).map_err(cannot_write)?;
+        std::fs::write(directory.path().join(name), content.to_string())
+            .map_err(AlertError::TemporaryFile)?;
     }
     let output = Command::new(PROGRAM).args(arguments).current_dir(directory.path()).output();
     let output = output.map_err(|error| match error.kind() {
-        ErrorKind::NotFound => ScenarioError::new(
-            "",
-            "--alerts needs Prometheus' `promtool`, which is not on the PATH",
-            "install it with `apt install prometheus` (Debian 12) or `brew install prometheus`, \
-             or download it from https://prometheus.io/download/",
-        ),
-        _ => failure(format!("cannot run `{PROGRAM}`: {error}")),
+        ErrorKind::NotFound => AlertError::PromtoolNotFound,
+        _ => AlertError::PromtoolNotStarted(error),
     })?;
     let text = String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned();
     Ok((output, text))
@@ -77,13 +68,13 @@ fn rule_file(rules: &[(usize, &Rule)]) -> Value {
 }
 
 /// The output of `promtool` if it rejects the rules.
-fn rejection(rules: &[(usize, &Rule)]) -> Result<Option<String>, ScenarioError> {
+fn rejection(rules: &[(usize, &Rule)]) -> Result<Option<String>, AlertError> {
     let (output, text) = run(["check", "rules", "rules.yml"], &[("rules.yml", rule_file(rules))])?;
     if output.status.success() { Ok(None) } else { Ok(Some(text)) }
 }
 
 /// Checks that `promtool` is installed and accepts every rule.
-pub(crate) fn check(rules: &[Rule]) -> Result<(), ScenarioError> {
+pub(crate) fn check(rules: &[Rule]) -> Result<(), AlertError> {
     let all = Vec::from_iter(rules.iter().enumerate());
     let Some(text) = rejection(&all)? else { return Ok(()) };
     // Check the rules one by one, so that the error can point into the user's file.
@@ -93,10 +84,11 @@ pub(crate) fn check(rules: &[Rule]) -> Result<(), ScenarioError> {
             let line = text.lines().rfind(|line| line.contains("rules.yml:")).unwrap_or(&text);
             let reason =
                 line.split_once(&format!("{:?}: ", rule.name)).map_or(line, |(_, why)| why);
-            return Err(rule.error(format!("`{PROGRAM}` rejects this rule: {}", reason.trim())));
+            let message = format!("`{PROGRAM}` rejects this rule: {}", reason.trim());
+            return Err(rule.error(message).into());
         }
     }
-    Err(failure(format!("`{PROGRAM}` rejects the rules: {}", text.trim())))
+    Err(AlertError::RulesRejected { output: text.trim().to_owned() })
 }
 
 /// A series' values in `promtool`'s notation. Prometheus marks a series as stale as soon as a
@@ -136,7 +128,7 @@ pub(crate) fn evaluate(
     selectors: &[&str],
     input: &[(String, &Series)],
     metrics: &Metrics,
-) -> Result<RuleResults, ScenarioError> {
+) -> Result<RuleResults, AlertError> {
     assert!(metrics.scrapes > 0, "rules cannot be evaluated without a scrape");
     let interval = Duration::from_micros(metrics.interval);
     let time_of = |scrape: u32| milliseconds(interval.saturating_mul(scrape.into()));
@@ -170,7 +162,7 @@ pub(crate) fn evaluate(
         return Ok(RuleResults { firing: results, matched });
     }
     let start = Vec::from_iter(text.lines().map(str::trim).take(5)).join(" ");
-    Err(failure(format!("`{PROGRAM}` could not evaluate the rules: {start}")))
+    Err(AlertError::EvaluationFailed { output: start })
 }
 
 /// The indices in each `got:` line. Returns `None` if a line lacks the sentinel.

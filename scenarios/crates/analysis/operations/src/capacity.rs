@@ -3,10 +3,9 @@
 
 use cluster::Cluster;
 use report::style::{format_bytes, format_length, format_long_time};
-use scenario::ScenarioError;
 use serde::Serialize;
 use what_if::matrix::CapacityFinding;
-use what_if::{LoadModel, MoveEstimate};
+use what_if::{LoadModel, MoveEstimate, WhatIfError};
 
 use crate::PlanOptions;
 use crate::findings::Findings;
@@ -53,7 +52,7 @@ pub fn check(
     stopped: &[String],
     options: &PlanOptions<'_>,
     findings: &mut Findings,
-) -> Result<CapacityReport, ScenarioError> {
+) -> Result<CapacityReport, WhatIfError> {
     let cluster = &states.before.cluster;
     let last = states.after.as_ref().map_or(cluster, |after| &after.cluster);
     // A removed broker that is also a controller stays in the cluster, without replicas.

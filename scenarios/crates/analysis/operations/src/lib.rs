@@ -15,6 +15,7 @@
 
 mod capacity;
 mod document;
+mod error;
 mod failure;
 mod findings;
 mod outcome;
@@ -40,9 +41,10 @@ use machine::Duration;
 use runner::RunObserver;
 use scenario::cluster_section::ControllerLayout;
 use scenario::kafka_variant::KafkaVariant;
-use scenario::{Scenario, ScenarioError, TargetCluster};
+use scenario::{Scenario, TargetCluster};
 use what_if::{CapacityInputs, Progress, SourceCluster};
 
+pub use error::PlanError;
 pub use outcome::TrialOutcome;
 pub use plan_report::OperationReport;
 pub use request::Request;
@@ -87,7 +89,7 @@ pub fn rehearse(
     source: &SourceCluster,
     request: &Request,
     options: &PlanOptions<'_>,
-) -> Result<OperationReport, ScenarioError> {
+) -> Result<OperationReport, PlanError> {
     let mut source = source.clone();
     if let Some((_, variant)) = options.kafka_version {
         source.move_to(variant);
@@ -164,7 +166,7 @@ fn starting_point(
     source: &SourceCluster,
     request: &Request,
     options: &PlanOptions<'_>,
-) -> Result<(Scenario, Cluster), ScenarioError> {
+) -> Result<(Scenario, Cluster), PlanError> {
     let mut base = source.scenario("plan", options.directory);
     base.duration = Duration::from_secs(1).into();
     // Failures are injected into individual nodes, even if nodes share a machine.
@@ -186,8 +188,7 @@ fn starting_point(
     }
     if let Request::Add(count @ 1..) = request {
         if !cluster.new_nodes.is_empty() {
-            let message = "the `[cluster]` table already has nodes that are not started";
-            return Err(ScenarioError::new("", message, "remove `new-nodes` and `add-brokers`"));
+            return Err(PlanError::HasUnstartedNodes);
         }
         cluster.add_brokers(*count);
         let section = &mut base.cluster_section;

@@ -4,8 +4,9 @@
 use cluster::{Broker, Cluster, KafkaVersion, PlatformKind};
 use explore::runbook::Operation;
 use machine::SortedSet;
-use scenario::{ScenarioError, versions};
+use scenario::versions;
 
+use crate::error::PlanError;
 use crate::settings;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,10 +31,6 @@ pub enum Request {
 pub(crate) fn running_version(cluster: &Cluster) -> Option<KafkaVersion> {
     let versions: Option<Vec<_>> = cluster.kafka_nodes().map(|node| node.stated_version).collect();
     versions?.into_iter().min_by_key(|version| (version.major, version.minor, version.patch))
-}
-
-fn reject<T>(message: impl Into<String>, help: &str) -> Result<T, ScenarioError> {
-    Err(ScenarioError::new("", message.into(), help))
 }
 
 impl Request {
@@ -76,15 +73,12 @@ impl Request {
     ///
     /// # Errors
     /// The request does not apply to the cluster or is impossible on its platform.
-    pub(crate) fn to_operation(&self, cluster: &Cluster) -> Result<Operation, ScenarioError> {
+    pub(crate) fn to_operation(&self, cluster: &Cluster) -> Result<Operation, PlanError> {
         let Some(first) = cluster.brokers.first() else {
-            return reject("the cluster has no brokers", "pass the broker files as well");
+            return Err(PlanError::NoBrokers);
         };
         if cluster.is_migrating() && !matches!(self, Self::Migrate { .. }) {
-            return reject(
-                "this operation cannot be planned during a migration",
-                "finish the migration first; see `plan migrate`",
-            );
+            return Err(PlanError::MigrationInProgress);
         }
         match self {
             Self::Restart => Ok(Operation::Restart),
@@ -100,40 +94,28 @@ impl Request {
                 Ok(Operation::Remove(name.clone()))
             }
             Self::Add(count) => receivers(*count, cluster).map(Operation::Add),
-            Self::Migrate { .. } if cluster.is_kraft() => {
-                reject("the cluster already uses KRaft", "there is nothing to migrate")
+            Self::Migrate { .. } if cluster.is_kraft() => Err(PlanError::AlreadyKraft),
+            Self::Migrate { .. } if cluster.platform.kind == PlatformKind::Msk => {
+                Err(PlanError::MigrationOnMsk)
             }
-            Self::Migrate { .. } if cluster.platform.kind == PlatformKind::Msk => reject(
-                "Kafka's migration procedure cannot be run on Amazon MSK",
-                "Amazon manages the ZooKeeper servers and controllers; see the MSK developer guide",
-            ),
-            Self::Migrate { .. } if !first.release.has_kraft() => reject(
-                match first.stated_version {
-                    Some(own) => format!("Kafka {own} cannot migrate: upgrade it to 3.9 first"),
-                    None => "the migration needs Kafka 3.9, but the files state no version".into(),
-                },
-                "`--kafka-version 3.9-zookeeper` simulates the cluster on 3.9",
-            ),
+            Self::Migrate { .. } if !first.release.has_kraft() => match first.stated_version {
+                Some(version) => Err(PlanError::TooOldToMigrate { version }),
+                None => Err(PlanError::MigrationFromUnknownVersion),
+            },
             Self::Migrate { .. } => Ok(Operation::Migrate),
         }
     }
 }
 
-fn upgrade(to: KafkaVersion, cluster: &Cluster) -> Result<Operation, ScenarioError> {
+fn upgrade(to: KafkaVersion, cluster: &Cluster) -> Result<Operation, PlanError> {
     let Some(from) = running_version(cluster) else {
-        return reject(
-            "the files do not state which Kafka version the cluster runs",
-            "pass it, as in `--kafka-version 2.7.1` or `--kafka-version 3.5-zookeeper`",
-        );
+        return Err(PlanError::UpgradeFromUnknownVersion);
     };
     let Some(model) = versions::kafka_model(&to.to_string(), cluster.is_kraft()) else {
-        return reject(format!("Kafka {to} is not a known release"), "use a version such as 3.9");
+        return Err(PlanError::UnknownRelease { to });
     };
     if !cluster.is_kraft() && !model.has_zookeeper {
-        return reject(
-            format!("Kafka {to} does not support ZooKeeper"),
-            "upgrade to 3.9 and migrate to KRaft first; see `plan migrate`",
-        );
+        return Err(PlanError::ZooKeeperUnsupported { to });
     }
     let is_later = match (from.patch, to.patch) {
         _ if from.without_patch() != to.without_patch() => to.is_at_least(from.major, from.minor),
@@ -141,30 +123,24 @@ fn upgrade(to: KafkaVersion, cluster: &Cluster) -> Result<Operation, ScenarioErr
         (_, wanted) => wanted.is_some(),
     };
     if !is_later {
-        return reject(format!("the cluster already runs Kafka {from}"), "choose a later version");
+        return Err(PlanError::NotAnUpgrade { from });
     }
     Ok(Operation::Upgrade(model))
 }
 
 /// The brokers that get replicas: the `count` new ones in `cluster`, and any that have less than
 /// half of the average number of replicas.
-fn receivers(count: u64, cluster: &Cluster) -> Result<Vec<String>, ScenarioError> {
+fn receivers(count: u64, cluster: &Cluster) -> Result<Vec<String>, PlanError> {
     let kind = &cluster.platform.kind;
     let zones = cluster.brokers.iter().filter_map(Broker::rack).collect::<SortedSet<_>>().len();
     if *kind == PlatformKind::Msk && !count.is_multiple_of(zones.max(1) as u64) {
-        return reject(
-            "Amazon MSK adds the same number of brokers to each zone",
-            &format!("use a `--count` that is a multiple of {zones}"),
-        );
+        return Err(PlanError::UnevenZonesOnMsk { zones });
     }
     if count > 0
         && kind.has_pods()
         && cluster.model_for_new_brokers().is_some_and(Broker::is_controller)
     {
-        return reject(
-            "every broker is also a controller, so more pods would change the quorum",
-            "create pods that are only brokers, take a snapshot, and run `plan add --count 0`",
-        );
+        return Err(PlanError::ScalingChangesQuorum);
     }
     let replicas = cluster.topics.iter().flat_map(|topic| topic.assignment.values().flatten());
     let average =
@@ -177,10 +153,7 @@ fn receivers(count: u64, cluster: &Cluster) -> Result<Vec<String>, ScenarioError
         }
     }
     if names.is_empty() {
-        return reject(
-            "no broker has less than half of the average number of replicas",
-            "`--count 0` fills brokers that have already joined, and needs a snapshot",
-        );
+        return Err(PlanError::NoBrokerToFill);
     }
     Ok(names)
 }
@@ -189,23 +162,19 @@ fn check_node<'c>(
     name: &str,
     candidates: impl Iterator<Item = &'c Broker>,
     cluster: &Cluster,
-) -> Result<(), ScenarioError> {
+) -> Result<(), PlanError> {
     if cluster.platform.kind == PlatformKind::Msk {
-        return reject(
-            "a single node cannot be replaced or removed on Amazon MSK",
-            "Amazon replaces failed brokers itself, and removes brokers from all zones at once; \
-             use `what-if --lose` to see the impact",
-        );
+        return Err(PlanError::SingleNodeOnMsk);
     }
     let names: Vec<&str> = candidates.map(|node| &*node.name).collect();
     if !names.contains(&name) {
-        return reject(
-            format!("`{name}` is not a valid node for this operation"),
-            &format!("choose one of {}", names.join(", ")),
-        );
+        return Err(PlanError::InvalidNode {
+            name: name.to_owned(),
+            candidates: names.into_iter().map(str::to_owned).collect(),
+        });
     }
     if matches!(&cluster.brokers[..], [only] if only.name == name) {
-        return reject(format!("{name} is the only broker"), "all records would be lost");
+        return Err(PlanError::OnlyBroker { name: name.to_owned() });
     }
     Ok(())
 }
@@ -218,7 +187,7 @@ pub(crate) fn split_pod_name(pod: &str) -> (&str, u32) {
 
 /// A StatefulSet always removes the pod with the highest ordinal. So does Strimzi without node
 /// pools.
-fn check_scale_down(name: &str, cluster: &Cluster) -> Result<(), ScenarioError> {
+fn check_scale_down(name: &str, cluster: &Cluster) -> Result<(), PlanError> {
     if !matches!(
         cluster.platform.kind,
         PlatformKind::Workloads
@@ -230,10 +199,9 @@ fn check_scale_down(name: &str, cluster: &Cluster) -> Result<(), ScenarioError> 
     let (set, _) = split_pod_name(name);
     let pods = cluster.brokers.iter().filter(|pod| split_pod_name(&pod.name).0 == set);
     match pods.max_by_key(|pod| split_pod_name(&pod.name).1) {
-        Some(last) if last.name != name => reject(
-            format!("{name} cannot be removed, because scaling down removes the last pod"),
-            &format!("use `--node {}`", last.name),
-        ),
+        Some(last) if last.name != name => {
+            Err(PlanError::NotLastPod { name: name.to_owned(), last: last.name.clone() })
+        }
         _ => Ok(()),
     }
 }

@@ -6,8 +6,9 @@ use cluster::{Broker, Cluster, MIN_IN_SYNC, Origin, PlatformKind, Property, UNCL
 use kraft::mechanism::{EligibleLeaderReplicas, Mechanisms};
 use report::finding_code::FindingCode;
 use report::style::{first_names, group_digits, pluralize};
-use scenario::{ScenarioError, node_change};
+use scenario::node_change;
 
+use crate::error::PlanError;
 use crate::findings::Findings;
 
 /// Settings that Kafka reads only when it creates a topic.
@@ -97,28 +98,19 @@ const RETENTION_KEYS: [(&str, i64); 3] = [
 pub fn simulated_lines(
     lines: &[(String, String)],
     broker: &Broker,
-) -> Result<Vec<(String, String)>, ScenarioError> {
+) -> Result<Vec<(String, String)>, PlanError> {
     for (key, _) in lines {
         if matches!(&**key, "broker.id" | "node.id") {
-            let message = format!("`{key}` must differ between nodes and cannot be changed");
-            let help = "to replace a broker, see `plan replace` and `plan remove`";
-            return Err(ScenarioError::new("--config", message, help));
+            return Err(PlanError::PerNodeSetting { key: key.clone() });
         }
         let of_topics = config::topic_keys().any(|known| known == key);
         if !config::is_broker_key(key) && of_topics {
-            let message = format!("`{key}` is a topic setting, not a broker setting");
-            let help = "change it with `kafka-configs --alter --topic`; no restart is needed";
-            return Err(ScenarioError::new("--config", message, help));
+            return Err(PlanError::TopicSetting { key: key.clone() });
         }
         if !config::is_broker_key(key)
             && let Some(meant) = cluster::misspelt_key(key, config::listed_keys())
         {
-            let message = format!("unknown broker setting `{key}`");
-            return Err(ScenarioError::new(
-                "--config",
-                message,
-                &format!("did you mean `{meant}`?"),
-            ));
+            return Err(PlanError::MisspeltSetting { key: key.clone(), meant: meant.to_owned() });
         }
     }
     Ok(lines.iter().filter(|(key, _)| is_simulated(key, broker)).cloned().collect())

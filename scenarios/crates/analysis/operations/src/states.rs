@@ -7,11 +7,11 @@ use cluster::migration::MetadataMode;
 use cluster::{Cluster, Origin};
 use explore::runbook::{Operation, Stage, StageAction};
 use report::style::first_names;
-use scenario::ScenarioError;
 use serde::Serialize;
 use what_if::matrix::{LostTolerance, Move, Reason, StopImpact, ToleranceMatrix};
 use what_if::{
-    FailureMode, Progress, Question, ScaleModel, SourceCluster, ToleranceAnalyzer, ToleranceOptions,
+    FailureMode, Progress, Question, ScaleModel, SourceCluster, ToleranceAnalyzer,
+    ToleranceOptions, WhatIfError,
 };
 
 use crate::findings::Findings;
@@ -108,7 +108,7 @@ impl States {
         seed: u64,
         on_progress: Progress<'_>,
         findings: &mut Findings,
-    ) -> Result<(StateReport, ScaleModel), ScenarioError> {
+    ) -> Result<(StateReport, ScaleModel), WhatIfError> {
         let acks = self.before.written_acks().unwrap_or_default();
         // The analysis uses one seed with the active controller among the stopped nodes, and one
         // without.
@@ -213,7 +213,7 @@ fn add_new(all: &mut Vec<String>, more: &[String]) {
 
 impl StateEvaluator<'_> {
     /// Takes down, one at a time, each node of `state` that a stage stops.
-    fn stop_nodes(&mut self, state: &SourceCluster, stages: &[Stage]) -> Result<(), ScenarioError> {
+    fn stop_nodes(&mut self, state: &SourceCluster, stages: &[Stage]) -> Result<(), WhatIfError> {
         let mut nodes = Vec::new();
         let mut how = FailureMode::Stop;
         for stage in stages {

@@ -12,6 +12,7 @@ use scenario::selector::Selector;
 use scenario::{ParsedSelector, ScenarioError};
 
 use super::question::{FailureMode, Question};
+use crate::error::WhatIfError;
 
 /// The earliest time of the first failure. By then the brokers have started, and topics and clients
 /// exist.
@@ -198,16 +199,12 @@ impl Experiment {
         cluster: &Cluster,
         restarted: &[String],
         is_late: bool,
-    ) -> Result<Self, ScenarioError> {
+    ) -> Result<Self, WhatIfError> {
         if question.lose.iter().all(|selector| selector.trim().is_empty()) {
-            let help =
-                "name nodes, as in --lose \"kafka-2, kafka-3\" or --lose \"leader(orders-0)\"";
-            return Err(ScenarioError::new("", "no node was selected to fail", help));
+            return Err(WhatIfError::NoNodeSelected);
         }
         if cluster.is_kraft() && cluster.brokers.is_empty() {
-            let message =
-                "the cluster has only controllers, so there is no client impact to measure";
-            return Err(ScenarioError::new("", message, "pass the broker files as well"));
+            return Err(WhatIfError::OnlyControllers);
         }
         let mut topics = Vec::new();
         for (number, (topic, is_added)) in (1..).zip(choose_topics(question, cluster)?) {
@@ -219,8 +216,7 @@ impl Experiment {
         let longest = Duration::from_secs(DEFAULT_OBSERVATION_MAX_SECONDS);
         let observed_for = question.observe_for.unwrap_or(needed.min(longest));
         if observed_for < OBSERVATION_MIN {
-            let help = format!("set --for to at least {OBSERVATION_MIN}");
-            return Err(ScenarioError::new("", "the observation period is too short", &help));
+            return Err(WhatIfError::ObservationTooShort { min: OBSERVATION_MIN });
         }
         let losses = match question.how {
             FailureMode::Restart => plan_restarts(restarted, cluster),
@@ -229,12 +225,7 @@ impl Experiment {
         let last = losses.last().map_or(Duration::ZERO, |loss| loss.after);
         let returns_after = question.returns_after();
         if returns_after.is_some_and(|after| after <= last) {
-            let help = format!("set --back to more than {last}");
-            return Err(ScenarioError::new(
-                "",
-                "the nodes would return before the last failure",
-                &help,
-            ));
+            return Err(WhatIfError::ReturnTooEarly { last_failure: last });
         }
         let session = free_name("session", cluster);
         check_no_client_lost(&question.lose, &topics, &session)?;
@@ -404,15 +395,13 @@ fn check_no_client_lost(
     lose: &[String],
     topics: &[TestTopic],
     session: &String,
-) -> Result<(), ScenarioError> {
+) -> Result<(), WhatIfError> {
     for word in lose.iter().flat_map(|selector| selector.split(is_name_separator)) {
         let is_client = word == "clients"
             || word == session
             || topics.iter().any(|topic| topic.producer == word || topic.consumer == word);
         if is_client {
-            let message = format!("`{word}` is a client, and only cluster nodes can fail");
-            let help = "select brokers, controllers or ZooKeeper servers";
-            return Err(ScenarioError::new("", message, help));
+            return Err(WhatIfError::ClientSelected { client: word.to_owned() });
         }
     }
     Ok(())
@@ -466,14 +455,12 @@ fn observation_times(cluster: &Cluster) -> (Duration, Duration) {
 pub fn choose_topics(
     question: &Question,
     cluster: &Cluster,
-) -> Result<Vec<(Topic, bool)>, ScenarioError> {
+) -> Result<Vec<(Topic, bool)>, WhatIfError> {
     let existing: Vec<_> = cluster.user_topics().map(|topic| (topic.clone(), false)).collect();
     let spec = match &question.topic {
         None if cluster.brokers.is_empty() => return Ok(Vec::new()),
         Some(spec) if cluster.brokers.is_empty() => {
-            let message = format!("the cluster has no broker to host the topic `{}`", spec.name);
-            let help = "remove --topic to analyse only ZooKeeper";
-            return Err(ScenarioError::new("", message, help));
+            return Err(WhatIfError::NoBrokerForTopic { topic: spec.name.to_string() });
         }
         None if !existing.is_empty() => return Ok(existing),
         None => "orders".parse().expect("the topic name is valid"),
@@ -482,9 +469,7 @@ pub fn choose_topics(
     match cluster.topics.iter().find(|topic| topic.name == spec.name) {
         Some(topic) if spec.partitions.is_none() => return Ok(vec![(topic.clone(), false)]),
         Some(_) => {
-            let message = format!("the cluster already has a topic `{}`", spec.name);
-            let help = format!("use --topic {} without partition or replica counts", spec.name);
-            return Err(ScenarioError::new("", message, &help));
+            return Err(WhatIfError::TopicExists { topic: spec.name.to_string() });
         }
         None => {}
     }

@@ -23,6 +23,7 @@
 
 mod answer;
 mod capacity;
+mod error;
 mod expected_bounds;
 mod experiment;
 mod generator;
@@ -54,6 +55,7 @@ use scenario::{Scenario, ScenarioError, ScenarioNames, plan};
 
 pub use answer::{Answer, CoordinatorEffect, NodeLoss, RecordCounts};
 pub use capacity::{CapacityInputs, LoadModel, MoveEstimate, WriteRate};
+pub use error::WhatIfError;
 pub use outages::{AffectedPartitions, ClientWork, OperationOutage};
 pub use question::{FailureMode, Question, TopicSpec, parse_acks, parse_duration};
 pub use source::{SourceCluster, read_source, source_of_files, source_of_toml};
@@ -83,7 +85,7 @@ pub fn answer(
     source: &SourceCluster,
     directory: &Path,
     name: &str,
-) -> Result<Answer, ScenarioError> {
+) -> Result<Answer, WhatIfError> {
     let runner = QuestionRunner { source, directory, name };
     let first = *question.seeds.start();
     let (experiment, runs) = runner.run_all(question)?;
@@ -140,10 +142,7 @@ struct QuestionRunner<'q> {
 
 impl QuestionRunner<'_> {
     /// Runs the experiment with all seeds.
-    fn run_all(
-        &self,
-        question: &Question,
-    ) -> Result<(Experiment, Vec<Measurement>), ScenarioError> {
+    fn run_all(&self, question: &Question) -> Result<(Experiment, Vec<Measurement>), WhatIfError> {
         let mut seeds = question.seeds.clone();
         let first = seeds.next().unwrap_or_default();
         let mut experiment = self.experiment(question, false)?;
@@ -168,7 +167,7 @@ impl QuestionRunner<'_> {
         &self,
         question: &Question,
         answer: &mut Answer,
-    ) -> Result<(), ScenarioError> {
+    ) -> Result<(), WhatIfError> {
         let mut choices = match &answer.losses[..] {
             // A selector may match different nodes with each seed.
             [only] => only.matches.clone(),
@@ -196,7 +195,7 @@ impl QuestionRunner<'_> {
         question: &Question,
         experiment: &Experiment,
         answer: &mut Answer,
-    ) -> Result<(), ScenarioError> {
+    ) -> Result<(), WhatIfError> {
         let cluster = &self.source.cluster;
         let [loss] = &answer.losses[..] else { return Ok(()) };
         let pods: Option<Vec<_>> =
@@ -222,24 +221,21 @@ impl QuestionRunner<'_> {
         Ok(())
     }
 
-    fn experiment(&self, question: &Question, is_late: bool) -> Result<Experiment, ScenarioError> {
+    fn experiment(&self, question: &Question, is_late: bool) -> Result<Experiment, WhatIfError> {
         let cluster = &self.source.cluster;
         if question.how != FailureMode::Restart {
             return Experiment::new(question, cluster, &[], is_late);
         }
         if question.return_after.is_some() {
-            let message =
-                "--back does not apply to a rolling restart, which starts each node again";
-            return Err(ScenarioError::new("--back", message, "remove --back"));
+            return Err(WhatIfError::ReturnInRollingRestart);
         }
         let (names, selectors) = self.selectors(question)?;
         let mut restarted = Vec::new();
         for (selector, text) in selectors.iter().zip(&question.lose) {
             let Some(nodes) = names.static_nodes(selector) else {
-                let message =
-                    format!("the nodes that `{text}` selects may change during a rolling restart");
-                let help = "name the nodes, as in --lose brokers or --lose \"kafka-1, kafka-2\"";
-                return Err(ScenarioError::new("--lose", message, help));
+                return Err(WhatIfError::DynamicSelectorInRollingRestart {
+                    selector: text.clone(),
+                });
             };
             // Nodes in combined mode are listed both as servers and as brokers.
             let servers = names.servers.iter().filter(|node| !names.brokers.contains(node));
@@ -253,7 +249,7 @@ impl QuestionRunner<'_> {
     fn selectors(
         &self,
         question: &Question,
-    ) -> Result<(ScenarioNames, Vec<Selector>), ScenarioError> {
+    ) -> Result<(ScenarioNames, Vec<Selector>), WhatIfError> {
         let question = Question { how: FailureMode::Stop, return_after: None, ..question.clone() };
         let experiment = Experiment::new(&question, &self.source.cluster, &[], false)?;
         let (scenario, cluster) = self.scenario(&question, &experiment, &Expected::default())?;

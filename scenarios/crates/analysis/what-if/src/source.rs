@@ -4,9 +4,9 @@
 use std::ffi::{OsStr, OsString};
 use std::path::{Component, Path, PathBuf, absolute};
 
+use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 use cluster::secrets::mask_value;
-use cluster::{Cluster, did_you_mean};
 use import::{ImportOptions, Source, import_files_with, import_sources_with};
 
 use kafka_wire::release::KafkaRelease;
@@ -18,6 +18,7 @@ use scenario::target_cluster::{cluster_files, import_options, no_files};
 use scenario::{Located, Scenario, ScenarioError, ScenarioNames};
 
 use super::question::parse_acks;
+use crate::error::WhatIfError;
 
 /// A cluster, and the tables that describe it in a scenario.
 #[derive(Clone, Debug)]
@@ -50,14 +51,11 @@ pub fn read_source(
     if files.len() > 1 {
         let message =
             format!("`{name}` defines its own cluster and cannot be combined with other files");
-        return Err(ScenarioError::new(
-            &name,
-            message,
-            "list the other files in its `from = [...]`",
-        ));
+        return Err(ScenarioError::in_file(&name, message)
+            .with_help("list the other files in its `from = [...]`"));
     }
     let text = std::fs::read_to_string(toml)
-        .map_err(|error| ScenarioError::new(&name, format!("cannot read `{name}`: {error}"), ""))?;
+        .map_err(|error| ScenarioError::in_file(&name, format!("cannot read `{name}`: {error}")))?;
     source_with(scenario::read_cluster(&text, &name)?, options, &import_files_with)
 }
 
@@ -113,7 +111,7 @@ fn source_with(
     {
         let message = "these files describe several Kafka clusters";
         let help = format!("choose one: `--only {}` or `--only {}`", first[0], second[0]);
-        return Err(ScenarioError::new(file, message, &help));
+        return Err(ScenarioError::in_file(file, message).with_help(help));
     }
     let cluster = section.build_cluster(imported.clone()).ok_or_else(|| no_files(file))?;
     mask_secrets(&mut base.cluster_section);
@@ -162,8 +160,8 @@ impl SourceCluster {
     ///
     /// # Errors
     /// The cluster has no such node.
-    pub fn add_host(&mut self, name: &str, nodes: &str) -> Result<(), ScenarioError> {
-        let nodes = self.named_nodes("--host", nodes)?;
+    pub fn add_host(&mut self, name: &str, nodes: &str) -> Result<(), WhatIfError> {
+        let nodes = self.named_nodes(nodes)?;
         self.base.hosts.insert(name.to_owned(), nodes.into_iter().map(Located::from).collect());
         self.share_zones();
         Ok(())
@@ -173,8 +171,8 @@ impl SourceCluster {
     ///
     /// # Errors
     /// The cluster has no such node.
-    pub fn add_zone(&mut self, zone: &str, nodes: &str) -> Result<(), ScenarioError> {
-        let nodes = self.named_nodes("--zone", nodes)?;
+    pub fn add_zone(&mut self, zone: &str, nodes: &str) -> Result<(), WhatIfError> {
+        let nodes = self.named_nodes(nodes)?;
         self.cluster.zones.extend(nodes.iter().map(|node| (node.clone(), zone.to_owned())));
         let in_zone = self.base.cluster_section.zones.entry(zone.to_owned()).or_default();
         in_zone.extend(nodes.into_iter().map(Located::from));
@@ -190,19 +188,14 @@ impl SourceCluster {
 
     /// Resolves a comma-separated node list, including the aliases `zk-n`, `controller-n` and
     /// `kafka-n`.
-    fn named_nodes(&self, option: &str, list: &str) -> Result<Vec<String>, ScenarioError> {
+    fn named_nodes(&self, list: &str) -> Result<Vec<String>, WhatIfError> {
         let names = ScenarioNames::of_cluster(&self.cluster);
         let mut all = Vec::new();
         for pattern in list.split(',').map(str::trim) {
             let nodes = names.nodes(pattern);
             if nodes.is_empty() {
-                let known = self.cluster.nodes().map(|(name, _)| name);
-                let help = did_you_mean(pattern, known).unwrap_or_default();
-                return Err(ScenarioError::new(
-                    option,
-                    format!("there is no node `{pattern}`"),
-                    &help,
-                ));
+                let nodes = self.cluster.nodes().map(|(name, _)| name.to_owned()).collect();
+                return Err(WhatIfError::UnknownNode { pattern: pattern.to_owned(), nodes });
             }
             all.extend(nodes);
         }

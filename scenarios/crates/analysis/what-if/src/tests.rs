@@ -6,7 +6,6 @@ use import::{Source, import_sources};
 use machine::Duration;
 use report::run::Verdict;
 use report::style::Style;
-use scenario::ScenarioError;
 use scenario::client::Acks;
 
 use super::source::relative_path;
@@ -14,6 +13,7 @@ use super::{
     Answer, FailureMode, Question, ToleranceAnalyzer, ToleranceOptions, answer, needs_tolerance,
     scenario_name, source_of_toml,
 };
+use crate::error::WhatIfError;
 use crate::matrix::{SubjectKind, ToleranceMatrix};
 
 /// Three brokers and three ZooKeeper servers on three hosts.
@@ -62,7 +62,7 @@ fn lose(selectors: &[&str]) -> Question {
     Question { lose, seeds: 1..=2, ..Question::default() }
 }
 
-fn ask(cluster: &str, question: &Question) -> Result<Answer, ScenarioError> {
+fn ask(cluster: &str, question: &Question) -> Result<Answer, WhatIfError> {
     let source = source_of_toml(cluster, "cluster.toml").expect("the cluster can be read");
     answer(question, &source, Path::new(""), &scenario_name(question))
 }
@@ -285,7 +285,7 @@ fn controlled_shutdowns_and_rolling_restarts() {
     );
     let error = ask(THREE, &restart("leader(orders-0)")).expect_err("the leader changes");
     assert_eq!(
-        error.diagnostics()[0].message,
+        error.to_string(),
         "the nodes that `leader(orders-0)` selects may change during a rolling restart"
     );
 }
@@ -372,15 +372,20 @@ fn errors_point_to_the_offending_option() {
         ("host(h9)", None, "--lose:1:6: no host `h9` in this scenario"),
         ("zone(a)", None, "--lose:1:6: `zone(a)` matches no zone"),
         ("any 4 of hosts", None, "--lose:1:10: cannot choose 4 of `host(*)`, which matches only 3"),
-        ("", None, ":1:1: no node was selected to fail"),
-        ("zk-1", Some("orders:6"), ":1:1: the cluster already has a topic `orders`"),
-        ("zk-1, producer", None, ":1:1: `producer` is a client"),
+        ("", None, "no node was selected to fail"),
+        ("zk-1", Some("orders:6"), "the cluster already has a topic `orders`"),
+        ("zk-1, producer", None, "`producer` is a client"),
     ];
     for (selector, topic, expected) in errors {
         let topic = topic.map(|topic: &str| topic.parse().expect("a topic"));
         let error = ask(THREE, &Question { topic, ..lose(&[selector]) }).expect_err(selector);
-        let first = &error.diagnostics()[0];
-        let text = format!("{}: {first}", first.location());
+        let text = match error {
+            WhatIfError::Input(error) => {
+                let first = &error.diagnostics()[0];
+                format!("{}: {first}", first.location())
+            }
+            error => error.to_string(),
+        };
         assert!(text.starts_with(expected), "{text}");
     }
     assert!(ask(THREE, &lose(&["\u{7}\""])).is_err());

@@ -14,10 +14,11 @@ use machine::Duration;
 use report::run::{InferredOutage, Run, Work};
 use report::time::{Micros, duration};
 use runner::RunObserver;
-use scenario::{Scenario, ScenarioError, plan};
+use scenario::{Scenario, plan};
 
 use crate::QuestionRunner;
 use crate::answer::Answer;
+use crate::error::WhatIfError;
 use crate::experiment::{CoordinatedClient, Experiment};
 use crate::generator::Expected;
 use crate::matrix::{Column, LossOutcome, Prominence, SubjectKind, ToleranceMatrix, Unit};
@@ -69,7 +70,7 @@ pub fn run_whole(
     question: &Question,
     source: &SourceCluster,
     answer: &Answer,
-) -> Result<WholeRun, ScenarioError> {
+) -> Result<WholeRun, WhatIfError> {
     let mut findings = LossFindings::default();
     for outage in &answer.outages {
         let length = outage.duration_ms.map(|(_, longest)| Duration::from_millis(longest));
@@ -202,7 +203,7 @@ fn run_worst_seed(
     source: &SourceCluster,
     findings: &LossFindings,
     lost: &str,
-) -> Result<WholeRun, ScenarioError> {
+) -> Result<WholeRun, WhatIfError> {
     let runner = QuestionRunner { source, directory: Path::new(""), name: "what-if" };
     let mut experiment = runner.experiment(question, false)?;
     // These steps create topics that the real cluster does not have, which could raise alerts.
@@ -284,7 +285,7 @@ pub fn run_worst_cases(
     question: &Question,
     source: &SourceCluster,
     matrix: &ToleranceMatrix,
-) -> Result<(Vec<WholeRun>, Option<String>), ScenarioError> {
+) -> Result<(Vec<WholeRun>, Option<String>), WhatIfError> {
     let mut failures = Vec::new();
     let mut affected = BTreeSet::new();
     for (index, column) in matrix.columns.iter().enumerate() {

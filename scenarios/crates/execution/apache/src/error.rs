@@ -2,22 +2,28 @@
 
 use std::{fmt, io};
 
+use cluster::diagnostic::Diagnostic;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LaunchError {
     pub message: String,
-    /// A suggested fix, or empty if there is none.
-    pub help: String,
+    /// A suggested fix.
+    pub help: Option<String>,
 }
 
 impl LaunchError {
     pub fn new(message: impl Into<String>, help: impl Into<String>) -> Self {
-        Self { message: message.into(), help: help.into() }
+        Self { message: message.into(), help: Some(help.into()) }
+    }
+
+    pub fn without_help(message: impl Into<String>) -> Self {
+        Self { message: message.into(), help: None }
     }
 }
 
 impl From<io::Error> for LaunchError {
     fn from(error: io::Error) -> Self {
-        Self::new(format!("cannot run real Kafka: {error}"), "")
+        Self::without_help(format!("cannot run real Kafka: {error}"))
     }
 }
 
@@ -31,6 +37,6 @@ impl std::error::Error for LaunchError {}
 
 impl From<LaunchError> for scenario::ScenarioError {
     fn from(error: LaunchError) -> Self {
-        Self::new("", error.message, &error.help)
+        vec![Diagnostic::without_span(None, error.message, error.help)].into()
     }
 }

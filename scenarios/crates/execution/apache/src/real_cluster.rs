@@ -354,7 +354,7 @@ impl RealCluster {
         match result {
             EventKind::ToolFinished { code: 1.., output } => {
                 let why = output.lines().next().unwrap_or_default();
-                Err(LaunchError::new(format!("real Kafka cannot {source}: {why}"), ""))
+                Err(LaunchError::without_help(format!("real Kafka cannot {source}: {why}")))
             }
             _ => Ok(()),
         }
@@ -426,7 +426,7 @@ impl RealCluster {
                     "{name} (real Kafka) exited with code {code}: {}",
                     self.last_error(name)
                 );
-                return Err(LaunchError::new(message, ""));
+                return Err(LaunchError::without_help(message));
             }
             if event.source == source && is_awaited(&event.kind) {
                 return Ok(event.kind.clone());

@@ -298,10 +298,8 @@ fn server_config(
 }
 
 fn read_store(kind: StoreKind, settings: &SecuritySettings) -> Result<Option<KeyStore>, UpError> {
-    KeyStore::read(kind, &settings.ssl).map_err(|snapshot::Error { message, help }| UpError {
-        message,
-        help: if help.is_empty() { None } else { Some(help) },
-    })
+    KeyStore::read(kind, &settings.ssl)
+        .map_err(|snapshot::Error { message, help }| UpError { message, help })
 }
 
 /// Builds the TLS config, except for the broker certificate.

@@ -7,11 +7,12 @@ use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
 use cluster::diagnostic::Diagnostic;
 use machine::SortedSet;
+use scenario::Scenario;
 use scenario::application::{Application, ApplicationOverrides};
-use scenario::{Scenario, ScenarioError};
 
 use crate::check_cluster::{self, InspectionArgs};
 use crate::diagnostics::{self, exit_of};
+use crate::error::CommandError;
 use crate::library;
 use crate::load::{self, TargetArgs};
 use crate::terminal::{self, Exit};
@@ -87,18 +88,18 @@ fn inspect(
     scenarios: &[&String],
     target: &TargetArgs,
     args: &CheckArgs,
-) -> Result<Exit, ScenarioError> {
+) -> Result<Exit, CommandError> {
     let cluster = match (scenarios, target.import_cluster()?) {
         ([], Some(_)) if target.kafka_variant()?.is_some() => {
             let message =
                 "cluster files can only be checked with the Kafka version that they specify";
-            return Err(ScenarioError::new("", message, "remove --kafka-version"));
+            return Err(CommandError::usage(message, "remove --kafka-version"));
         }
         ([], Some(cluster)) => cluster,
         ([scenario], imported) => target.load_without_running(scenario, imported.as_ref())?.cluster,
         _ => {
             let message = "settings can only be shown for one cluster at a time";
-            return Err(ScenarioError::new("", message, "pass a single scenario"));
+            return Err(CommandError::usage(message, "pass a single scenario"));
         }
     };
     Ok(check_cluster::report(&cluster, &args.files, &args.inspection, args.json))
@@ -154,7 +155,7 @@ fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
                 found.extend(scenario.scenario.lint(&scenario.cluster));
                 found.extend(scenario.scenario.not_simulated_warnings(&scenario.cluster));
             }
-            Err(error) => found.extend(error.diagnostics().iter().cloned()),
+            Err(error) => found.extend(error.diagnostics()),
         }
     }
     terminal::print(&if is_json {

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use render::sweep::SweepSummary;
-use scenario::ScenarioError;
 
+use crate::error::OutputError;
 use crate::output::{Destination, Kind, Outputs};
 
 #[derive(Args, Clone, Debug)]
@@ -17,7 +17,7 @@ pub struct JUnitArgs {
 
 impl JUnitArgs {
     /// Validates the output path and truncates any previous report; see [`CiReportArgs::open`].
-    pub fn open(&self, outputs: &mut Outputs) -> Result<Option<Destination>, ScenarioError> {
+    pub fn open(&self, outputs: &mut Outputs) -> Result<Option<Destination>, OutputError> {
         let junit = outputs.optional(self.junit.as_deref(), Kind::JUnit)?;
         if let Some(junit) = &junit {
             junit.clear()?;
@@ -38,7 +38,7 @@ pub struct CiReportArgs {
 impl CiReportArgs {
     /// Validates the output paths and truncates any previous reports, so that no stale result
     /// remains if the command fails. Call this even if the inputs could not be loaded.
-    pub fn open(&self, outputs: &mut Outputs) -> Result<CiReports, ScenarioError> {
+    pub fn open(&self, outputs: &mut Outputs) -> Result<CiReports, OutputError> {
         let junit = self.junit.open(outputs)?;
         let markdown = outputs.optional(self.markdown.as_deref(), Kind::Markdown)?;
         if let Some(markdown) = &markdown {
@@ -54,7 +54,7 @@ pub struct CiReports {
 }
 
 impl CiReports {
-    pub fn write(&self, summary: &SweepSummary) -> Result<(), ScenarioError> {
+    pub fn write(&self, summary: &SweepSummary) -> Result<(), OutputError> {
         if let Some(junit) = &self.junit {
             junit.write(summary.junit())?;
         }

@@ -14,13 +14,13 @@ use differential::reproducible::{self, Unreproducible};
 use explore::parallel::in_parallel;
 use indicatif::ProgressBar;
 use report::run::Verdict;
-use scenario::ScenarioError;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::{self, Plan};
 use serde_json::json;
 
 use crate::diagnostics::exit_of;
 use crate::engine_args::{EngineArgs, EngineName};
+use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::library;
 use crate::load::{LoadedScenario, TargetArgs};
@@ -109,7 +109,7 @@ pub fn confirm(args: &ConfirmArgs) -> Exit {
     exit_of(confirm_scenario(args))
 }
 
-fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
+fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
     let (mut loaded, seed) = args.run.load(args.file.as_deref())?;
     let version = real_release(args, &loaded);
     let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
@@ -124,14 +124,12 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
     let apache_target = select_apache_engine(args, &mut loaded)?;
     let mut left_out = Vec::new();
     if apache_target.is_none() {
-        reject_unsupported(&reproducible::blockers(&plan, &loaded.cluster), "")?;
+        reject_unsupported(&reproducible::blockers(&plan, &loaded.cluster), None)?;
         left_out = reproducible::remove_unreproducible(&mut plan, &mut loaded.cluster, version);
         if !args.skip_unsupported {
-            reject_unsupported(
-                &left_out,
-                "use --skip-unsupported to omit unsupported parts from both the real and the \
-             simulated runs",
-            )?;
+            let help = "use --skip-unsupported to omit unsupported parts from both the real and \
+                        the simulated runs";
+            reject_unsupported(&left_out, Some(help))?;
         }
     }
     let kafka_variant =
@@ -143,7 +141,8 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
             Ok(vec![run_on_engine(args, target, &loaded, &plan, &progress)])
         }
         None => record(args, &loaded, &plan, version, left_out, &progress)
-            .map(|recording| vec![recording]),
+            .map(|recording| vec![recording])
+            .map_err(CommandError::from),
     };
     let recordings = recordings.inspect_err(|_| progress.finish_and_clear())?;
     // The real run is saved first, so that interrupting the simulations does not lose it.
@@ -195,14 +194,14 @@ fn real_release(args: &ConfirmArgs, loaded: &LoadedScenario) -> ExactVersion {
     args.exact_release().or(modelled).unwrap_or(ExactVersion::OLDEST)
 }
 
-fn reject_unsupported(parts: &[Unreproducible], help: &str) -> Result<(), ScenarioError> {
-    let mut diagnostics = Vec::new();
-    for (index, part) in parts.iter().enumerate() {
-        let help = if index + 1 == parts.len() { help } else { "" };
-        let error = ScenarioError::new("", format!("not supported on real Kafka: {part}"), help);
-        diagnostics.extend_from_slice(error.diagnostics());
+fn reject_unsupported(
+    parts: &[Unreproducible],
+    help: Option<&'static str>,
+) -> Result<(), CommandError> {
+    if parts.is_empty() {
+        return Ok(());
     }
-    if diagnostics.is_empty() { Ok(()) } else { Err(diagnostics.into()) }
+    Err(CommandError::Unreproducible { parts: parts.to_vec(), help })
 }
 
 /// Selects the Apache engine and returns the options that select it, or `None` if the user has
@@ -210,7 +209,7 @@ fn reject_unsupported(parts: &[Unreproducible], help: &str) -> Result<(), Scenar
 fn select_apache_engine(
     args: &ConfirmArgs,
     loaded: &mut LoadedScenario,
-) -> Result<Option<TargetArgs>, ScenarioError> {
+) -> Result<Option<TargetArgs>, CommandError> {
     // A cluster without Kafka nodes is rejected later, with the other blockers.
     if args.wall_clock || args.recorded.is_some() || KafkaVariant::of(&loaded.cluster).is_none() {
         return Ok(None);
@@ -219,13 +218,7 @@ fn select_apache_engine(
     target.deny = args.run.deny.clone();
     target.engine = EngineArgs { engine: Some(EngineName::Apache), jars: None, cold_start: true };
     if let Err(error) = target.select_engine(loaded) {
-        let mut diagnostics = error.diagnostics().to_vec();
-        let help = diagnostics[0].help.get_or_insert_default();
-        if !help.is_empty() {
-            help.push_str(". ");
-        }
-        help.push_str("If you trust the file, `--wall-clock` runs Kafka as unconfined processes");
-        return Err(diagnostics.into());
+        return Err(CommandError::ApacheEngineUnavailable(Box::new(error)));
     }
     Ok(Some(target))
 }
@@ -264,12 +257,10 @@ fn record(
     version: ExactVersion,
     left_out: Vec<Unreproducible>,
     progress: &ProgressBar,
-) -> Result<RealRecording, ScenarioError> {
-    let failed = |error: LaunchError| ScenarioError::new("", error.message, &error.help);
-    let sandbox = args.keep.as_deref().map_or_else(Sandbox::new, Sandbox::keeping);
-    let sandbox = sandbox.map_err(|error| failed(error.into()))?;
+) -> Result<RealRecording, LaunchError> {
+    let sandbox = args.keep.as_deref().map_or_else(Sandbox::new, Sandbox::keeping)?;
     let on_download = || progress.set_message(format!("downloading Kafka {version} with Maven"));
-    let distribution = Distribution::get(version, &sandbox, &on_download).map_err(failed)?;
+    let distribution = Distribution::get(version, &sandbox, &on_download)?;
     let java = distribution.java_version().to_owned();
     let mut on_progress = |now| {
         progress.set_message(match now {
@@ -279,8 +270,7 @@ fn record(
         });
     };
     let executed =
-        executor::execute(plan, &loaded.cluster, distribution, sandbox, &mut on_progress);
-    let executed = executed.map_err(failed)?;
+        executor::execute(plan, &loaded.cluster, distribution, sandbox, &mut on_progress)?;
     Ok(RealRecording {
         scenario: plan.scenario.clone(),
         kafka: version.to_string(),
@@ -334,12 +324,13 @@ fn read_recordings(
     plan: &Plan,
     kafka_variant: &str,
     version: Option<ExactVersion>,
-) -> Result<Vec<RealRecording>, ScenarioError> {
+) -> Result<Vec<RealRecording>, CommandError> {
     let name = path.display().to_string();
-    let failed = |why: String, help| ScenarioError::new(&name, format!("`{name}`: {why}"), help);
-    let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string(), ""))?;
+    let failed =
+        |why: String, help| CommandError::unusable_file(&name, format!("`{name}`: {why}"), help);
+    let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string(), None))?;
     let help = "create a recording with `rehearsal confirm --record`";
-    let mut recordings = RealRecording::parse_all(&text).map_err(|why| failed(why, help))?;
+    let mut recordings = RealRecording::parse_all(&text).map_err(|why| failed(why, Some(help)))?;
     recordings.retain(|recording| recording.is_of(plan) && recording.model == kafka_variant);
     recordings
         .retain(|recording| version.is_none_or(|version| recording.kafka == version.to_string()));
@@ -348,7 +339,7 @@ fn read_recordings(
             "no recording matches the current contents of {} on Kafka {kafka_variant} with seed {}",
             plan.scenario, plan.seed
         );
-        return Err(failed(why, "each recording contains the command that created it"));
+        return Err(failed(why, Some("each recording contains the command that created it")));
     }
     Ok(recordings)
 }

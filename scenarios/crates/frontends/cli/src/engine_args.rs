@@ -7,8 +7,9 @@ use clap::{Args, ValueEnum, ValueHint};
 use cluster::Cluster;
 use cluster::shell::quote;
 use runner::Engine;
-use scenario::{Scenario, ScenarioError};
+use scenario::Scenario;
 
+use crate::error::CommandError;
 use crate::options::RequestedKafka;
 
 /// Names a directory for system call traces. See `cargo xtask apache divergence`.
@@ -43,13 +44,13 @@ impl EngineArgs {
         kafka: Option<&RequestedKafka>,
         scenario: &Scenario,
         cluster: &Cluster,
-    ) -> Result<Engine, ScenarioError> {
+    ) -> Result<Engine, CommandError> {
         let is_apache =
             self.engine.map_or(scenario.apache.is_some(), |name| name == EngineName::Apache);
         if !is_apache {
             if self.jars.is_some() || self.cold_start {
                 let message = "--jars and --cold-start do not apply to the model";
-                return Err(ScenarioError::new("", message, "add `--engine apache`"));
+                return Err(CommandError::usage(message, "add `--engine apache`"));
             }
             return Ok(Engine::Model);
         }
@@ -79,6 +80,6 @@ impl EngineArgs {
 }
 
 /// The error for an option that needs metrics.
-pub fn no_metrics() -> ScenarioError {
-    ScenarioError::new("", "the Apache engine does not report metrics", "use `--engine model`")
+pub fn no_metrics() -> CommandError {
+    CommandError::usage("the Apache engine does not report metrics", "use `--engine model`")
 }

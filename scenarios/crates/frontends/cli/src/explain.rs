@@ -11,10 +11,11 @@ use machine::{Duration, Instant};
 use render::explain::Explanation;
 use report::run::Run;
 use runner::{RunObserver, invariant_list};
-use scenario::{ScenarioError, plan};
+use scenario::plan;
 
 use crate::diagnostics::exit_of;
 use crate::engine_args::EngineArgs;
+use crate::error::CommandError;
 use crate::explain_views::{ViewArgs, Viewer};
 use crate::json::ObjectType;
 use crate::load::LoadedScenario;
@@ -86,7 +87,7 @@ pub fn explain(args: &ExplainArgs) -> Exit {
         [file] if is_scenario(file) => exit_of(explain_run(Some(file), args)),
         _ if !args.views.show.is_empty() => {
             let help = "pass one scenario file, or the name of a built-in scenario";
-            exit_of(Err(ScenarioError::new("", "--show needs a scenario to run", help)))
+            exit_of(Err(CommandError::usage("--show needs a scenario to run", help)))
         }
         names => explain_code::explain(names, args.json),
     }
@@ -96,7 +97,7 @@ fn is_scenario(name: &str) -> bool {
     name.contains(['.', '/']) || Path::new(name).is_file() || library::find_scenario(name).is_some()
 }
 
-fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, ScenarioError> {
+fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, CommandError> {
     let (mut loaded, seed) = args.run.load_on(&args.engine, file)?;
     signals::exit_on_stop_request();
     loaded.warn_of_settings_not_simulated();

@@ -16,10 +16,10 @@ use report::style::{Paint, Style};
 use runner::cluster_description::DescriptionFilter;
 use runner::interactive::InteractiveRun;
 use runner::{Engine, RequestFilter, RunObserver, ScrapeOptions};
-use scenario::ScenarioError;
 use scenario::plan::Plan;
 use serde_json::{Value, json};
 
+use crate::error::CommandError;
 use crate::json::{self, ObjectType};
 use crate::terminal;
 
@@ -95,9 +95,9 @@ fn seconds(micros: u64) -> f64 {
     micros as f64 / 1e6
 }
 
-fn unknown(option: &str, name: &str, known: &[&str]) -> ScenarioError {
+fn unknown(noun: &str, name: &str, known: &[&str]) -> CommandError {
     let help = format!("expected one of {}", report::style::first_names(known, 20));
-    ScenarioError::new(option, format!("this run has no {} `{name}`", &option[2..]), &help)
+    CommandError::usage(format!("this run has no {noun} `{name}`"), help)
 }
 
 impl<'a> Viewer<'a> {
@@ -108,7 +108,7 @@ impl<'a> Viewer<'a> {
         engine: Engine,
         at: Option<Duration>,
         is_json: bool,
-    ) -> Result<Self, ScenarioError> {
+    ) -> Result<Self, CommandError> {
         if !engine.is_model() && args.show.contains(&View::Metrics) {
             return Err(crate::engine_args::no_metrics());
         }
@@ -116,11 +116,14 @@ impl<'a> Viewer<'a> {
         let to =
             args.to.or(at.map(|at| at + AROUND)).map_or(Instant::NEVER, |to| Instant::ZERO + to);
         if Instant::ZERO + from > to {
-            return Err(ScenarioError::new("--from", "--from is after the end of the period", ""));
+            return Err(CommandError::Usage {
+                message: "--from is after the end of the period".to_owned(),
+                help: None,
+            });
         }
         if plan.application.is_none() && from.max(at.unwrap_or_default()) > plan.duration {
             let help = format!("the run lasts {}", plan.duration);
-            return Err(ScenarioError::new("", "that time is after the end of the run", &help));
+            return Err(CommandError::usage("that time is after the end of the run", help));
         }
         let filter = RequestFilter {
             period: Instant::ZERO + from..=to,
@@ -156,7 +159,7 @@ impl<'a> Viewer<'a> {
     }
 
     /// Runs the plan and prints the views.
-    pub fn print(&self) -> Result<(), ScenarioError> {
+    pub fn print(&self) -> Result<(), CommandError> {
         let mut lines = Vec::new();
         let mut on_log = |record: &Record<'_>| lines.extend(self.select(record));
         let has_partitions = !self.args.partition.is_empty();
@@ -173,7 +176,7 @@ impl<'a> Viewer<'a> {
             self.engine.run_with_deployment(self.plan, self.cluster, &mut observer);
         let nodes = Vec::from_iter(deployment.nodes.keys().map(String::as_str));
         if let Some(name) = self.args.node.iter().find(|name| !nodes.contains(&name.as_str())) {
-            return Err(unknown("--node", name, &nodes));
+            return Err(unknown("node", name, &nodes));
         }
         let partitions = &deployment.history.kafka.partitions;
         for wanted in &self.args.partition {
@@ -183,7 +186,7 @@ impl<'a> Viewer<'a> {
                     Vec::from_iter(partitions.iter().map(|partition| &*partition.name.topic));
                 topics.sort_unstable();
                 topics.dedup();
-                return Err(unknown("--partition", wanted, &topics));
+                return Err(unknown("partition", wanted, &topics));
             }
         }
         let requests = run_data::requests_mut(&mut run).take().map(|log| log.exchanges);

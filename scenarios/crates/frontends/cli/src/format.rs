@@ -1,8 +1,8 @@
 //! `rehearsal fmt`: formats scenario files.
 
 use clap::{Args, ValueHint};
-use scenario::ScenarioError;
 
+use crate::error::CommandError;
 use crate::terminal::{self, Exit};
 use crate::{diagnostics, output};
 
@@ -49,9 +49,12 @@ pub fn format(args: &FormatArgs) -> Exit {
 }
 
 /// Formats the file, unless `only_check` is set. Returns `true` if the file needed formatting.
-fn format_file(file: &str, only_check: bool) -> Result<bool, ScenarioError> {
-    let source = std::fs::read_to_string(file)
-        .map_err(|error| ScenarioError::new(file, format!("cannot read `{file}`: {error}"), ""))?;
+fn format_file(file: &str, only_check: bool) -> Result<bool, CommandError> {
+    let source = std::fs::read_to_string(file).map_err(|cause| CommandError::Read {
+        file: file.to_owned(),
+        cause,
+        help: None,
+    })?;
     let formatted = scenario::format_source(&source, file)?;
     let differs = formatted != source;
     if differs && !only_check {

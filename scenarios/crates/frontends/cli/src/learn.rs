@@ -10,6 +10,7 @@ use serde_json::json;
 use web::Backend;
 
 use crate::diagnostics::exit_of;
+use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::library;
 use crate::load::read_text;
@@ -50,7 +51,7 @@ pub struct LearnArgs {
 
 pub fn learn(args: &LearnArgs) -> Exit {
     let seed = args.seed;
-    exit_of(load(&args.paths).and_then(|lessons| {
+    exit_of(load(&args.paths).map_err(CommandError::Input).and_then(|lessons| {
         if args.check {
             check(&lessons, seed, args.json)
         } else {
@@ -72,18 +73,15 @@ fn load(paths: &[PathBuf]) -> Result<Vec<LessonSource>, ScenarioError> {
             let message =
                 format!("`{file}` is not a lesson file or a directory containing lessons");
             let help = "a lesson is a NAME.lesson.toml file next to its scenario NAME.toml";
-            return Err(ScenarioError::new(&file, message, help));
+            return Err(ScenarioError::in_file(&file, message).with_help(help));
         };
         let source =
             LessonSource { lesson: read_source(&file)?, scenario: read_source(&scenario_file)? };
         let name = Lesson::parse(&source)?.name;
         if names.contains(&name) {
             let message = format!("two lessons use a scenario named `{name}`");
-            return Err(ScenarioError::new(
-                &file,
-                message,
-                &format!("change `name` in {scenario_file}"),
-            ));
+            return Err(ScenarioError::in_file(&file, message)
+                .with_help(format!("change `name` in {scenario_file}")));
         }
         names.push(name);
         lessons.push(source);
@@ -110,7 +108,7 @@ fn scene_json(scene: &Scene) -> serde_json::Value {
     json!({ "step": scene.step, "from": from_seconds, "to": to_seconds, "answer": scene.answer })
 }
 
-fn check(lessons: &[LessonSource], seed: u64, is_json: bool) -> Result<Exit, ScenarioError> {
+fn check(lessons: &[LessonSource], seed: u64, is_json: bool) -> Result<Exit, CommandError> {
     let mut exit = Exit::Pass;
     for source in lessons {
         let lesson = Lesson::parse(source)?;

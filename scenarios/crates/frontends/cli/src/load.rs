@@ -21,6 +21,7 @@ use scenario::kafka_variant::KafkaVariant;
 use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, plan, record};
 
 use crate::engine_args::EngineArgs;
+use crate::error::CommandError;
 use crate::options::{DenyArgs, RequestedKafka, parse_kafka_version};
 use crate::{library, terminal};
 
@@ -138,7 +139,7 @@ fn check_version_is_kept(loaded: &LoadedScenario, imported: &Cluster) -> Result<
     let message =
         format!("the scenario sets Kafka {variant}, but the cluster files specify {stated}");
     let help = "remove the version from the scenario, or choose one with `--kafka-version`";
-    Err(ScenarioError::new(&loaded.path, message, help))
+    Err(ScenarioError::in_file(&loaded.path, message).with_help(help))
 }
 
 /// Warns before an application is started on the real clock.
@@ -235,34 +236,30 @@ impl TargetArgs {
 
     /// Fails if two of the requested Kafka versions map to the same simulated version, which would
     /// run only once.
-    pub fn check_distinct_versions(&self) -> Result<(), ScenarioError> {
+    pub fn check_distinct_versions(&self) -> Result<(), CommandError> {
         for (index, later) in self.kafka_versions.iter().enumerate() {
             let alias = self.kafka_versions[..index]
                 .iter()
                 .find(|earlier| earlier.variant == later.variant && earlier.number != later.number);
             if let Some(earlier) = alias {
                 let message = format!("{earlier} and {later} both run as {}", later.variant);
-                return Err(ScenarioError::new("", message, "remove one of them"));
+                return Err(CommandError::usage(message, "remove one of them"));
             }
         }
         Ok(())
     }
 
     /// The requested Kafka version, if any. Fails if more than one was requested.
-    pub fn kafka_variant(&self) -> Result<Option<KafkaVariant>, ScenarioError> {
+    pub fn kafka_variant(&self) -> Result<Option<KafkaVariant>, CommandError> {
         let [kafka_variant] = self.each_variant()[..] else {
             let help = "use `rehearsal run` or `rehearsal sweep` for multiple versions";
-            return Err(ScenarioError::new(
-                "",
-                "this command accepts only one Kafka version",
-                help,
-            ));
+            return Err(CommandError::usage("this command accepts only one Kafka version", help));
         };
         Ok(kafka_variant)
     }
 
     /// Imports the files given with `--cluster`; `None` if there are none.
-    pub fn import_cluster(&self) -> Result<Option<Cluster>, ScenarioError> {
+    pub fn import_cluster(&self) -> Result<Option<Cluster>, CommandError> {
         load_cluster(&self.cluster, &self.import.options())
     }
 
@@ -272,7 +269,7 @@ impl TargetArgs {
         &self,
         name: &str,
         imported: Option<&Cluster>,
-    ) -> Result<LoadedScenario, ScenarioError> {
+    ) -> Result<LoadedScenario, CommandError> {
         let mut loaded = self.load_without_running(name, imported)?;
         if !self.allow_commands {
             loaded.scenario.reject_commands("if you trust the file, add `--allow-commands`")?;
@@ -286,7 +283,7 @@ impl TargetArgs {
         &self,
         name: &str,
         imported: Option<&Cluster>,
-    ) -> Result<LoadedScenario, ScenarioError> {
+    ) -> Result<LoadedScenario, CommandError> {
         let options = self.import.options();
         let mut as_written = load_scenario(name, imported, &options)?;
         as_written.deny = self.deny.clone();
@@ -310,7 +307,7 @@ impl TargetArgs {
         &self,
         name: Option<&str>,
         imported: Option<&Cluster>,
-    ) -> Result<LoadedScenario, ScenarioError> {
+    ) -> Result<LoadedScenario, CommandError> {
         let mut kafka_variant = self.kafka_variant()?;
         let source = match (name, imported) {
             (Some(name), _) => {
@@ -349,7 +346,7 @@ impl TargetArgs {
 
     /// Sets the engine of a scenario and installs what it needs. Warns if a saved run executed
     /// other code.
-    pub fn select_engine(&self, loaded: &mut LoadedScenario) -> Result<(), ScenarioError> {
+    pub fn select_engine(&self, loaded: &mut LoadedScenario) -> Result<(), CommandError> {
         warn_if_uncontained(&loaded.scenario);
         let mut versions = self.kafka_versions.iter();
         let kafka = versions.find(|given| Some(given.variant) == loaded.kafka_variant);
@@ -445,8 +442,9 @@ impl HostArgs {
         let Some(application) = &mut scenario.application else { return Ok(()) };
         application.value.allowed_hosts.clone_from(&self.allow_host);
         let help = "to use a local server instead, append `=localhost:PORT` to the dependency";
-        application::check_dependencies(application)
-            .map_err(|error| ScenarioError::new(&scenario.source.file, error.to_string(), help))
+        application::check_dependencies(application).map_err(|error| {
+            ScenarioError::in_file(&scenario.source.file, error.to_string()).with_help(help)
+        })
     }
 
     pub fn words(&self) -> Vec<String> {
@@ -555,11 +553,11 @@ fn parse_variable(text: &str) -> Result<(String, String), String> {
 pub fn load_cluster(
     files: &[PathBuf],
     options: &ImportOptions,
-) -> Result<Option<Cluster>, ScenarioError> {
+) -> Result<Option<Cluster>, CommandError> {
     if let Some(file) = files.iter().find(|file| library::is_toml(file)) {
         let name = file.display().to_string();
         let message = format!("`{name}` is a scenario, not a cluster file");
-        return Err(ScenarioError::new(&name, message, ARGUMENT_ORDER));
+        return Err(CommandError::unusable_file(&name, message, Some(ARGUMENT_ORDER)));
     }
     if files.is_empty() { Ok(None) } else { Ok(Some(import_files_with(files, options)?)) }
 }
@@ -570,7 +568,7 @@ pub fn load_scenario(
     name: &str,
     imported: Option<&Cluster>,
     options: &ImportOptions,
-) -> Result<LoadedScenario, ScenarioError> {
+) -> Result<LoadedScenario, CommandError> {
     let scenario = scenario::parse(&read_text(name)?, name)?;
     let cluster = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
     let cluster = cluster.resolve_with(&scenario, options)?;
@@ -588,15 +586,15 @@ pub fn load_scenario(
 }
 
 /// Fails if a cluster file is a pipe, because a saved scenario could not read it again.
-pub fn check_saveable(files: &[PathBuf]) -> Result<(), ScenarioError> {
+pub fn check_saveable(files: &[PathBuf]) -> Result<(), CommandError> {
     let pipe = files.iter().find(|file| file.as_os_str() == "-" || file.starts_with("/dev"));
     let Some(file) = pipe else { return Ok(()) };
     let name = file.display().to_string();
     let message = format!("`{name}` cannot be read again when the saved scenario is replayed");
-    Err(ScenarioError::new(
+    Err(CommandError::unusable_file(
         &name,
         message,
-        "write the cluster configuration to a regular file first",
+        Some("write the cluster configuration to a regular file first"),
     ))
 }
 
@@ -649,5 +647,5 @@ pub fn read_text(name: &str) -> Result<String, ScenarioError> {
             }
         },
     };
-    Err(ScenarioError::new(name, message, &help))
+    Err(ScenarioError::in_file(name, message).with_help(help))
 }

@@ -10,6 +10,7 @@ mod confirm;
 mod diagnostics;
 mod driver;
 mod engine_args;
+mod error;
 mod explain;
 mod explain_code;
 mod explain_views;
@@ -44,7 +45,6 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{ColorChoice, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
-use scenario::ScenarioError;
 
 use terminal::{EXIT_CODES, Exit};
 
@@ -222,9 +222,13 @@ fn report_usage(error: &clap::Error) -> Exit {
         return Exit::Pass;
     }
     let text = error.render().to_string();
-    let (message, help) = text.split_once("\n\n").unwrap_or((&text, ""));
+    let (message, help) = match text.split_once("\n\n") {
+        Some((message, rest)) if rest.trim().is_empty() => (message, None),
+        Some((message, rest)) => (message, Some(rest.trim())),
+        None => (&*text, None),
+    };
     let message = message.trim_start_matches("error: ");
-    diagnostics::print_json_error(&ScenarioError::new("", message, help.trim()));
+    diagnostics::print_json_message(message, help);
     Exit::Unusable
 }
 

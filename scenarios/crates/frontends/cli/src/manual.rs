@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Command, ValueHint};
 use clap_mangen::Man;
-use scenario::ScenarioError;
 
 use crate::diagnostics::exit_of;
+use crate::error::CommandError;
 use crate::output::{Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 
@@ -46,7 +46,7 @@ fn write_pages(
     directory: &Path,
     pages: &[(String, String)],
     mut outputs: Outputs,
-) -> Result<Exit, ScenarioError> {
+) -> Result<Exit, CommandError> {
     outputs.directory(directory)?;
     // Validate all destinations before writing any of them.
     let mut files = Vec::new();

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use runner::memory::{self, LIMIT_VARIABLE, MemoryExceeded};
-use scenario::ScenarioError;
 
 use crate::diagnostics;
+use crate::error::CommandError;
 use crate::terminal::{self, Exit};
 
 const INTERVAL: Duration = Duration::from_millis(10);
@@ -14,10 +14,10 @@ const INTERVAL: Duration = Duration::from_millis(10);
 const HEADROOM_BYTES_MIN: u64 = 128 << 20;
 
 /// Starts a thread that ends the process as inconclusive if it is far above its limit.
-pub fn start() -> Result<(), ScenarioError> {
+pub fn start() -> Result<(), CommandError> {
     if let Err(text) = memory::requested_limit() {
         let message = format!("{LIMIT_VARIABLE} is `{text}`, which is not a size");
-        return Err(ScenarioError::new("", message, "use a value such as 8GiB"));
+        return Err(CommandError::usage(message, "use a value such as 8GiB"));
     }
     std::thread::spawn(|| {
         loop {
@@ -26,7 +26,7 @@ pub fn start() -> Result<(), ScenarioError> {
             if memory::resident_bytes() > limit.saturating_add(HEADROOM_BYTES_MIN.max(limit / 2)) {
                 let message = MemoryExceeded(limit).to_string();
                 terminal::print_to_stderr(&format!("INCONCLUSIVE  {message}\n"));
-                diagnostics::print_json_error(&ScenarioError::new("", message, ""));
+                diagnostics::print_json_message(&message, None);
                 std::process::exit(Exit::Inconclusive as i32);
             }
         }

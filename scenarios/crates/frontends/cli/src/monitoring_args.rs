@@ -7,8 +7,8 @@ use cluster::Cluster;
 use import::Source;
 use machine::Duration;
 use monitoring::{AlertTester, Exporter, FaultCase, Naming, Rules};
-use scenario::ScenarioError;
 
+use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::{progress, terminal};
 
@@ -59,23 +59,22 @@ fn parse_interval(text: &str) -> Result<Duration, String> {
 
 impl MonitoringArgs {
     /// Reads and checks the files of `--alerts`; `None` without that option.
-    pub fn read_rules(&self) -> Result<Option<Rules>, ScenarioError> {
+    pub fn read_rules(&self) -> Result<Option<Rules>, CommandError> {
         if self.alerts.is_empty() {
             return Ok(None);
         }
         if self.scrape_interval.is_some_and(|interval| interval < Duration::from_secs(1)) {
             let message = "alerts need a scrape interval of at least 1s";
-            return Err(ScenarioError::new("", message, "use the interval of your Prometheus"));
+            return Err(CommandError::usage(message, "use the interval of your Prometheus"));
         }
         let mut sources = Vec::new();
         for path in &self.alerts {
             let name = path.display().to_string();
             match std::fs::read_to_string(path) {
                 Ok(text) => sources.push(Source { name, text }),
-                Err(error) => {
+                Err(cause) => {
                     let help = "--alerts takes a Prometheus rule file or a PrometheusRule";
-                    let message = format!("cannot read `{name}`: {error}");
-                    return Err(ScenarioError::new(&name, message, help));
+                    return Err(CommandError::Read { file: name, cause, help: Some(help) });
                 }
             }
         }
@@ -100,7 +99,7 @@ impl MonitoringArgs {
         cases: &[FaultCase<'_>],
         notes: Vec<String>,
         is_json: bool,
-    ) -> Result<(), ScenarioError> {
+    ) -> Result<(), CommandError> {
         let interval = self.scrape_interval.unwrap_or(ALERT_SCRAPE_INTERVAL);
         let tester =
             AlertTester::new(rules, self.exporter(cases[0].cluster, Some(rules)), interval);

@@ -11,10 +11,10 @@ use operations::runbook::{COPY_FILE, REASSIGNMENT_FILE, SETUP_FILE};
 use operations::{OperationReport, PlanOptions, Request, Tool};
 use render::sweep::junit_of_analysis;
 use report::style::Style;
-use scenario::ScenarioError;
 
 use crate::ci_reports::JUnitArgs;
 use crate::diagnostics::exit_of;
+use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::load::{ImportArgs, check_saveable};
 use crate::options::{CapacityArgs, JobsArgs, KafkaVersionArgs, parse_bandwidth};
@@ -202,7 +202,7 @@ fn rehearse(
     throttle: Option<u64>,
     args: &CommonArgs,
     is_json: bool,
-) -> Result<Exit, ScenarioError> {
+) -> Result<Exit, CommandError> {
     if args.save.is_some() {
         check_saveable(&args.files)?;
     }

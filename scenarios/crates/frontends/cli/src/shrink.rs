@@ -12,6 +12,7 @@ use serde_json::json;
 
 use crate::diagnostics::exit_of;
 use crate::engine_args::EngineArgs;
+use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::library;
 use crate::load::LoadedScenario;
@@ -61,7 +62,7 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
     exit_of(shrink_and_save(args))
 }
 
-fn shrink_and_save(args: &ShrinkArgs) -> Result<Exit, ScenarioError> {
+fn shrink_and_save(args: &ShrinkArgs) -> Result<Exit, CommandError> {
     let (loaded, seed) = args.run.load_on(&args.engine, args.file.as_deref())?;
     let kind = if args.rust { Kind::RustTest } else { Kind::Scenario };
     let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);

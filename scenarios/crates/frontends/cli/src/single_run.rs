@@ -3,9 +3,10 @@
 use clap::Args;
 use report::run::Run;
 use runner::RunObserver;
-use scenario::{ScenarioError, plan};
+use scenario::plan;
 
 use crate::engine_args::EngineArgs;
+use crate::error::CommandError;
 use crate::load::{LoadedScenario, TargetArgs};
 use crate::options::DenyArgs;
 
@@ -30,7 +31,7 @@ impl RunSelection {
         &self,
         engine: &EngineArgs,
         file: Option<&str>,
-    ) -> Result<(LoadedScenario, u64), ScenarioError> {
+    ) -> Result<(LoadedScenario, u64), CommandError> {
         let (mut loaded, seed) = self.load(file)?;
         let mut target = self.target.clone();
         target.engine = engine.clone();
@@ -39,7 +40,7 @@ impl RunSelection {
     }
 
     /// Returns the selected scenario and seed.
-    pub fn load(&self, file: Option<&str>) -> Result<(LoadedScenario, u64), ScenarioError> {
+    pub fn load(&self, file: Option<&str>) -> Result<(LoadedScenario, u64), CommandError> {
         let mut target = self.target.clone();
         target.deny = self.deny.clone();
         let imported = target.import_cluster()?;

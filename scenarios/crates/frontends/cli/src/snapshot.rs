@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use cluster::shell::quote;
-use scenario::ScenarioError;
 use snapshot::{ClientConfig, Snapshot};
 
 use crate::diagnostics::exit_of;
+use crate::error::CommandError;
 use crate::output::{Kind, OutputArgs, Outputs};
 use crate::progress;
 use crate::terminal::{self, Exit};
@@ -48,10 +48,9 @@ pub fn snapshot(args: &SnapshotArgs) -> Exit {
     exit_of(take(args))
 }
 
-fn take(args: &SnapshotArgs) -> Result<Exit, ScenarioError> {
-    let failed = |error: snapshot::Error| ScenarioError::new("", error.message, &error.help);
+fn take(args: &SnapshotArgs) -> Result<Exit, CommandError> {
     let config = match &args.command_config {
-        Some(path) => ClientConfig::read(path).map_err(failed)?,
+        Some(path) => ClientConfig::read(path)?,
         None => ClientConfig::default(),
     };
     let inputs = args.command_config.iter().chain(&config.store_files).cloned();
@@ -61,7 +60,7 @@ fn take(args: &SnapshotArgs) -> Result<Exit, ScenarioError> {
         progress.set_message(activity.to_owned())
     });
     progress.finish_and_clear();
-    let snapshot = snapshot.map_err(failed)?;
+    let snapshot = snapshot?;
     let style = terminal::stderr_style();
     for assumption in &snapshot.assumed {
         terminal::print_to_stderr(&style.wrap_after("assumed: ", assumption));

@@ -16,10 +16,11 @@ use scenario::application::{Application, ApplicationOverrides, IdLocation, RESTA
 use scenario::application_io::Sample;
 use scenario::application_secrets::Secrets;
 use scenario::target_cluster::{cluster_files, import_options};
-use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant};
+use scenario::{Scenario, TargetCluster, move_to_variant};
 
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
+use crate::error::{CommandError, OutputError};
 use crate::json::ObjectType;
 use crate::library::is_toml;
 use crate::load::{self, HostArgs, ImportArgs};
@@ -310,12 +311,13 @@ fn binary_template(mut bytes: &[u8]) -> String {
     template + "}"
 }
 
-fn read_samples(path: &Path) -> Result<Vec<Sample>, ScenarioError> {
+fn read_samples(path: &Path) -> Result<Vec<Sample>, CommandError> {
     let name = path.display().to_string();
     let help =
         "expected a text file with one value per line, such as {\"order\": {id}, \"total\": 5}";
-    let error =
-        |why: String| ScenarioError::new(&name, format!("cannot use `{name}`: {why}"), help);
+    let error = |why: String| {
+        CommandError::unusable_file(&name, format!("cannot use `{name}`: {why}"), Some(help))
+    };
     let bytes = std::fs::read(path).map_err(|why| error(why.to_string()))?;
     let text = match str::from_utf8(&bytes) {
         Ok(text) if !text.contains(is_binary) => text,
@@ -361,7 +363,7 @@ pub fn test(args: &TestArgs) -> Exit {
     exit_of(search_and_report(args))
 }
 
-fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
+fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), CommandError> {
     let samples = args.application.samples.iter().map(|path| read_samples(path));
     let samples = samples.collect::<Result<Vec<_>, _>>()?.concat();
     let apply = &|application: &mut Application| {
@@ -404,7 +406,7 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
         _ if options.is_none() && (args.command.is_empty() || !has_work) => {
             let message = "a test requires a command and one of --input, --http-input and --output";
             let help = "rehearsal test --input orders --output invoices -- python shop.py";
-            return Err(ScenarioError::new("", message, help));
+            return Err(CommandError::usage(message, help));
         }
         files => {
             if args.save.is_some() {
@@ -428,7 +430,7 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
 }
 
 /// A missing program is invalid input, like a missing file.
-fn check_program_exists(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn check_program_exists(scenario: &Scenario) -> Result<(), CommandError> {
     let program = scenario.application.as_ref().and_then(|application| application.command.first());
     // A placeholder such as `{env:NAME}` is only replaced when the program starts.
     let Some(program) = program.filter(|program| !program.contains('{')) else { return Ok(()) };
@@ -439,7 +441,7 @@ fn check_program_exists(scenario: &Scenario) -> Result<(), ScenarioError> {
         return Ok(());
     }
     let message = format!("the program `{program}` was not found");
-    Err(ScenarioError::new("", message, "specify its path, or add its directory to PATH"))
+    Err(CommandError::usage(message, "specify its path, or add its directory to PATH"))
 }
 
 struct TestFiles {
@@ -450,7 +452,7 @@ struct TestFiles {
 }
 
 impl TestFiles {
-    fn open(args: &TestArgs, mut inputs: Vec<PathBuf>) -> Result<Self, ScenarioError> {
+    fn open(args: &TestArgs, mut inputs: Vec<PathBuf>) -> Result<Self, OutputError> {
         inputs.extend(args.files.iter().chain(&args.application.samples).cloned());
         let mut outputs = Outputs::new(args.output_files, inputs).with_json(args.json);
         Ok(Self {
@@ -463,7 +465,7 @@ impl TestFiles {
 
     /// Returns `NAME.failure.toml`, or `NAME.failure-2.toml` and so on if that file must not be
     /// overwritten.
-    fn default_failure_file(&mut self, name: &str) -> Result<Destination, ScenarioError> {
+    fn default_failure_file(&mut self, name: &str) -> Result<Destination, OutputError> {
         let directory = Path::new("");
         let first =
             self.outputs.file_in(directory, &format!("{name}.failure.toml"), Kind::Scenario);
@@ -479,7 +481,7 @@ impl TestFiles {
     }
 }
 
-fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
+fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
     let mut inputs = Vec::new();
     let loaded = load(args).and_then(|(scenario, target)| {
         inputs = load::indirect_inputs(&scenario, &target.resolve(&scenario)?);
@@ -493,7 +495,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
     args.hosts.apply(&mut scenario)?;
     if let Some(application) = &scenario.application {
         let help = "see docs/how-to/test-your-application.md";
-        application::check_samples(application).map_err(|why| ScenarioError::new("", why, help))?;
+        application::check_samples(application).map_err(|why| CommandError::usage(why, help))?;
     }
     load::warn_if_uncontained(&scenario);
     args.deny.apply(&mut scenario.expect);
@@ -536,7 +538,7 @@ fn write_files(
     cluster: &Cluster,
     mut files: TestFiles,
     found: &mut Search,
-) -> Result<(), ScenarioError> {
+) -> Result<(), OutputError> {
     let run = &mut found.run;
     let is_finding =
         run.verdict == Verdict::Fail || run.verdict != Verdict::Pass && !found.points.is_empty();

@@ -10,11 +10,11 @@ use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
 use lessons::LessonSource;
 use lessons::playground::Playground;
-use scenario::ScenarioError;
 use scenario::kafka_variant::KafkaVariant;
 use web::{Backend, Contents};
 
 use crate::diagnostics::exit_of;
+use crate::error::CommandError;
 use crate::http::{HttpServer, Request, Response};
 use crate::library;
 use crate::load::{LoadedScenario, TargetArgs};
@@ -78,7 +78,7 @@ pub fn ui(args: &UiArgs) -> Exit {
     }))
 }
 
-fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, ScenarioError> {
+fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, CommandError> {
     match files.as_slice() {
         [file] if file.extension().is_none_or(|extension| extension == "toml") => {
             let LoadedScenario { scenario, cluster, .. } =
@@ -90,8 +90,8 @@ fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, ScenarioErr
             let kafka_variant = target.kafka_variant()?;
             let playground = Playground::of_cluster(target.files(), target.import_cluster()?)?;
             match kafka_variant {
-                Some(kafka_variant) => playground.on_kafka(kafka_variant),
-                None if target.files().is_empty() => playground.on_kafka(KafkaVariant::KRAFT),
+                Some(kafka_variant) => Ok(playground.on_kafka(kafka_variant)?),
+                None if target.files().is_empty() => Ok(playground.on_kafka(KafkaVariant::KRAFT)?),
                 None => Ok(playground),
             }
         }
@@ -104,7 +104,7 @@ impl ServerArgs {
         &self,
         backend: Backend,
         lessons: Vec<LessonSource>,
-    ) -> Result<Exit, ScenarioError> {
+    ) -> Result<Exit, CommandError> {
         let contents = Contents { lessons, library: library::sources(), simulator: None };
         let page = backend.page(&contents)?;
         let cancellations = AtomicU64::new(0);
@@ -114,15 +114,11 @@ impl ServerArgs {
             ("POST", "cancel") => Response::json(&cancellations.fetch_add(1, Ordering::Relaxed)),
             _ => Response::error(404, "not found"),
         };
-        let failed = |error| {
-            let message = format!("cannot listen on 127.0.0.1: {error}");
-            ScenarioError::new("", message, "use --port 0 to pick a free port")
-        };
         let server = match self.port {
             Some(port) => HttpServer::bind(port),
             None => HttpServer::bind(DEFAULT_PORT).or_else(|_| HttpServer::bind(0)),
         };
-        let server = server.map_err(failed)?;
+        let server = server.map_err(CommandError::Listen)?;
         let url = server.url();
         let serving = server.spawn(handler);
         terminal::print(&format!("{url}\n"));
@@ -133,7 +129,7 @@ impl ServerArgs {
             let _ = Command::new(opener).arg(url).stdin(Stdio::null()).output();
         }
         match serving.join() {
-            Ok(Err(error)) => Err(failed(error)),
+            Ok(Err(error)) => Err(CommandError::Listen(error)),
             Err(_) => Ok(Exit::Panicked),
         }
     }

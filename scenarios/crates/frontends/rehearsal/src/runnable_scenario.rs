@@ -72,7 +72,7 @@ impl Scenario {
         let name = path.display().to_string();
         let text = std::fs::read_to_string(path).map_err(|error| {
             let help = "relative paths in tests are resolved from the package root";
-            ScenarioError::new(&name, format!("cannot read `{name}`: {error}"), help)
+            ScenarioError::in_file(&name, format!("cannot read `{name}`: {error}")).with_help(help)
         })?;
         let scenario = Self::parse_named(&text, &name)?;
         Ok(Self { path: Some(path.to_path_buf()), ..scenario })
@@ -172,8 +172,9 @@ impl Scenario {
     /// # Errors
     /// The version is unknown, or the scenario uses a feature that it does not support.
     pub fn on_kafka(mut self, name: &str) -> Result<Self, ScenarioError> {
-        let unknown =
-            |help: String| ScenarioError::new("", format!("unknown Kafka version `{name}`"), &help);
+        let unknown = |help: String| {
+            ScenarioError::in_setup(format!("unknown Kafka version `{name}`")).with_help(help)
+        };
         let kafka_variant = name.parse().map_err(unknown)?;
         self.scenario = move_to_variant(&self.scenario, &self.cluster()?, kafka_variant)?;
         Ok(self)
@@ -351,14 +352,14 @@ impl Scenario {
         if self.is_chaos && self.chaos_source(&cluster).scope()?.tests_no_expectation() {
             let message = "no expectation applies to random faults, because each one names a step";
             let help = "expect a limit on outages or no data loss, or remove the expectations";
-            return Err(ScenarioError::new(&self.scenario.source.file, message, help));
+            return Err(ScenarioError::in_file(&self.scenario.source.file, message).with_help(help));
         }
         if !self.runs_on_model() {
             self.engine(&cluster)?.prepare(&self.plan(&cluster, 1), &cluster)?;
         } else if self.scenario.apache.is_some() {
             let message = "this scenario was saved from a run on Apache's code";
             let help = "call `on_apache` (feature `apache`), or remove the [apache] table";
-            return Err(ScenarioError::new(&self.scenario.source.file, message, help));
+            return Err(ScenarioError::in_file(&self.scenario.source.file, message).with_help(help));
         }
         Ok(cluster)
     }

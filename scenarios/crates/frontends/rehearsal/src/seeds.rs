@@ -21,12 +21,12 @@ fn choose_seeds(
     // A test with no runs would pass vacuously.
     if own.is_empty() {
         let message = format!("the seed range {own:?} is empty");
-        return Err(ScenarioError::new("", message, "put the smaller seed first"));
+        return Err(ScenarioError::in_setup(message).with_help("put the smaller seed first"));
     }
     let invalid = |name: &str, value: &str, example: &str| {
         let message =
             format!("{name}=`{value}` in the environment is not a seed or a range of seeds");
-        ScenarioError::new("", message, &format!("for example, {name}={example}"))
+        ScenarioError::in_setup(message).with_help(format!("for example, {name}={example}"))
     };
     if let Some(single) = variable(SEED_VARIABLE) {
         let seed = single.trim().parse().map_err(|_| invalid(SEED_VARIABLE, &single, "17"))?;

@@ -179,7 +179,8 @@ fn check_can_be_added(step: &StepEntry) -> Result<(), ScenarioError> {
         }
         _ => return Ok(()),
     };
-    Err(ScenarioError::new("", message, "add the step to the scenario's timeline instead"))
+    Err(ScenarioError::in_setup(message)
+        .with_help("add the step to the scenario's timeline instead"))
 }
 
 macro_rules! actions {

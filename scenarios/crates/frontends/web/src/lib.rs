@@ -7,6 +7,8 @@
 //! The UI sends all of the user's actions so far. `lessons::playground` turns them into a scenario
 //! and runs it from the start, and the UI animates the result.
 
+mod error;
+
 use std::path::PathBuf;
 
 use import::{Source, essentials, import_sources};
@@ -20,7 +22,9 @@ use runner::{RunObserver, TrafficWindow};
 use scenario::{ScenarioError, record};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use what_if::{Question, ToleranceAnalyzer, ToleranceOptions};
+use what_if::{Question, ToleranceAnalyzer, ToleranceOptions, WhatIfError};
+
+use error::RequestError;
 
 /// The maximum response size. A larger response would block the browser for seconds.
 const RESPONSE_BYTES_MAX: usize = 24 << 20;
@@ -151,26 +155,24 @@ impl Backend {
     /// MESSAGE}`.
     pub fn handle(&self, request: &[u8], progress: Progress<'_>) -> String {
         self.try_handle(request, progress)
-            .unwrap_or_else(|error| json!({ "error": error.to_string() }).to_string())
+            .unwrap_or_else(|error| json!({ "error": error.render() }).to_string())
     }
 
-    fn try_handle(&self, request: &[u8], progress: Progress<'_>) -> Result<String, ScenarioError> {
-        let request =
-            serde_json::from_slice(request).map_err(|error| invalid(error.to_string()))?;
+    fn try_handle(&self, request: &[u8], progress: Progress<'_>) -> Result<String, RequestError> {
+        let request = serde_json::from_slice(request).map_err(RequestError::Malformed)?;
         let response = self.respond(request, progress)?.to_string();
         if response.len() > RESPONSE_BYTES_MAX {
-            return Err(too_large());
+            return Err(RequestError::TooLarge);
         }
         Ok(response)
     }
 
-    fn respond(&self, request: Request, progress: Progress<'_>) -> Result<Value, ScenarioError> {
+    fn respond(&self, request: Request, progress: Progress<'_>) -> Result<Value, RequestError> {
         let default_seed = self.seed.unwrap_or(1);
         match request {
             Request::Run { subject, seed, fork, traffic_from } => {
-                let seed = seed.map(|text| {
-                    text.parse().map_err(|_| invalid(format!("invalid seed `{text}`")))
-                });
+                let seed =
+                    seed.map(|text| text.parse().map_err(|_| RequestError::InvalidSeed(text)));
                 let traffic = TrafficWindow::complete(Instant::from_micros(traffic_from));
                 self.run(subject, seed.transpose()?, &fork, traffic, progress)
             }
@@ -191,7 +193,7 @@ impl Backend {
                     let text = record::without_secrets(&scenario, &cluster).to_toml();
                     Ok(json!([Source { name: name.clone(), text }]))
                 }
-                _ => essentials(&files).map(|files| json!(files)).ok_or_else(too_large),
+                _ => essentials(&files).map(|files| json!(files)).ok_or(RequestError::TooLarge),
             },
             Request::Picture(source) => {
                 let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
@@ -210,7 +212,7 @@ impl Backend {
         fork: &Fork,
         traffic: TrafficWindow,
         progress: Progress<'_>,
-    ) -> Result<Value, ScenarioError> {
+    ) -> Result<Value, RequestError> {
         let is_served = matches!(subject, PageSubject::Served);
         let playground = self.playground(subject)?;
         let seed = seed.or(playground.scenario.seed).or(self.seed).unwrap_or(1);
@@ -239,30 +241,29 @@ impl Backend {
         }))
     }
 
-    fn playground(&self, subject: PageSubject) -> Result<Playground, ScenarioError> {
-        match subject {
-            PageSubject::Served => {
-                self.served.clone().ok_or_else(|| invalid("this link needs `rehearsal ui`"))
-            }
-            PageSubject::Scenario(source) => Playground::of_scenario(&source, "scenario.toml"),
+    fn playground(&self, subject: PageSubject) -> Result<Playground, RequestError> {
+        Ok(match subject {
+            PageSubject::Served => self.served.clone().ok_or(RequestError::NothingServed)?,
+            PageSubject::Scenario(source) => Playground::of_scenario(&source, "scenario.toml")?,
             PageSubject::Files(files) => match &files[..] {
                 [Source { name, text }] if name.ends_with(".toml") => {
-                    Playground::of_scenario(text, name)
+                    Playground::of_scenario(text, name)?
                 }
                 _ => {
                     let names: Vec<_> =
                         files.iter().map(|file| PathBuf::from(&file.name)).collect();
-                    Playground::of_cluster(&names, Some(import_sources(&files)?))
+                    let cluster = import_sources(&files).map_err(ScenarioError::from)?;
+                    Playground::of_cluster(&names, Some(cluster))?
                 }
             },
             PageSubject::Challenge { lesson, options } => {
-                Lesson::parse(&lesson)?.challenge_with(&options)
+                Lesson::parse(&lesson)?.challenge_with(&options)?
             }
-        }
+        })
     }
 }
 
-fn what_if_page(files: &[Source], progress: Progress<'_>) -> Result<String, ScenarioError> {
+fn what_if_page(files: &[Source], progress: Progress<'_>) -> Result<String, WhatIfError> {
     let source = what_if::source_of_files(files)?;
     let names: Vec<_> = files.iter().map(|file| &*file.name).collect();
     let question = Question {
@@ -279,22 +280,10 @@ fn what_if_page(files: &[Source], progress: Progress<'_>) -> Result<String, Scen
     analyzer.page(&source, &tolerance)
 }
 
-fn page_data(run: &Run) -> Result<PageData<'_>, ScenarioError> {
+fn page_data(run: &Run) -> Result<PageData<'_>, RequestError> {
     let recording = run_data::recording(run).expect("the run was recorded");
     if recording.servers.len() + recording.brokers.len() + recording.clients.len() > NODES_MAX {
-        return Err(too_large());
+        return Err(RequestError::TooLarge);
     }
     Ok(PageData::new(run).expect("the run was recorded"))
-}
-
-fn invalid(message: impl Into<String>) -> ScenarioError {
-    ScenarioError::new("", message, "")
-}
-
-fn too_large() -> ScenarioError {
-    ScenarioError::new(
-        "",
-        "this is too large for the web UI",
-        "run it with the `rehearsal` command instead",
-    )
 }

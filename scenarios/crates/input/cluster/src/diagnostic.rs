@@ -60,6 +60,15 @@ impl Diagnostic {
         }
     }
 
+    /// Creates an error about a whole file, or about no file. It has no source excerpt.
+    pub fn without_span(
+        file: Option<&str>,
+        message: impl Into<String>,
+        help: Option<String>,
+    ) -> Self {
+        Self { help, ..Self::error("F01", (file.unwrap_or_default(), "".into()), 0..0, message) }
+    }
+
     /// Whether this diagnostic prevents the file from being used.
     pub fn is_error(&self) -> bool {
         self.severity == Severity::Error

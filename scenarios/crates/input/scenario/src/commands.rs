@@ -40,6 +40,6 @@ impl Scenario {
         let Some(application) = &self.application else { return Ok(()) };
         let file = &self.source.file;
         let message = format!("`{file}` would run commands: {}", list_commands(application));
-        Err(ScenarioError::new(file, message, help))
+        Err(ScenarioError::in_file(file, message).with_help(help))
     }
 }

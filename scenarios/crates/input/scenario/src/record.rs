@@ -68,11 +68,8 @@ pub fn importing(
         && lists != ServerLists::Correct
     {
         let message = "the scenario sets `server-entries`, which an imported cluster cannot have";
-        return Err(ScenarioError::new(
-            &scenario.source.file,
-            message,
-            "remove --cluster, or remove `server-entries`",
-        ));
+        return Err(ScenarioError::in_file(&scenario.source.file, message)
+            .with_help("remove --cluster, or remove `server-entries`"));
     }
     Ok(portable(scenario, cluster, files))
 }

@@ -1,11 +1,12 @@
-//! Errors in a scenario, in cluster configuration files, or in a what-if query.
+//! Errors in an input file, or in a scenario built in Rust.
 
 use std::fmt;
 
 use cluster::diagnostic::Diagnostic;
 use report::style::Style;
 
-/// All errors found in a scenario, in cluster configuration files or in a what-if query.
+/// All errors found in an input file, such as a scenario or a cluster configuration file, or in a
+/// scenario built in Rust.
 ///
 /// `{}` and `{:?}` both show the full diagnostics, so a test that returns the error with `?` prints
 /// them.
@@ -13,13 +14,23 @@ use report::style::Style;
 pub struct ScenarioError(Vec<Diagnostic>);
 
 impl ScenarioError {
-    /// An error about a whole file, or about no file if `file` is empty. `help` may be empty.
-    pub fn new(file: &str, message: impl Into<String>, help: &str) -> Self {
-        let help = (!help.is_empty()).then(|| help.to_owned());
-        Self(vec![Diagnostic {
-            help,
-            ..Diagnostic::error("F01", (file, "".into()), 0..0, message)
-        }])
+    /// An error about a whole file. The text shows only `message`, not the name of the file.
+    pub fn in_file(file: &str, message: impl Into<String>) -> Self {
+        Self(vec![Diagnostic::without_span(Some(file), message, None)])
+    }
+
+    /// An error in a part of a scenario that no file defines, such as the seeds set by a test.
+    pub fn in_setup(message: impl Into<String>) -> Self {
+        Self(vec![Diagnostic::without_span(None, message, None)])
+    }
+
+    /// Says how to fix the error. The help belongs to the last diagnostic.
+    #[must_use]
+    pub fn with_help(mut self, help: impl Into<String>) -> Self {
+        if let Some(last) = self.0.last_mut() {
+            last.help = Some(help.into());
+        }
+        self
     }
 
     /// The individual errors, with their locations.

@@ -168,5 +168,5 @@ pub fn import_options(scenario: &Scenario, given: &ImportOptions) -> ImportOptio
 
 pub fn no_files(scenario: &str) -> ScenarioError {
     let message = format!("`{scenario}` names no files to import its cluster from");
-    ScenarioError::new(scenario, message, "write `from = [\"docker-compose.yml\"]`")
+    ScenarioError::in_file(scenario, message).with_help("write `from = [\"docker-compose.yml\"]`")
 }

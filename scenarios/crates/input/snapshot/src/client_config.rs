@@ -42,7 +42,7 @@ impl ClientConfig {
     /// authentication mechanism.
     pub fn read(path: &Path) -> Result<Self, Error> {
         let text = std::fs::read_to_string(path).map_err(|error| {
-            Error::new(format!("cannot read `{}`: {error}", path.display()), "")
+            Error::without_help(format!("cannot read `{}`: {error}", path.display()))
         })?;
         Self::parse(&text)
     }
@@ -148,6 +148,7 @@ mod tests {
     fn an_unsupported_mechanism_is_named_along_with_the_alternative() {
         let refused = ClientConfig::parse("security.protocol=SASL_SSL\nsasl.mechanism=AWS_MSK_IAM");
         let error = refused.err().expect("the mechanism is rejected");
-        assert!(error.message.contains("AWS_MSK_IAM") && error.help.contains("kafka-topics"));
+        assert!(error.message.contains("AWS_MSK_IAM"));
+        assert!(error.help.is_some_and(|help| help.contains("kafka-topics")));
     }
 }

@@ -58,8 +58,9 @@ fn connect(address: &str, config: &ClientConfig) -> io::Result<Box<dyn Stream>> 
 
 impl Connection {
     pub fn open(address: &str, config: &ClientConfig) -> Result<Self, Error> {
-        let stream = connect(address, config)
-            .map_err(|error| Error::new(format!("cannot connect to {address}: {error}"), ""))?;
+        let stream = connect(address, config).map_err(|error| {
+            Error::without_help(format!("cannot connect to {address}: {error}"))
+        })?;
         let mut connection = Self {
             address: address.to_owned(),
             stream,
@@ -90,7 +91,7 @@ impl Connection {
     pub fn ask<R: ApiRequest + Clone>(&mut self, request: &R) -> Result<R::Response, Error> {
         let Some(version) = self.version_of::<R>() else {
             let message = format!("{} does not support {}", self.address, R::API.name());
-            return Err(Error::new(message, ""));
+            return Err(Error::without_help(message));
         };
         self.exchange(request, version)
     }

@@ -18,13 +18,17 @@ pub use snapshot::Snapshot;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error {
     pub message: String,
-    /// A suggested fix. May be empty.
-    pub help: String,
+    /// A suggested fix.
+    pub help: Option<String>,
 }
 
 impl Error {
     fn new(message: impl Into<String>, help: &str) -> Self {
-        Self { message: message.into(), help: help.to_owned() }
+        Self { message: message.into(), help: Some(help.to_owned()) }
+    }
+
+    fn without_help(message: impl Into<String>) -> Self {
+        Self { message: message.into(), help: None }
     }
 }
 

@@ -55,7 +55,7 @@ impl Snapshot {
         config: &ClientConfig,
         on_progress: &dyn Fn(&str),
     ) -> Result<Self, Error> {
-        let mut attempt = Err(Error::new("no bootstrap server was given", ""));
+        let mut attempt = Err(Error::without_help("no bootstrap server was given"));
         for address in bootstrap {
             on_progress(&format!("querying {address}"));
             attempt = Connection::open(address.trim(), config).and_then(|mut connection| {
@@ -357,7 +357,7 @@ impl SnapshotReader {
             connection.ask(&m::DescribeQuorumRequest::default().with_topics(vec![topic]))?;
         check(response.error_code)?;
         let quorum = response.topics.iter().flat_map(|topic| &topic.partitions).next();
-        let quorum = quorum.ok_or_else(|| Error::new("empty response", ""))?;
+        let quorum = quorum.ok_or_else(|| Error::without_help("empty response"))?;
         check(quorum.error_code)?;
         // The timestamps are from the leader's clock, so the latest one stands for the present.
         let now = quorum
@@ -456,7 +456,7 @@ fn release_of_level(level: i16) -> Option<&'static str> {
 
 fn check(error_code: i16) -> Result<(), Error> {
     match error_name(error_code) {
-        Some(name) => Err(Error::new(name, "")),
+        Some(name) => Err(Error::without_help(name)),
         None => Ok(()),
     }
 }

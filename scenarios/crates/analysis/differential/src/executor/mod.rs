@@ -307,7 +307,9 @@ impl Executor<'_> {
         let servers =
             self.cluster.zookeepers.iter().map(|server| self.real.client_address(&server.name));
         let Ok(connect) = Vec::from_iter(servers).join(",").parse::<ConnectString>() else {
-            return Err(LaunchError::new("a step edits a znode, but there is no ZooKeeper", ""));
+            return Err(LaunchError::without_help(
+                "a step edits a znode, but there is no ZooKeeper",
+            ));
         };
         let make = move |_| ZooKeeperShell::new(connect.clone(), command.clone());
         let tool = OwnTool::start(make, &self.real.addresses_for_tools(), self.real.scratch_dir())?;
@@ -365,7 +367,7 @@ impl Executor<'_> {
             if event.source == TOOLS {
                 let message =
                     format!("the admin tools JVM exited: {}", self.real.last_error(TOOLS));
-                return Err(LaunchError::new(message, ""));
+                return Err(LaunchError::without_help(message));
             }
             return Ok(());
         };

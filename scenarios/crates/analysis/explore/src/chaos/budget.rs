@@ -88,7 +88,9 @@ impl FaultBudget {
             FailureDomain::Host => Vec::new(),
             FailureDomain::Zone if zones.is_empty() => {
                 let help = "add `zones` to [cluster], or use `failure-domain = \"host\"`";
-                return Err(ScenarioError::new("[chaos]", "the cluster has no zones", help));
+                return Err(
+                    ScenarioError::in_file("[chaos]", "the cluster has no zones").with_help(help)
+                );
             }
             FailureDomain::Zone => zones,
         };
@@ -106,12 +108,13 @@ impl FaultBudget {
                 domain.keyword()
             );
             let help = "remove it from `faults`, or add `failure-domain = \"cluster\"`";
-            return Err(ScenarioError::new("[chaos]", message, help));
+            return Err(ScenarioError::in_file("[chaos]", message).with_help(help));
         }
         let domains = domains(&zones, base, section, names);
         if domains.is_empty() {
             let message = "`nodes` selects no server or broker";
-            return Err(ScenarioError::new("[chaos]", message, "use a selector such as `brokers`"));
+            return Err(ScenarioError::in_file("[chaos]", message)
+                .with_help("use a selector such as `brokers`"));
         }
         let needed = property.outage_limit().unwrap_or_default() + BEYOND_LIMIT;
         Ok(Some(Self {

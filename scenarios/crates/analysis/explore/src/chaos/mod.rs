@@ -195,7 +195,7 @@ fn generate(
     {
         let message = format!("`{nodes}` depends on the run, but faults are chosen before it");
         let help = "use names, patterns, hosts, zones, `brokers` or `controllers` in `nodes`";
-        return Err(ScenarioError::new("[chaos]", message, help));
+        return Err(ScenarioError::in_file("[chaos]", message).with_help(help));
     }
     let property = Property::of(base, cluster);
     let budget = FaultBudget::new(base, &section, &property, &written_names, cluster)?;
@@ -338,7 +338,8 @@ fn choose_fault_kinds(
     }
     if missing.len() == section.faults.len() {
         let message = format!("none of the faults applies to this cluster: {}", missing.join("; "));
-        return Err(ScenarioError::new("[chaos]", message, "add other fault types to `faults`"));
+        return Err(ScenarioError::in_file("[chaos]", message)
+            .with_help("add other fault types to `faults`"));
     }
     if base.application.is_some() && base.chaos.is_none() {
         // Omit power loss and disk replacement, which can make Kafka lose acknowledged records,

@@ -130,11 +130,11 @@ pub fn search(
 ) -> Result<Search, ScenarioError> {
     let Some(application) = scenario.application.as_deref().cloned() else {
         let help = "pass the command after `--`, or add an [application] table";
-        return Err(ScenarioError::new(
+        return Err(ScenarioError::in_file(
             &scenario.source.file,
             "there is no application to test",
-            help,
-        ));
+        )
+        .with_help(help));
     };
     let cluster = target.resolve(scenario)?;
     let mut base = record::portable(scenario, &cluster, &[]);

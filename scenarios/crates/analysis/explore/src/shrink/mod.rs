@@ -125,22 +125,16 @@ pub fn shrink_on(
 ) -> Result<ShrunkScenario, ScenarioError> {
     if original.application.as_ref().is_some_and(|application| application.has_real_clock) {
         let message = "runs on the real clock are not reproducible, so they cannot be shrunk";
-        return Err(ScenarioError::new(
-            &original.source.file,
-            message,
-            "try `clock = \"simulated\"`",
-        ));
+        return Err(ScenarioError::in_file(&original.source.file, message)
+            .with_help("try `clock = \"simulated\"`"));
     }
     let first =
         engine.run(&plan::make_plan(original, cluster, seed), cluster, &mut RunObserver::default());
     let Some(violation) = preserve.violation(&first).cloned() else {
         let message =
             format!("the run with seed {seed} does not fail, so there is nothing to shrink");
-        return Err(ScenarioError::new(
-            &original.source.file,
-            message,
-            "pass the --seed of a failing run",
-        ));
+        return Err(ScenarioError::in_file(&original.source.file, message)
+            .with_help("pass the --seed of a failing run"));
     };
     let mut best = record::standalone(original, cluster, files);
     if first.violations.is_empty() {
@@ -165,7 +159,7 @@ pub fn shrink_on(
     if !shrinker.try_candidate(best) {
         let message = "a standalone scenario file does not reproduce this failure";
         let help = "save the cluster's configuration files and pass their paths";
-        return Err(ScenarioError::new(&original.source.file, message, help));
+        return Err(ScenarioError::in_file(&original.source.file, message).with_help(help));
     }
     let steps_before = shrinker.best.steps.len();
     if shrinker.violation.is_expectation() && original.expect.recovery_phase.is_some() {

@@ -8,9 +8,9 @@ use std::path::Path;
 
 use import::Source;
 use report::style::Style;
-use scenario::ScenarioError;
 use what_if::SourceCluster;
 
+use crate::error::PlanError;
 use crate::{OperationReport, PlanOptions, Request};
 
 fn source(files: &[(&str, &str)]) -> SourceCluster {
@@ -35,7 +35,7 @@ fn options() -> PlanOptions<'static> {
     }
 }
 
-fn try_plan(source: &SourceCluster, request: &Request) -> Result<OperationReport, ScenarioError> {
+fn try_plan(source: &SourceCluster, request: &Request) -> Result<OperationReport, PlanError> {
     crate::rehearse(source, request, &options())
 }
 

@@ -1,14 +1,14 @@
 //! The load of a cluster: where each partition is, how large it is, and how fast it grows.
 
 use broker::config::TopicConfig;
-use cluster::{Cluster, Topic, Volume, did_you_mean};
+use cluster::{Cluster, Topic, Volume};
 use kafka_wire::topic_names::is_internal;
 use machine::{Duration, SortedMap};
 use report::style::{first_names, pluralize};
-use scenario::ScenarioError;
 use scenario::selector::matches_pattern;
 
 use super::CapacityInputs;
+use crate::error::WhatIfError;
 
 /// The name of the topic that stands for all data if the input lists no topics. It is never shown.
 const PLACEHOLDER_TOPIC: &str = "__all_data";
@@ -70,7 +70,7 @@ impl LoadModel {
         cluster: &Cluster,
         inputs: &CapacityInputs,
         absent: &[i32],
-    ) -> Result<Self, ScenarioError> {
+    ) -> Result<Self, WhatIfError> {
         let mut brokers = Vec::new();
         for broker in cluster.brokers.iter().filter(|node| !cluster.new_nodes.contains(&node.name))
         {
@@ -258,7 +258,7 @@ fn write_rates(
     topics: &[Topic],
     configs: &[TopicConfig],
     inputs: &CapacityInputs,
-) -> Result<Vec<Vec<f64>>, ScenarioError> {
+) -> Result<Vec<Vec<f64>>, WhatIfError> {
     let mut rates: Vec<_> =
         topics.iter().map(|topic| vec![0.0; topic.partitions as usize]).collect();
     // The topics of a group share one stated rate. Without any, all user topics form one group.
@@ -301,18 +301,15 @@ fn write_weights(topic: &Topic, config: &TopicConfig, is_sized: bool) -> Vec<f64
     sizes.map(|size| size as f64 / seconds(retention).max(1.0)).collect()
 }
 
-fn unused_rate(pattern: Option<&str>, topics: &[Topic]) -> ScenarioError {
+fn unused_rate(pattern: Option<&str>, topics: &[Topic]) -> WhatIfError {
     let names = topics.iter().map(|topic| &*topic.name).filter(|name| *name != PLACEHOLDER_TOPIC);
-    let (message, help) = match pattern {
+    match pattern {
         Some(pattern) if !names.clone().any(|name| matches_pattern(pattern, name)) => {
-            (format!("there is no topic `{pattern}`"), did_you_mean(pattern, names))
+            let topics = names.map(str::to_owned).collect();
+            WhatIfError::UnknownTopic { pattern: pattern.to_owned(), topics }
         }
-        _ => (
-            "a write rate applies to no topic, because other rates override it".to_owned(),
-            Some("state one rate for each topic".to_owned()),
-        ),
-    };
-    ScenarioError::new("--write-rate", message, &help.unwrap_or_default())
+        _ => WhatIfError::OverriddenWriteRate,
+    }
 }
 
 /// The largest size of a partition that is written at `rate`. Retention deletes only whole

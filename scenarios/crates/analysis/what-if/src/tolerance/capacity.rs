@@ -1,9 +1,8 @@
 //! Applies the capacity calculation to the failures of a fault-tolerance analysis.
 
-use scenario::ScenarioError;
-
 use super::drain_brokers;
 use crate::capacity::{CapacityInputs, LoadModel, disk_severity};
+use crate::error::WhatIfError;
 use crate::matrix::{ToleranceMatrix, Unit};
 use crate::source::SourceCluster;
 
@@ -21,7 +20,7 @@ pub(super) fn add_capacity(
     source: &SourceCluster,
     inputs: &CapacityInputs,
     is_explicit: bool,
-) -> Result<(), ScenarioError> {
+) -> Result<(), WhatIfError> {
     let cluster = &source.cluster;
     let model = LoadModel::new(cluster, inputs, &[])?;
     if !model.is_informative() {

@@ -2,9 +2,9 @@
 
 use cluster::Cluster;
 use machine::{Duration, SortedMap};
-use scenario::ScenarioError;
 use scenario::selector::{NameKind, Selector, is_zone};
 
+use crate::error::WhatIfError;
 use crate::matrix::{LossClass, Prominence, Unit};
 use crate::question::{FailureMode, POD_RESTART_AFTER, Question};
 use crate::source::SourceCluster;
@@ -280,7 +280,7 @@ impl<'a> Units<'a> {
     ///
     /// # Errors
     /// The cluster has too few such units, or there are too many combinations.
-    pub fn parse(&self, text: &str) -> Result<Option<Vec<LossSet>>, ScenarioError> {
+    pub fn parse(&self, text: &str) -> Result<Option<Vec<LossSet>>, WhatIfError> {
         let text = text.trim().to_lowercase();
         let short = text.replace("zookeeper server", "zookeeper");
         let words: Vec<&str> = short.split_whitespace().filter(|word| *word != "of").collect();
@@ -306,15 +306,12 @@ impl<'a> Units<'a> {
         let count = if self.question.how == FailureMode::Restart { 1 } else { count };
         let set = self.any(count, unit).ok_or_else(|| too_many(&text))?;
         if set.losses.is_empty() {
-            let there = self.each(unit).len();
-            let plural = if there == 1 { "" } else { "s" };
-            let message = format!("`{text}`: this cluster has {there} {}{plural}", self.noun(unit));
-            let help = if unit == Unit::Zone {
-                "assign nodes to zones with --zone NAME=NODES"
-            } else {
-                ""
-            };
-            return Err(ScenarioError::new("", message, help));
+            return Err(WhatIfError::TooFewUnits {
+                selector: text,
+                unit,
+                noun: self.noun(unit),
+                available: self.each(unit).len(),
+            });
         }
         let mut sets = vec![set];
         if unit == Unit::Zone
@@ -340,12 +337,8 @@ pub fn unit_of_host(name: &str) -> Unit {
     if is_zone(name) { Unit::Zone } else { Unit::Machine }
 }
 
-pub fn too_many(text: &str) -> ScenarioError {
-    ScenarioError::new(
-        "",
-        format!("`{text}` expands to more than {LOSSES_MAX} failure cases"),
-        "analyse zones instead",
-    )
+pub fn too_many(text: &str) -> WhatIfError {
+    WhatIfError::TooManyCases { selector: text.to_owned(), max: LOSSES_MAX }
 }
 
 fn together(first: &Loss, second: &Loss) -> Loss {

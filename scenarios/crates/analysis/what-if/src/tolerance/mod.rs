@@ -26,9 +26,9 @@ use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, SortedMap, SortedSet};
 use render::html;
 use report::finding_code::FindingCode;
+use scenario::ScenarioNames;
 use scenario::client::Acks;
 use scenario::selector::{Role, Selector, matches_pattern};
-use scenario::{ScenarioError, ScenarioNames};
 
 use super::QuestionRunner;
 use super::answer::{assumptions, describe_cluster, file_errors};
@@ -36,6 +36,7 @@ use super::experiment::{choose_topics, is_state_reproducible};
 use super::question::{COPYING_TIME, FailureMode, Question, acks_name};
 use super::source::SourceCluster;
 use crate::capacity::{CapacityInputs, LoadModel};
+use crate::error::WhatIfError;
 use crate::matrix::{
     Column, Example, MatrixNode, MatrixSubject, SubjectKind, ToleranceMatrix, Unit,
 };
@@ -118,7 +119,7 @@ pub(super) fn partition_count(cluster: &Cluster) -> i32 {
 ///
 /// # Errors
 /// The question is invalid for this cluster.
-pub fn needs_tolerance(question: &Question, source: &SourceCluster) -> Result<bool, ScenarioError> {
+pub fn needs_tolerance(question: &Question, source: &SourceCluster) -> Result<bool, WhatIfError> {
     let [text] = &question.lose[..] else { return Ok(question.lose.is_empty()) };
     let cluster = &source.cluster;
     let is_large = question.topic.is_none() && partition_count(cluster) > FULL_PARTITIONS_MAX;
@@ -132,7 +133,7 @@ fn loss_sets(
     text: &str,
     question: &Question,
     source: &SourceCluster,
-) -> Result<Option<Vec<LossSet>>, ScenarioError> {
+) -> Result<Option<Vec<LossSet>>, WhatIfError> {
     if let Some(sets) = Units::new(source, question).parse(text)? {
         return Ok(Some(sets));
     }
@@ -149,7 +150,7 @@ fn sets_of_selector(
     names: &ScenarioNames,
     question: &Question,
     source: &SourceCluster,
-) -> Result<Option<Vec<LossSet>>, ScenarioError> {
+) -> Result<Option<Vec<LossSet>>, WhatIfError> {
     let units = Units::new(source, question);
     let (count, unit, candidates): (u64, Unit, Vec<Loss>) = match selector {
         Selector::Any { count, selector, .. } => {
@@ -238,7 +239,7 @@ impl<'a> ToleranceAnalyzer<'a> {
     ///
     /// # Errors
     /// The question is invalid for this cluster.
-    pub fn tolerance(&mut self, source: &SourceCluster) -> Result<ToleranceMatrix, ScenarioError> {
+    pub fn tolerance(&mut self, source: &SourceCluster) -> Result<ToleranceMatrix, WhatIfError> {
         let sets = self.losses(source)?;
         let inputs = &self.options.capacity;
         // Report an invalid input before the simulations.
@@ -256,7 +257,7 @@ impl<'a> ToleranceAnalyzer<'a> {
     pub fn single_failures(
         &mut self,
         source: &SourceCluster,
-    ) -> Result<ToleranceMatrix, ScenarioError> {
+    ) -> Result<ToleranceMatrix, WhatIfError> {
         let mut sets = Units::new(source, self.question).all();
         sets.retain(|set| set.class.size == 1);
         self.tolerance_of(source, sets)
@@ -271,7 +272,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         source: &SourceCluster,
         nodes: &[String],
         how: FailureMode,
-    ) -> Result<ToleranceMatrix, ScenarioError> {
+    ) -> Result<ToleranceMatrix, WhatIfError> {
         let units = Units::new(source, self.question);
         let losses = nodes.iter().map(|node| Loss { how, ..units.loss_of_node(node) });
         let losses: Vec<Loss> = losses.filter(|loss| !loss.nodes.is_empty()).collect();
@@ -288,7 +289,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         source: &SourceCluster,
         tolerance: &ToleranceMatrix,
         subject: Option<&str>,
-    ) -> Result<ScaleModel, ScenarioError> {
+    ) -> Result<ScaleModel, WhatIfError> {
         let (topics, _) = self.topics(&source.cluster)?;
         Ok(ScaleModel::new(&source.cluster, &topics, tolerance, subject))
     }
@@ -298,7 +299,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         &mut self,
         source: &SourceCluster,
         choices: &[Vec<String>],
-    ) -> Result<ToleranceMatrix, ScenarioError> {
+    ) -> Result<ToleranceMatrix, WhatIfError> {
         let names = ScenarioNames::of_cluster(&source.cluster);
         let mut sets = Vec::new();
         for nodes in choices {
@@ -310,7 +311,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         self.tolerance_of(source, sets)
     }
 
-    fn losses(&self, source: &SourceCluster) -> Result<Vec<LossSet>, ScenarioError> {
+    fn losses(&self, source: &SourceCluster) -> Result<Vec<LossSet>, WhatIfError> {
         let texts =
             if self.options.losses.is_empty() { &self.question.lose } else { &self.options.losses };
         if texts.is_empty() {
@@ -318,22 +319,17 @@ impl<'a> ToleranceAnalyzer<'a> {
         }
         let mut sets = Vec::new();
         for text in texts {
-            sets.extend(loss_sets(text, self.question, source)?.ok_or_else(|| {
-                let help = "name the nodes, or use `any broker`, `any 2 brokers`, \
-                            `any machine`, `any zone` or `any disk`";
-                ScenarioError::new(
-                    "",
-                    format!("`{text}` can only be resolved while a simulation is running"),
-                    help,
-                )
-            })?);
+            sets.extend(
+                loss_sets(text, self.question, source)?
+                    .ok_or_else(|| WhatIfError::DynamicSelector { selector: text.clone() })?,
+            );
         }
         Ok(sets)
     }
 
     /// Returns the requested topics followed by the internal topics, and the names of the topics
     /// that are assumed rather than imported.
-    fn topics(&self, cluster: &Cluster) -> Result<(Vec<Topic>, Vec<String>), ScenarioError> {
+    fn topics(&self, cluster: &Cluster) -> Result<(Vec<Topic>, Vec<String>), WhatIfError> {
         let mut chosen = choose_topics(self.question, cluster)?;
         for name in [CONSUMER_OFFSETS, TRANSACTION_STATE] {
             if let Some(topic) = cluster.topics.iter().find(|topic| topic.name == name) {
@@ -347,12 +343,10 @@ impl<'a> ToleranceAnalyzer<'a> {
             .iter()
             .find(|pattern| chosen.iter().all(|(topic, _)| !matches_pattern(pattern, &topic.name)));
         if let Some(pattern) = unused {
-            let help = cluster::did_you_mean(pattern, chosen.iter().map(|(topic, _)| &*topic.name));
-            return Err(ScenarioError::new(
-                "",
-                format!("there is no topic `{pattern}`"),
-                &help.unwrap_or_default(),
-            ));
+            return Err(WhatIfError::UnknownTopic {
+                pattern: pattern.clone(),
+                topics: chosen.iter().map(|(topic, _)| topic.name.to_string()).collect(),
+            });
         }
         chosen.retain(|(topic, _)| {
             patterns.is_empty()
@@ -370,14 +364,10 @@ impl<'a> ToleranceAnalyzer<'a> {
         &mut self,
         source: &SourceCluster,
         mut sets: Vec<LossSet>,
-    ) -> Result<ToleranceMatrix, ScenarioError> {
+    ) -> Result<ToleranceMatrix, WhatIfError> {
         let cluster = &source.cluster;
         if cluster.is_migrating() {
-            let message =
-                "fault-tolerance analysis is not available for a cluster in mid-migration";
-            let help =
-                "use `plan migrate` to test failures at each step, or pass --lose and --topic";
-            return Err(ScenarioError::new("", message, help));
+            return Err(WhatIfError::MigrationInProgress);
         }
         let (topics, assumed) = self.topics(cluster)?;
         let nodes = NodeKinds::new(cluster);
@@ -491,7 +481,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         nodes: &NodeKinds,
         needed: &SortedMap<LossKind, SortedSet<usize>>,
         kinds: &[PartitionKind],
-    ) -> Result<(), ScenarioError> {
+    ) -> Result<(), WhatIfError> {
         let mut jobs = Vec::new();
         for (loss, ids) in needed {
             let cached = self.outcomes.entry(loss.clone()).or_default();
@@ -555,7 +545,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         &mut self,
         source: &SourceCluster,
         tolerance: &mut ToleranceMatrix,
-    ) -> Result<(), ScenarioError> {
+    ) -> Result<(), WhatIfError> {
         let (topics, assumed) = self.topics(&source.cluster)?;
         let (fixed, mut fixes) = fixes::propose(source, &topics, &assumed, tolerance);
         if fixes.is_empty() {
@@ -598,7 +588,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         &self,
         source: &SourceCluster,
         tolerance: &ToleranceMatrix,
-    ) -> Result<String, ScenarioError> {
+    ) -> Result<String, WhatIfError> {
         let cluster = &source.cluster;
         let (topics, _) = self.topics(cluster)?;
         let nodes = NodeKinds::new(cluster);
@@ -633,7 +623,7 @@ impl<'a> ToleranceAnalyzer<'a> {
             )?;
             Ok(((job.row, job.column), html::page(&run).expect("the run has a recording")))
         });
-        Ok(tolerance.to_page(&pages.into_iter().collect::<Result<Vec<_>, ScenarioError>>()?))
+        Ok(tolerance.to_page(&pages.into_iter().collect::<Result<Vec<_>, WhatIfError>>()?))
     }
 }
 

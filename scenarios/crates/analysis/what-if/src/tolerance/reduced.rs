@@ -20,6 +20,7 @@ use zookeeper::quorum::majority_of;
 
 use super::kinds::{LossKind, NodeKinds, PartitionKind, Replica};
 use crate::QuestionRunner;
+use crate::error::WhatIfError;
 use crate::experiment::{CoordinatedClient, Experiment, LOSS_WINDOW, LostNodes, free_name};
 use crate::generator::{COMMIT_INTERVAL, Expected};
 use crate::matrix::{Reason, SubjectKind};
@@ -176,7 +177,7 @@ impl Setup {
 impl ReducedRun<'_> {
     /// Runs the simulation. With `loses_leaders`, the active controller and the ZooKeeper leader
     /// are among the failed nodes where possible; otherwise they are spared.
-    pub fn measure(&self, seed: u64, loses_leaders: bool) -> Result<Outcomes, ScenarioError> {
+    pub fn measure(&self, seed: u64, loses_leaders: bool) -> Result<Outcomes, WhatIfError> {
         let leaders = self.find_leaders(seed)?;
         // `false` sorts first, and the first nodes fail.
         let chosen = ChosenNodes::new(self.nodes, self.loss, |node| {
@@ -256,7 +257,7 @@ impl ReducedRun<'_> {
         chosen: &ChosenNodes,
         seed: u64,
         description: &str,
-    ) -> Result<Run, ScenarioError> {
+    ) -> Result<Run, WhatIfError> {
         let mut setup = self.setup(chosen)?;
         let experiment = &mut setup.experiment;
         for member in experiment.coordinated.iter_mut().filter(|client| !client.is_transactional) {
@@ -286,7 +287,7 @@ impl ReducedRun<'_> {
     /// Finds the leaders at the time of the failure. They depend on the seed but not on topics or
     /// clients, so this runs the same cluster without topics or clients until the time of the
     /// failure.
-    fn find_leaders(&self, seed: u64) -> Result<Vec<String>, ScenarioError> {
+    fn find_leaders(&self, seed: u64) -> Result<Vec<String>, WhatIfError> {
         let mut setup = self.setup(&ChosenNodes::new(self.nodes, self.loss, |_| ()))?;
         setup.experiment.topics.clear();
         setup.experiment.coordinated.clear();
@@ -305,7 +306,7 @@ impl ReducedRun<'_> {
         Ok(leaders.map(|node| world.name_of(node).to_owned()).collect())
     }
 
-    fn setup(&self, chosen: &ChosenNodes) -> Result<Setup, ScenarioError> {
+    fn setup(&self, chosen: &ChosenNodes) -> Result<Setup, WhatIfError> {
         let mut cluster = self.cluster_with(chosen);
         let stopped_ids = self.add_stopped_brokers(&mut cluster);
         let mut partitions = Vec::new();

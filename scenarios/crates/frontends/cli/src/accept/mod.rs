@@ -10,9 +10,10 @@ use explore::parallel::in_parallel;
 use report::run::Run;
 use report::style::Paint;
 use runner::RunObserver;
-use scenario::{ScenarioError, plan};
+use scenario::plan;
 use toml_edit::InlineTable;
 
+use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::load::{LoadedScenario, TargetArgs};
 use crate::options::{JobsArgs, SeedArgs};
@@ -59,26 +60,29 @@ pub fn accept(args: &AcceptArgs) -> Exit {
     diagnostics::exit_of(accept_file(args))
 }
 
-fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
+fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
     args.jobs.apply();
     let seeds = args.seed.range().unwrap_or(SEEDS_DEFAULT);
     let file = args.file.as_str();
-    let source = std::fs::read_to_string(file)
-        .map_err(|error| ScenarioError::new(file, format!("cannot read `{file}`: {error}"), ""))?;
+    let source = std::fs::read_to_string(file).map_err(|cause| CommandError::Read {
+        file: file.to_owned(),
+        cause,
+        help: None,
+    })?;
     let imported = args.target.import_cluster()?;
     let loaded = args.target.load_scenario(file, imported.as_ref())?;
     if loaded.scenario.apache.is_some() {
         let message = "`accept` runs on the model, but this run was saved on the Apache engine";
         let help = "edit [expect] by hand, or remove the [apache] table";
-        return Err(ScenarioError::new(file, message, help));
+        return Err(CommandError::unusable_file(file, message, Some(help)));
     }
     if loaded.scenario.cluster_section.is_moved_to(&loaded.cluster) {
         let message = "cannot accept outages observed on a different Kafka version or mode than \
              the scenario's";
-        return Err(ScenarioError::new(
+        return Err(CommandError::unusable_file(
             file,
             message,
-            "update the scenario's [cluster] table first",
+            Some("update the scenario's [cluster] table first"),
         ));
     }
     loaded.warn_of_settings_not_simulated();

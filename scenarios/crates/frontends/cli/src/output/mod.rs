@@ -7,12 +7,11 @@
 mod files;
 mod kind;
 
-use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use scenario::ScenarioError;
 
+use crate::error::OutputError;
 use crate::terminal;
 use files::Access;
 pub use files::is_same_file;
@@ -60,25 +59,33 @@ impl Outputs {
         &mut self,
         path: Option<&Path>,
         kind: Kind,
-    ) -> Result<Option<Destination>, ScenarioError> {
+    ) -> Result<Option<Destination>, OutputError> {
         path.map(|path| self.file(path, kind)).transpose()
     }
 
     /// Validates a destination without modifying it. If it is stdout, all other output of this
     /// process is redirected to stderr.
-    pub fn file(&mut self, path: &Path, kind: Kind) -> Result<Destination, ScenarioError> {
+    pub fn file(&mut self, path: &Path, kind: Kind) -> Result<Destination, OutputError> {
         let is_stdout = STDOUT_NAMES.iter().any(|name| path.as_os_str() == *name);
         if !is_stdout && self.inputs.iter().any(|input| is_same_file(input, path)) {
-            return Err(error(path, "it is an input to this command", "choose another file"));
+            return Err(OutputError::rejected(
+                path,
+                "it is an input to this command",
+                "choose another file",
+            ));
         }
         let is_stream = DESCRIPTOR_PATHS.iter().any(|prefix| path.starts_with(prefix))
             || path.metadata().is_ok_and(|metadata| !metadata.is_file());
         let sink = if (is_stdout || is_stream) && kind == Kind::Database && !path.is_dir() {
-            return Err(error(path, "a database must be a regular file", "specify a file name"));
+            return Err(OutputError::rejected(
+                path,
+                "a database must be a regular file",
+                "specify a file name",
+            ));
         } else if is_stdout {
             self.take_stdout(path)?
         } else if path.is_dir() || path.to_string_lossy().ends_with(std::path::is_separator) {
-            return Err(error(path, "it is a directory", "specify a file name"));
+            return Err(OutputError::rejected(path, "it is a directory", "specify a file name"));
         } else if is_stream {
             Sink::Stream
         } else {
@@ -91,18 +98,22 @@ impl Outputs {
 
     /// Creates an output directory and its parents. Each file in it must still be validated with
     /// [`Self::file`].
-    pub fn directory(&self, path: &Path) -> Result<(), ScenarioError> {
+    pub fn directory(&self, path: &Path) -> Result<(), OutputError> {
         if path == Path::new("-") {
-            return Err(error(
+            return Err(OutputError::rejected(
                 path,
                 "a directory cannot be written to stdout",
                 "specify a directory name",
             ));
         }
         if path.exists() && !path.is_dir() {
-            return Err(error(path, "it is not a directory", "specify a directory name"));
+            return Err(OutputError::rejected(
+                path,
+                "it is not a directory",
+                "specify a directory name",
+            ));
         }
-        std::fs::create_dir_all(path).map_err(|cause| error(path, cause, ""))
+        std::fs::create_dir_all(path).map_err(|cause| OutputError::io(path, cause))
     }
 
     /// Like [`Self::file`], for a name that the user has not chosen. The directory may come from
@@ -112,10 +123,10 @@ impl Outputs {
         directory: &Path,
         name: &str,
         kind: Kind,
-    ) -> Result<Destination, ScenarioError> {
+    ) -> Result<Destination, OutputError> {
         let path = directory.join(name);
         if path.is_symlink() {
-            return Err(error(
+            return Err(OutputError::rejected(
                 &path,
                 "it is a symbolic link",
                 "remove it, or use another directory",
@@ -124,30 +135,32 @@ impl Outputs {
         self.file(&path, kind)
     }
 
-    fn take_stdout(&mut self, path: &Path) -> Result<Sink, ScenarioError> {
+    fn take_stdout(&mut self, path: &Path) -> Result<Sink, OutputError> {
         if std::mem::replace(&mut self.is_stdout_taken, true) {
             let reason = "--json or another output already uses stdout";
-            return Err(error(path, reason, "specify a file name"));
+            return Err(OutputError::rejected(path, reason, "specify a file name"));
         }
         terminal::reserve_stdout();
         Ok(Sink::Stdout)
     }
 
-    fn take_file(&mut self, path: &Path) -> Result<Sink, ScenarioError> {
+    fn take_file(&mut self, path: &Path) -> Result<Sink, OutputError> {
         let resolved = files::resolve(path).map_err(|cause| match cause.kind() {
-            std::io::ErrorKind::NotFound => {
-                error(path, "its directory does not exist", "create the directory first")
-            }
-            _ => error(path, cause, ""),
+            std::io::ErrorKind::NotFound => OutputError::rejected(
+                path,
+                "its directory does not exist",
+                "create the directory first",
+            ),
+            _ => OutputError::io(path, cause),
         })?;
         if self.files.iter().any(|other| *other == resolved || is_same_file(other, &resolved)) {
-            return Err(error(
+            return Err(OutputError::rejected(
                 path,
                 "another output is written to the same file",
                 "choose another file",
             ));
         }
-        files::check_writable(&resolved).map_err(|cause| error(path, cause, ""))?;
+        files::check_writable(&resolved).map_err(|cause| OutputError::io(path, cause))?;
         self.files.push(resolved);
         Ok(Sink::File)
     }
@@ -185,18 +198,20 @@ impl Destination {
     }
 
     /// Truncates a previous output, so that it cannot be mistaken for the result of this command.
-    pub fn clear(&self) -> Result<(), ScenarioError> {
+    pub fn clear(&self) -> Result<(), OutputError> {
         if self.has_earlier_output() { edit(&self.path, "") } else { Ok(()) }
     }
 
     /// Removes the file. Used for outputs whose existence is a signal, such as the ready file.
-    pub fn remove(&self) -> Result<(), ScenarioError> {
+    pub fn remove(&self) -> Result<(), OutputError> {
         let Some(path) = self.file().filter(|path| path.exists()) else { return Ok(()) };
-        files::resolve(path).and_then(std::fs::remove_file).map_err(|cause| error(path, cause, ""))
+        files::resolve(path)
+            .and_then(std::fs::remove_file)
+            .map_err(|cause| OutputError::io(path, cause))
     }
 
     /// Replaces the content. Recordings are appended instead.
-    pub fn write(&self, content: impl AsRef<[u8]>) -> Result<(), ScenarioError> {
+    pub fn write(&self, content: impl AsRef<[u8]>) -> Result<(), OutputError> {
         let content = content.as_ref();
         // The user may have edited the file while the command was running.
         self.check_replaceable()?;
@@ -217,10 +232,10 @@ impl Destination {
                 files::replace(&self.path, &[body, stamp.as_bytes()], access)
             }
         };
-        written.map_err(|cause| error(&self.path, cause, ""))
+        written.map_err(|cause| OutputError::io(&self.path, cause))
     }
 
-    fn check_replaceable(&self) -> Result<(), ScenarioError> {
+    fn check_replaceable(&self) -> Result<(), OutputError> {
         let metadata = self.file().and_then(|path| path.metadata().ok());
         let has_content = metadata.is_some_and(|metadata| metadata.len() > 0);
         if self.force || !has_content || self.has_earlier_output() {
@@ -230,26 +245,25 @@ impl Destination {
             "the file exists, and has been edited or is not a rehearsal {}",
             self.kind.name()
         );
-        Err(error(&self.path, reason, "choose another file, or add --force to overwrite it"))
+        Err(OutputError::rejected(
+            &self.path,
+            reason,
+            "choose another file, or add --force to overwrite it",
+        ))
     }
 }
 
 /// Atomically replaces a file that the command is meant to edit.
-pub fn edit(path: &Path, text: &str) -> Result<(), ScenarioError> {
+pub fn edit(path: &Path, text: &str) -> Result<(), OutputError> {
     let written = if path.is_file() {
         files::replace(path, &[text.as_bytes()], Access::Unchanged)
     } else {
         files::append(path, text.as_bytes())
     };
-    written.map_err(|cause| error(path, cause, ""))
+    written.map_err(|cause| OutputError::io(path, cause))
 }
 
 /// Appends to a file that other programs also write, such as the GitHub Actions job summary.
-pub fn append(path: &Path, text: &str) -> Result<(), ScenarioError> {
-    files::append(path, text.as_bytes()).map_err(|cause| error(path, cause, ""))
-}
-
-fn error(path: &Path, reason: impl Display, help: &str) -> ScenarioError {
-    let name = path.display().to_string();
-    ScenarioError::new(&name, format!("cannot write `{name}`: {reason}"), help)
+pub fn append(path: &Path, text: &str) -> Result<(), OutputError> {
+    files::append(path, text.as_bytes()).map_err(|cause| OutputError::io(path, cause))
 }

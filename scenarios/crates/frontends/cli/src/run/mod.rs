@@ -10,9 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use cluster::Cluster;
-use cluster::diagnostic::Diagnostic;
 use logging::{InvalidDirective, Logger};
-use scenario::ScenarioError;
 use scenario::cluster_section::ServerSource;
 use scenario::kafka_variant::KafkaVariant;
 
@@ -21,6 +19,7 @@ pub use reproduce::{rerun_command, shrink_command};
 pub use worker::thread_cpu_micros;
 
 use crate::driver::{self, Driver, DriverEvent, DriverOptions, RunId};
+use crate::error::{CommandError, OutputError};
 use crate::load::{LoadedScenario, check_saveable};
 use crate::output::{Kind, Outputs};
 use crate::terminal::{self, Exit};
@@ -39,17 +38,7 @@ pub fn run(args: &RunArgs) -> Exit {
         // `--chaos` without a scenario is represented by an empty file name.
         args.files.push(String::new());
     }
-    match prepare(&args) {
-        Ok(jobs) => run_jobs(&Arc::new(jobs)),
-        Err(errors) => {
-            diagnostics::print_error(&errors.into());
-            Exit::Unusable
-        }
-    }
-}
-
-fn errors(error: ScenarioError) -> Vec<Diagnostic> {
-    error.diagnostics().to_vec()
+    diagnostics::exit_of(prepare(&args).map(|jobs| run_jobs(&Arc::new(jobs))))
 }
 
 struct RunInputs {
@@ -64,7 +53,7 @@ fn load(
     file: &str,
     kafka_variant: Option<KafkaVariant>,
     imported: Option<&Cluster>,
-) -> Result<LoadedScenario, ScenarioError> {
+) -> Result<LoadedScenario, CommandError> {
     let target = args.target.on(kafka_variant);
     if !args.chaos {
         target.load_scenario(file, imported)
@@ -76,9 +65,9 @@ fn load(
 }
 
 /// Loads all scenarios. If any of them has an error, nothing is run.
-fn load_all(args: &RunArgs) -> Result<RunInputs, Vec<Diagnostic>> {
-    args.target.check_distinct_versions().map_err(errors)?;
-    let imported = args.target.import_cluster().map_err(errors)?;
+fn load_all(args: &RunArgs) -> Result<RunInputs, CommandError> {
+    args.target.check_distinct_versions()?;
+    let imported = args.target.import_cluster()?;
     let mut scenarios = Vec::new();
     let mut skipped = Vec::new();
     let mut skip_errors = Vec::new();
@@ -110,14 +99,14 @@ fn load_all(args: &RunArgs) -> Result<RunInputs, Vec<Diagnostic>> {
         failed.extend(skip_errors);
     }
     // An invalid file gives the same error for every Kafka version.
-    failed.dedup();
+    failed.dedup_by_key(|error| error.diagnostics());
     if !failed.is_empty() {
-        return Err(failed.into_iter().flat_map(errors).collect());
+        return Err(CommandError::Several(failed));
     }
     Ok(RunInputs { imported, scenarios, skipped })
 }
 
-fn open_files(args: &RunArgs, scenarios: &[LoadedScenario]) -> Result<RunFiles, ScenarioError> {
+fn open_files(args: &RunArgs, scenarios: &[LoadedScenario]) -> Result<RunFiles, OutputError> {
     let named = args.files.iter().map(PathBuf::from).chain(args.target.files().to_vec());
     let named = named.chain(args.monitoring.alerts.clone());
     let inputs = named.chain(scenarios.iter().flat_map(LoadedScenario::input_files));
@@ -132,21 +121,21 @@ fn open_files(args: &RunArgs, scenarios: &[LoadedScenario]) -> Result<RunFiles, 
 }
 
 /// Loads the scenarios, validates the output files, and prints warnings.
-fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
+fn prepare(args: &RunArgs) -> Result<Jobs, CommandError> {
     if args.save.is_some() {
-        check_saveable(args.target.files()).map_err(errors)?;
+        check_saveable(args.target.files())?;
     }
     // The outputs are opened even if loading fails, which clears the reports of an earlier command.
     let loaded = load_all(args);
     let files = open_files(args, loaded.as_ref().map_or(&[], |loaded| &loaded.scenarios));
     let RunInputs { imported, mut scenarios, skipped } = loaded?;
-    let files = files.map_err(errors)?;
+    let files = files?;
     for loaded in &mut scenarios {
-        args.target.select_engine(loaded).map_err(errors)?;
+        args.target.select_engine(loaded)?;
         if !loaded.engine.is_model()
             && (args.metrics.is_some() || !args.monitoring.alerts.is_empty())
         {
-            return Err(errors(engine_args::no_metrics()));
+            return Err(engine_args::no_metrics());
         }
     }
     // From here on, `files` has one entry per scenario and Kafka version.
@@ -159,12 +148,15 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     {
         let name = path.display().to_string();
         let message = "--save, --html, --trace, --metrics and --alerts require a single run";
-        return Err(errors(ScenarioError::new(&name, message, "pass one scenario and one --seed")));
+        return Err(CommandError::unusable_file(
+            &name,
+            message,
+            Some("pass one scenario and one --seed"),
+        ));
     }
-    let rules = args.monitoring.read_rules().map_err(errors)?;
-    let logger = Logger::from_environment().map_err(|invalid| {
-        errors(ScenarioError::new("", invalid.to_string(), InvalidDirective::HELP))
-    })?;
+    let rules = args.monitoring.read_rules()?;
+    let logger = Logger::from_environment()
+        .map_err(|invalid| CommandError::usage(invalid.to_string(), InvalidDirective::HELP))?;
     if !args.quiet && !args.chaos && args.target.each_variant().len() == 1 {
         let warnings = scenarios.iter().flat_map(|loaded| loaded.scenario.lint(&loaded.cluster));
         diagnostics::print_as_text(&warnings.collect::<Vec<_>>());
@@ -209,7 +201,7 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
             let total = args.total_runs();
             let message = format!("interrupted after {printed} of {total} runs");
             terminal::print_to_stderr(&format!("{message}\n"));
-            diagnostics::print_json_error(&ScenarioError::new("", message, ""));
+            diagnostics::print_json_message(&message, None);
             for command in reproduce::remaining_commands(args, index, seed) {
                 terminal::print_to_stderr(&format!("to continue: {command}\n"));
             }

@@ -12,11 +12,11 @@ use render::{html, text};
 use report::run::{Run, Verdict};
 use report::run_data;
 use report::style::{Paint, Style};
-use scenario::ScenarioError;
 
 use super::worker::{FinishedRun, Jobs, RunFiles, SkippedVariant};
 use crate::diagnostics;
 use crate::driver;
+use crate::error::CommandError;
 use crate::json::{self, ObjectType};
 use crate::progress;
 use crate::terminal::{self, Exit};
@@ -32,7 +32,7 @@ pub struct RunOutput {
     tables: Vec<(String, VariantTable)>,
     is_nondeterministic: bool,
     has_printed_result: bool,
-    errors: Vec<ScenarioError>,
+    errors: Vec<CommandError>,
     /// Progress is measured in simulated time, because the runs of one command can differ greatly
     /// in length.
     progress: ProgressBar,
@@ -93,7 +93,7 @@ impl RunOutput {
             if let (Some(destination), Some(content)) = (destination, content)
                 && let Err(error) = destination.write(content)
             {
-                self.errors.push(error);
+                self.errors.push(error.into());
             }
         }
         if let Some(rules) = &self.jobs.rules {
@@ -252,7 +252,7 @@ impl RunOutput {
         }
         self.summary.check_coverage(&[]);
         if let Err(error) = self.jobs.files.reports.write(&self.summary) {
-            self.errors.push(error);
+            self.errors.push(error.into());
         }
         if !self.errors.is_empty() {
             self.errors.iter().for_each(diagnostics::print_error);

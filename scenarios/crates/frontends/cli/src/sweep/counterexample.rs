@@ -11,6 +11,7 @@ use runner::{Engine, RunObserver};
 use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 
 use super::jobs::Sweep;
+use crate::error::CommandError;
 use crate::load::LoadedScenario;
 use crate::output::{Destination, Kind, Outputs};
 use crate::shrink;
@@ -50,6 +51,7 @@ impl Counterexample {
             Ok(save) => save.file().map(|path| path.display().to_string()),
             // The sweep has its verdict all the same.
             Err(error) => {
+                let error = CommandError::from(error);
                 terminal::print_warning(&format!("the counterexample was not saved: {error}"));
                 terminal::print_to_stderr(&text);
                 None

@@ -17,15 +17,14 @@ use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, PullConsumer, pu
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::stream::{Config, RetentionPolicy, Stream};
 use async_nats::jetstream::{self, AckKind, Context};
-use cluster::secrets::mask_text;
 use explore::parallel::STACK_SIZE;
 use futures_util::StreamExt;
 use indicatif::ProgressBar;
 use render::sweep::SweptRun;
-use scenario::ScenarioError;
 use tokio::task::JoinSet;
 
 use super::jobs::Sweep;
+use crate::error::CommandError;
 
 /// The number of seeds that a worker takes at a time.
 const SEEDS_PER_JOB: usize = 20;
@@ -45,18 +44,13 @@ pub fn run(
     server: &str,
     sweep: Arc<Sweep>,
     progress: &ProgressBar,
-) -> std::result::Result<Vec<RunResult>, ScenarioError> {
+) -> std::result::Result<Vec<RunResult>, CommandError> {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_all().thread_stack_size(STACK_SIZE).build();
     let runtime = runtime.expect("the OS has resources for a Tokio runtime");
-    runtime.block_on(work(server, sweep, progress)).map_err(|error| {
-        let message = mask_text(&format!("cannot use the NATS server at {server}: {error}"));
-        ScenarioError::new(
-            "",
-            message,
-            "check that `nats-server --jetstream` is running at that address",
-        )
-    })
+    runtime
+        .block_on(work(server, sweep, progress))
+        .map_err(|error| CommandError::Nats { server: server.to_owned(), cause: error.to_string() })
 }
 
 async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result<Vec<RunResult>> {

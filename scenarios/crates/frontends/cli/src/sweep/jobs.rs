@@ -10,10 +10,11 @@ use render::sweep::{SweptFailure, SweptRun};
 use report::run::Run;
 use report::run::Verdict;
 use runner::RunObserver;
-use scenario::{ScenarioError, plan};
+use scenario::plan;
 
 use super::SweepArgs;
 use crate::driver::RunId;
+use crate::error::CommandError;
 use crate::load::{LoadedScenario, TargetArgs, has_cluster_extension};
 use crate::run::{rerun_command, shrink_command, thread_cpu_micros};
 use crate::single_run::run_once;
@@ -38,7 +39,7 @@ pub struct Sweep {
 }
 
 impl Sweep {
-    pub fn load(args: &SweepArgs) -> Result<Self, ScenarioError> {
+    pub fn load(args: &SweepArgs) -> Result<Self, CommandError> {
         let (target, scenarios) = load_scenarios(args)?;
         let limit = args.time_limit.map(|limit| Duration::from_micros(limit.as_micros()));
         let last = if limit.is_some() { u64::MAX } else { RUNS_DEFAULT };
@@ -170,7 +171,7 @@ fn describe_difference(run: &Run, replay: &Run) -> Option<String> {
 }
 
 /// Loads each scenario separately. All other files together define one cluster.
-fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>), ScenarioError> {
+fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>), CommandError> {
     let (files, scenarios): (Vec<_>, Vec<_>) =
         args.files.iter().partition(|file| has_cluster_extension(Path::new(file)));
     let files = files.into_iter().map(PathBuf::from).collect();
@@ -194,7 +195,11 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
     for (index, candidate) in loaded.iter().enumerate() {
         if loaded[..index].iter().any(|other| other.title() == candidate.title()) {
             let message = format!("two scenarios are named `{}`", candidate.scenario.name.value);
-            return Err(ScenarioError::new(&candidate.path, message, "rename one of them"));
+            return Err(CommandError::unusable_file(
+                &candidate.path,
+                message,
+                Some("rename one of them"),
+            ));
         }
     }
     loaded.iter_mut().try_for_each(|loaded| target.select_engine(loaded))?;

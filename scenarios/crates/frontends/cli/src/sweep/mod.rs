@@ -15,7 +15,6 @@ use clap::{Args, ValueHint};
 use cluster::shell::quote;
 use render::sweep::{FailureClass, SweepSummary};
 use render::{html, text};
-use scenario::ScenarioError;
 use scenario::expect::COVERAGE_POINTS;
 use scenario::known_issue::KnownIssue;
 
@@ -23,6 +22,7 @@ use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::{self, exit_of};
 use crate::driver::{self, Driver, DriverEvent, DriverOptions};
 use crate::engine_args::EngineArgs;
+use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::load::{ImportArgs, LoadedScenario};
 use crate::options::{DenyArgs, JobsArgs, RequestedKafka, SeedArgs, parse_kafka_version};
@@ -162,7 +162,7 @@ pub fn sweep(args: &SweepArgs) -> Exit {
     exit_of(if args.combine.is_empty() { run_sweep(args) } else { combine(args) })
 }
 
-fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
+fn combine(args: &SweepArgs) -> Result<Exit, CommandError> {
     let mut outputs = Outputs::new(args.output, args.combine.iter().chain(&args.baseline).cloned())
         .with_json(args.json);
     let reports = args.reports.open(&mut outputs)?;
@@ -173,18 +173,22 @@ fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     for path in &args.combine {
         if !path.is_file() {
             let name = path.display().to_string();
-            return Err(ScenarioError::new(&name, format!("file `{name}` not found"), ""));
+            return Err(CommandError::unusable_file(
+                &name,
+                format!("file `{name}` not found"),
+                None,
+            ));
         }
         if !Kind::Database.recognises(path) {
             let name = path.display().to_string();
             let message = format!("`{name}` is not a sweep database");
-            return Err(ScenarioError::new(
+            return Err(CommandError::unusable_file(
                 &name,
                 message,
-                "create one with `rehearsal sweep --database FILE`",
+                Some("create one with `rehearsal sweep --database FILE`"),
             ));
         }
-        let failed = |error| database_error(Some(path), &error);
+        let failed = |error| database_error(Some(path), error);
         let store = SweepStore::open(Some(path)).map_err(failed)?;
         for run in store.runs().map_err(failed)? {
             // Databases may overlap, and each run must count once.
@@ -214,7 +218,7 @@ fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     Ok(exit)
 }
 
-fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
+fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
     // The reports are opened even if loading fails, which clears those of an earlier command.
     let sweep = Sweep::load(args);
     let scenarios = sweep.iter().flat_map(|sweep| &sweep.scenarios);
@@ -248,7 +252,7 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     if let Some(path) = path {
         prepare_database(args, path, &outputs.file(path, Kind::Database)?)?;
     }
-    let failed = |error| database_error(path, &error);
+    let failed = |error| database_error(path, error);
     let mut store = SweepStore::open(path).map_err(failed)?;
     for loaded in &sweep.scenarios {
         if !store
@@ -259,7 +263,11 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
                 "`{}` or its options have changed since the sweep started",
                 loaded.scenario.name.value
             );
-            return Err(ScenarioError::new(&loaded.path, message, "start a new sweep"));
+            return Err(CommandError::unusable_file(
+                &loaded.path,
+                message,
+                Some("start a new sweep"),
+            ));
         }
     }
     let (part, parts) = args.shard.unwrap_or((1, 1));
@@ -384,7 +392,7 @@ fn show_failure(
     save: Option<Destination>,
     page: Option<Destination>,
     outputs: &mut Outputs,
-) -> Result<Option<Exit>, ScenarioError> {
+) -> Result<Option<Exit>, CommandError> {
     let mut interruption = None;
     let mut shown = None;
     if let Some((seed, title)) = summary.first_counterexample()
@@ -437,12 +445,14 @@ fn show_failure(
 }
 
 /// An empty summary that accepts the ids in `--baseline`. Lines that start with `#` are comments.
-fn with_baseline(args: &SweepArgs) -> Result<SweepSummary, ScenarioError> {
+fn with_baseline(args: &SweepArgs) -> Result<SweepSummary, CommandError> {
     let mut summary = SweepSummary::default();
     let Some(path) = &args.baseline else { return Ok(summary) };
     let name = path.display().to_string();
-    let text = std::fs::read_to_string(path).map_err(|error| {
-        ScenarioError::new(&name, format!("cannot read `{name}`: {error}"), "an empty file will do")
+    let text = std::fs::read_to_string(path).map_err(|cause| CommandError::Read {
+        file: name,
+        cause,
+        help: Some("an empty file will do"),
     })?;
     for line in
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
@@ -453,7 +463,7 @@ fn with_baseline(args: &SweepArgs) -> Result<SweepSummary, ScenarioError> {
 }
 
 /// A summary without runs, which says what the sweep checks and what is not simulated.
-fn empty_summary(args: &SweepArgs, sweep: &Sweep) -> Result<SweepSummary, ScenarioError> {
+fn empty_summary(args: &SweepArgs, sweep: &Sweep) -> Result<SweepSummary, CommandError> {
     let mut summary = with_baseline(args)?;
     for loaded in &sweep.scenarios {
         summary.add_scope(loaded.title(), loaded.scope().unwrap_or_default());
@@ -471,7 +481,7 @@ fn prepare_database(
     args: &SweepArgs,
     path: &Path,
     database: &Destination,
-) -> Result<(), ScenarioError> {
+) -> Result<(), CommandError> {
     let has_sweep = database.has_earlier_output();
     if has_sweep && args.resume {
         return Ok(());
@@ -481,10 +491,10 @@ fn prepare_database(
         let name = path.display().to_string();
         let message = format!("`{name}` already contains a sweep");
         let help = "add --resume to continue it, or --force to replace it";
-        return Err(ScenarioError::new(&name, message, help));
+        return Err(CommandError::unusable_file(&name, message, Some(help)));
     }
     // SQLite discards any stale journal next to an empty database file.
-    database.write("")
+    Ok(database.write("")?)
 }
 
 /// Prints and writes the result.
@@ -492,7 +502,7 @@ fn finish(
     args: &SweepArgs,
     reports: &CiReports,
     summary: &mut SweepSummary,
-) -> Result<Exit, ScenarioError> {
+) -> Result<Exit, CommandError> {
     summary.check_coverage(&COVERAGE_POINTS);
     // Expected rates of known issues are recorded only for generated clusters.
     if args.files.is_empty() && args.combine.is_empty() {
@@ -523,7 +533,6 @@ fn finish(
     Ok(summary.verdict().into())
 }
 
-fn database_error(path: Option<&Path>, error: &rusqlite::Error) -> ScenarioError {
-    let name = path.map(|path| path.display().to_string()).unwrap_or_default();
-    ScenarioError::new(&name, format!("cannot use the sweep database: {error}"), "")
+fn database_error(path: Option<&Path>, cause: rusqlite::Error) -> CommandError {
+    CommandError::Database { file: path.map(|path| path.display().to_string()), cause }
 }

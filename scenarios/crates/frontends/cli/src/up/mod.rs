@@ -123,10 +123,9 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     let metrics_server = args.metrics.bind(args.addresses.host)?;
     let mut outputs = Outputs::new(args.output, settings.input_files.clone()).with_json(args.json);
     if let Some(directory) = &args.data {
-        outputs.directory(directory).map_err(UpError::from_output_error)?;
+        outputs.directory(directory)?;
     }
-    let ready_file = outputs.optional(args.ready_file.as_deref(), Kind::ReadyFile);
-    let ready_file = ready_file.map_err(UpError::from_output_error)?;
+    let ready_file = outputs.optional(args.ready_file.as_deref(), Kind::ReadyFile)?;
     let directory = data_directory(args.data.as_deref())?;
     if !args.output.force {
         check_no_foreign_files(&directory)?;
@@ -134,7 +133,7 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     let _lock = lock_directory(&directory)?;
     check_earlier_cluster(&directory, &settings)?;
     if let Some(file) = &ready_file {
-        file.remove().map_err(UpError::from_output_error)?;
+        file.remove()?;
     }
     let tls = security.tls_config(args.addresses.advertised_hosts(), &directory)?;
     let client_files = security
@@ -192,7 +191,7 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
         if let Some(file) = ready_file
             && let Err(error) = file.write(&text)
         {
-            diagnostics::print_error(&error);
+            diagnostics::print_error(&error.into());
             // Sending fails only while the process is exiting.
             let _ = write_failed.send(());
         }

@@ -14,12 +14,12 @@ use render::html;
 use render::sweep::junit_of_analysis;
 use report::run::Verdict;
 use report::style::Style;
-use scenario::ScenarioError;
 use scenario::client::Acks;
 use what_if::{FailureMode, Question, SourceCluster, TopicSpec, WholeRun};
 
 use crate::ci_reports::JUnitArgs;
 use crate::diagnostics::exit_of;
+use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::load::{self, ImportArgs};
 use crate::monitoring_args::MonitoringArgs;
@@ -194,11 +194,11 @@ pub fn what_if(args: &WhatIfArgs) -> Exit {
     // An earlier JUnit report must not survive an error in the inputs.
     let cleared =
         args.junit.open(&mut Outputs::new(args.output, args.files.clone()).with_json(args.json));
-    exit_of(cleared.and_then(|_| analyse(args)))
+    exit_of(cleared.map_err(CommandError::Output).and_then(|_| analyse(args)))
 }
 
 /// Imports the cluster files, and adds the hosts and zones given on the command line.
-fn read_source(files: &[PathBuf], args: &WhatIfArgs) -> Result<SourceCluster, ScenarioError> {
+fn read_source(files: &[PathBuf], args: &WhatIfArgs) -> Result<SourceCluster, CommandError> {
     let mut source = what_if::read_source(files, &args.import.options())?;
     if let Some(requested) = args.kafka_version.requested() {
         source.move_to(requested.variant);
@@ -229,7 +229,7 @@ fn test_alerts(
     rules: &Rules,
     runs: &[WholeRun],
     note: Option<String>,
-) -> Result<(), ScenarioError> {
+) -> Result<(), CommandError> {
     let mut cases = Vec::new();
     for WholeRun { name, scenario, cluster, run, inferred_outages } in runs {
         cases.push(FaultCase { name: name.clone(), scenario, cluster, run, inferred_outages });
@@ -241,7 +241,7 @@ fn test_alerts(
     args.monitoring.test_alerts(rules, &cases, notes, args.json)
 }
 
-fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
+fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
     if args.save.is_some() {
         load::check_saveable(&args.files)?;
     }
@@ -258,7 +258,10 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     let words: Vec<_> = words[1..].iter().map(|word| quote(&mask_text(word))).collect();
     let seeds = args.seed.range();
     if seeds.as_ref().is_some_and(|seeds| seeds.end() - seeds.start() >= SEEDS_MAX) {
-        return Err(ScenarioError::new("", format!("at most {SEEDS_MAX} seeds are allowed"), ""));
+        return Err(CommandError::Usage {
+            message: format!("at most {SEEDS_MAX} seeds are allowed"),
+            help: None,
+        });
     }
     let first_seed = seeds.as_ref().map_or(1, |seeds| *seeds.start());
     let mut lose: Vec<_> = args.lose.iter().chain(&args.then).cloned().collect();
@@ -284,7 +287,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     if needs_table && (needs_scenario || !args.then.is_empty()) {
         let message = "--then, --full, --show and --save apply to a single failure and cannot be \
              used with a fault-tolerance table or a capacity check";
-        return Err(ScenarioError::new("", message, "remove these options"));
+        return Err(CommandError::usage(message, "remove these options"));
     }
     if needs_table || (!needs_scenario && what_if::needs_tolerance(&question, &source)?) {
         return tolerance::tolerance(

@@ -9,13 +9,13 @@ use monitoring::Rules;
 use render::sweep::junit_of_analysis;
 use report::run::Verdict;
 use report::style::Style;
-use scenario::ScenarioError;
 use scenario::client::Acks;
 use what_if::matrix::ToleranceMatrix;
 use what_if::matrix::gate::{Gate, Weakness};
 use what_if::{FailureMode, Question, SourceCluster, ToleranceAnalyzer, ToleranceOptions};
 
 use super::{WhatIfArgs, outputs, read_source, test_alerts};
+use crate::error::{CommandError, OutputError};
 use crate::json::ObjectType;
 use crate::output::{Destination, Kind};
 use crate::progress;
@@ -86,7 +86,7 @@ impl ToleranceFiles {
         all_args: &WhatIfArgs,
         source: &SourceCluster,
         before: Option<&SourceCluster>,
-    ) -> Result<Self, ScenarioError> {
+    ) -> Result<Self, OutputError> {
         let args = &all_args.tolerance;
         let mut inputs = args.before.clone();
         inputs.extend(before.iter().flat_map(|before| &before.cluster.source_files).cloned());
@@ -121,7 +121,7 @@ pub fn tolerance(
     mut question: Question,
     source: &SourceCluster,
     rules: Option<&Rules>,
-) -> Result<Exit, ScenarioError> {
+) -> Result<Exit, CommandError> {
     let args = &all_args.tolerance;
     if args.may_restart.is_some() {
         question.how = FailureMode::Stop;
@@ -207,7 +207,7 @@ fn evaluate(
     new_baseline: Option<&Destination>,
     has_errors: bool,
     all_args: &WhatIfArgs,
-) -> Result<(Verdict, String), ScenarioError> {
+) -> Result<(Verdict, String), CommandError> {
     let args = &all_args.tolerance;
     let mut words = ["PASS", "FAIL", "INCONCLUSIVE"];
     if args.may_restart.is_some() {
@@ -235,21 +235,21 @@ fn evaluate(
     Ok((gate.verdict, gate.render(&tolerance, words, args.all, &Style::default())))
 }
 
-fn read_baseline(path: &Path) -> Result<Vec<Weakness>, ScenarioError> {
+fn read_baseline(path: &Path) -> Result<Vec<Weakness>, CommandError> {
     let name = path.display().to_string();
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
     let baseline =
         text.and_then(|text| serde_json::from_str(&text).map_err(|error| error.to_string()));
     baseline.map_err(|error| {
-        ScenarioError::new(
+        CommandError::unusable_file(
             &name,
             format!("cannot read `{name}`: {error}"),
-            "create the file with --update-baseline",
+            Some("create the file with --update-baseline"),
         )
     })
 }
 
-fn write_fixes(files: &[Destination; 2], tolerance: &ToleranceMatrix) -> Result<(), ScenarioError> {
+fn write_fixes(files: &[Destination; 2], tolerance: &ToleranceMatrix) -> Result<(), OutputError> {
     let mut written = Vec::new();
     for (destination, text) in
         files.iter().zip([tolerance.reassignment(), tolerance.commands_script()])

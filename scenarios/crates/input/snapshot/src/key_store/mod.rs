@@ -50,8 +50,9 @@ impl KeyStore {
         let (name, bytes) = match setting("location") {
             Some(path) => (
                 path,
-                std::fs::read(path)
-                    .map_err(|error| Error::new(format!("cannot read `{path}`: {error}"), ""))?,
+                std::fs::read(path).map_err(|error| {
+                    Error::without_help(format!("cannot read `{path}`: {error}"))
+                })?,
             ),
             None if inline.is_empty() => return Ok(None),
             None => (prefix, with_line_breaks(&inline).into()),

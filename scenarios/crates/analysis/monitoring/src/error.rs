@@ -1,0 +1,53 @@
+//! The error type for testing alert rules.
+
+use std::io;
+
+use scenario::ScenarioError;
+use thiserror::Error;
+
+/// Why alert rules cannot be tested.
+#[derive(Debug, Error)]
+pub enum AlertError {
+    /// A rule or a scenario is invalid.
+    #[error(transparent)]
+    Input(#[from] ScenarioError),
+    #[error("alerts cannot be tested, because the cluster never finishes starting")]
+    ClusterNeverStarts,
+    #[error("several nodes would have the same series, `{id}`")]
+    DuplicateSeries { id: String },
+    #[error("alerts cannot be tested on a scenario with an `[application]`")]
+    HasApplication,
+    #[error("--alerts needs Prometheus' `promtool`, which is not on the PATH")]
+    PromtoolNotFound,
+    #[error("cannot run `promtool`: {0}")]
+    PromtoolNotStarted(io::Error),
+    #[error("cannot write a temporary file: {0}")]
+    TemporaryFile(io::Error),
+    #[error("`promtool` rejects the rules: {output}")]
+    RulesRejected { output: String },
+    #[error("`promtool` could not evaluate the rules: {output}")]
+    EvaluationFailed { output: String },
+}
+
+impl AlertError {
+    /// How to fix the error. The diagnostics of [`Self::Input`] have their own help.
+    pub fn help(&self) -> Option<String> {
+        let help = match self {
+            Self::ClusterNeverStarts => "inject the first fault later",
+            Self::DuplicateSeries { .. } => {
+                "a label must tell the nodes apart, as in --label instance={node}"
+            }
+            Self::HasApplication => "use simulated clients instead",
+            Self::PromtoolNotFound => {
+                "install it with `apt install prometheus` (Debian 12) or `brew install \
+                 prometheus`, or download it from https://prometheus.io/download/"
+            }
+            Self::Input(_)
+            | Self::PromtoolNotStarted(_)
+            | Self::TemporaryFile(_)
+            | Self::RulesRejected { .. }
+            | Self::EvaluationFailed { .. } => return None,
+        };
+        Some(help.to_owned())
+    }
+}
