@@ -6,15 +6,15 @@
 
 use std::time::Duration;
 
-use apache::{Distribution, EventKind, ExactVersion, LaunchOptions, RealCluster, Sandbox};
-use cluster::Broker;
+use apache::{Distribution, EventKind, LaunchOptions, RealCluster, Sandbox};
+use cluster::{Broker, Version};
 use scenario::kafka_variant::KafkaVariant;
 
 pub fn main(text: &str) {
     let section = scenario::read_cluster(text, "").expect("the cluster definition is valid");
     let cluster = section.build_cluster(None).expect("no cluster files are needed");
     let kafka_variant = KafkaVariant::of(&cluster).expect("the cluster has brokers");
-    let version = ExactVersion(kafka_variant.version.real_version);
+    let version = Version::exact(kafka_variant.version.real_version);
     let sandbox = Sandbox::new().expect("a temporary directory can be created");
     let jars = Distribution::get(version, &sandbox, &|| {}).expect("Kafka is available from Maven");
     let options = LaunchOptions::default();

@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use apache::{Distribution, ExactVersion, LaunchOptions, RealCluster, Sandbox};
+use apache::{Distribution, LaunchOptions, RealCluster, Sandbox};
+use cluster::Version;
 use scenario::kafka_variant::KafkaVariant;
 
 const CLUSTER: &str = "[cluster]\ncontrollers = 1\nbrokers = 3";
@@ -37,7 +38,7 @@ struct Tools {
 type Figures = Vec<(&'static str, String)>;
 
 pub fn main(rehearsal: &Path, records: &str) {
-    let version = ExactVersion(KafkaVariant::KRAFT.version.real_version);
+    let version = Version::exact(KafkaVariant::KRAFT.version.real_version);
     let sandbox = Sandbox::new().expect("a temporary directory can be created");
     let jars = Distribution::get(version, &sandbox, &|| {}).expect("Kafka is available from Maven");
     let tools = Tools { jars: jars.with_production_jvm(), sandbox };

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use apache::{CAN_BREAK_LINKS, ExactVersion};
-use cluster::Cluster;
+use apache::{CAN_BREAK_LINKS, LARGE_SEGMENTS_SINCE};
+use cluster::{Cluster, Version};
 use scenario::action::ActionKind;
 use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::cluster_query::{GroupMetric, NodeState, ProducerMetric};
@@ -15,7 +15,7 @@ use scenario::selector::Selector;
 use serde::{Deserialize, Serialize};
 
 /// The first release whose `kafka-reassign-partitions` talks to brokers instead of ZooKeeper.
-const REASSIGNMENT_TOOL: ExactVersion = ExactVersion([2, 6, 0]);
+const REASSIGNMENT_TOOL: Version = Version::exact([2, 6, 0]);
 
 const INTERNAL_STATE: &str = "a node's local view cannot be observed externally";
 
@@ -117,11 +117,11 @@ fn are_brokers(addresses: &[String], cluster: &Cluster) -> bool {
 pub fn remove_unreproducible(
     plan: &mut Plan,
     cluster: &mut Cluster,
-    version: ExactVersion,
+    version: Version,
 ) -> Vec<Unreproducible> {
     let mut found = withheld_settings(cluster);
     found.extend(remove_data_and_limits(plan, cluster));
-    if version >= ExactVersion::LARGE_SEGMENTS {
+    if version >= LARGE_SEGMENTS_SINCE {
         found.extend(remove_small_segments(plan, cluster));
     }
     let mut never_fire: Vec<String> = Vec::new();
@@ -248,11 +248,7 @@ fn trigger_problem(trigger: &Trigger, never_fire: &[String]) -> Option<&'static 
     }
 }
 
-fn action_problem(
-    kind: &ActionKind,
-    cluster: &Cluster,
-    version: ExactVersion,
-) -> Option<&'static str> {
+fn action_problem(kind: &ActionKind, cluster: &Cluster, version: Version) -> Option<&'static str> {
     use ActionKind::*;
     match kind {
         Nothing | Roll(_) | ZooKeeperShell(_) => None,
@@ -298,11 +294,7 @@ fn change_problem(change: &NodeChange) -> Option<&'static str> {
     None
 }
 
-fn admin_problem(
-    admin: &AdminAction,
-    cluster: &Cluster,
-    version: ExactVersion,
-) -> Option<&'static str> {
+fn admin_problem(admin: &AdminAction, cluster: &Cluster, version: Version) -> Option<&'static str> {
     use AdminToolCommand::*;
     match admin.command {
         AddVoter | RemoveVoter => Some("voter changes are not supported"),
@@ -443,7 +435,7 @@ mod tests {
             never = ["lost(t) > 0"]
             finally = ["lost(t) = 0", "not high-watermark(t-0) > 0"]"#,
         );
-        let found = remove_unreproducible(&mut plan, &mut cluster, ExactVersion([3, 9, 2]));
+        let found = remove_unreproducible(&mut plan, &mut cluster, Version::exact([3, 9, 2]));
         let names: Vec<_> = found.iter().filter_map(|part| part.what.split('`').nth(1)).collect();
         let conditions = ["lost(t) > 0", "not high-watermark(t-0) > 0"];
         assert_eq!(names, [&["aimed", "after", "dark", "belief"][..], &conditions].concat());
@@ -458,7 +450,7 @@ mod tests {
             r#"kafka-config = { "authorizer.class.name" = "x", "log.segment.bytes" = 9000 }"#,
         );
         let mut rejected = |version| {
-            let found = remove_unreproducible(&mut plan, &mut cluster, ExactVersion(version));
+            let found = remove_unreproducible(&mut plan, &mut cluster, Version::exact(version));
             Vec::from_iter(found.into_iter().map(|part| part.what))
         };
         assert_eq!(rejected([3, 9, 2]), ["setting `authorizer.class.name`"]);

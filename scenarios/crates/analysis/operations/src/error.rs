@@ -1,6 +1,6 @@
 //! The error type for planning an operation.
 
-use cluster::KafkaVersion;
+use cluster::Version;
 use scenario::ScenarioError;
 use thiserror::Error;
 use what_if::WhatIfError;
@@ -22,17 +22,17 @@ pub enum PlanError {
     #[error("Kafka's migration procedure cannot be run on Amazon MSK")]
     MigrationOnMsk,
     #[error("Kafka {version} cannot migrate: upgrade it to 3.9 first")]
-    TooOldToMigrate { version: KafkaVersion },
+    TooOldToMigrate { version: Version },
     #[error("the migration needs Kafka 3.9, but the files state no version")]
     MigrationFromUnknownVersion,
     #[error("the files do not state which Kafka version the cluster runs")]
     UpgradeFromUnknownVersion,
     #[error("Kafka {to} is not a known release")]
-    UnknownRelease { to: KafkaVersion },
+    UnknownRelease { to: Version },
     #[error("Kafka {to} does not support ZooKeeper")]
-    ZooKeeperUnsupported { to: KafkaVersion },
+    ZooKeeperUnsupported { to: Version },
     #[error("the cluster already runs Kafka {from}")]
-    NotAnUpgrade { from: KafkaVersion },
+    NotAnUpgrade { from: Version },
     #[error("Amazon MSK adds the same number of brokers to each zone")]
     UnevenZonesOnMsk { zones: usize },
     #[error("every broker is also a controller, so more pods would change the quorum")]

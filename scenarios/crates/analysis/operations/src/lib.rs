@@ -34,7 +34,7 @@ mod trial;
 
 use std::path::Path;
 
-use cluster::{Cluster, KafkaVersion};
+use cluster::{Cluster, Version};
 use explore::parallel::in_parallel;
 use explore::runbook::{FINALIZE, Operation, Safeguard};
 use machine::Duration;
@@ -70,7 +70,7 @@ pub struct PlanOptions<'a> {
     /// How long a pod's old address stays in DNS caches; `None` to use the cluster's.
     pub dns_cache: Option<Duration>,
     /// A version to assume instead of the one in the files, and its model.
-    pub kafka_version: Option<(KafkaVersion, KafkaVariant)>,
+    pub kafka_version: Option<(Version, KafkaVariant)>,
     pub capacity: CapacityInputs,
     /// The throttle of a reassignment, in bytes per second; `None` to choose one.
     pub throttle: Option<u64>,

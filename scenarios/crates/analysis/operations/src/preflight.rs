@@ -1,7 +1,7 @@
 //! Checks that need no simulation: what blocks an operation, and what the input leaves open.
 
 use broker::config::{PROTOCOL_VERSION, ProtocolVersion};
-use cluster::{Broker, Cluster, KafkaVersion, PlatformKind, Topic};
+use cluster::{Broker, Cluster, PlatformKind, Topic, Version};
 use kafka_wire::topic_names::CONSUMER_OFFSETS;
 use machine::SortedSet;
 use report::finding_code::FindingCode;
@@ -74,7 +74,7 @@ pub fn check(request: &Request, cluster: &Cluster, tool: Tool, findings: &mut Fi
         Request::Remove(_) | Request::Add(_) => review_reassignment(request, cluster, findings),
         Request::Migrate { .. } => review_migration(cluster, findings),
     }
-    if let Some(version) = running_version(cluster).map(KafkaVersion::without_patch)
+    if let Some(version) = running_version(cluster).map(Version::without_patch)
         && version.to_string() != cluster.brokers[0].release.name()
         && cluster.findings.iter().all(|finding| !finding.rule.is_approximated_version())
     {
@@ -279,7 +279,7 @@ fn review_reassignment(request: &Request, cluster: &Cluster, findings: &mut Find
     }
 }
 
-fn review_upgrade(to: KafkaVersion, cluster: &Cluster, findings: &mut Findings) {
+fn review_upgrade(to: Version, cluster: &Cluster, findings: &mut Findings) {
     let from = running_version(cluster).expect("an upgrade starts from a known version");
     let model = scenario::versions::kafka_model(&to.to_string(), cluster.is_kraft());
     let model = model.expect("the target has a model");

@@ -1,7 +1,7 @@
 //! An operation as the user requests it, with real versions and settings. Only these reach a
 //! runbook. The simulation gets an [`Operation`], which holds their models.
 
-use cluster::{Broker, Cluster, KafkaVersion, PlatformKind};
+use cluster::{Broker, Cluster, PlatformKind, Version};
 use explore::runbook::Operation;
 use machine::SortedSet;
 use scenario::versions;
@@ -14,7 +14,7 @@ pub enum Request {
     Restart,
     /// Sets broker settings on all nodes.
     Set(Vec<(String, String)>),
-    Upgrade(KafkaVersion),
+    Upgrade(Version),
     /// Replaces the disk of the named node with an empty one.
     Replace(String),
     /// Moves the named broker's replicas to other brokers, and decommissions it.
@@ -28,9 +28,9 @@ pub enum Request {
 }
 
 /// The oldest version that any node runs. `None` if the input does not state it.
-pub(crate) fn running_version(cluster: &Cluster) -> Option<KafkaVersion> {
+pub(crate) fn running_version(cluster: &Cluster) -> Option<Version> {
     let versions: Option<Vec<_>> = cluster.kafka_nodes().map(|node| node.stated_version).collect();
-    versions?.into_iter().min_by_key(|version| (version.major, version.minor, version.patch))
+    versions?.into_iter().min()
 }
 
 impl Request {
@@ -65,7 +65,7 @@ impl Request {
 
     /// Whether this is an upgrade within one release line, which changes no protocol or feature.
     pub(crate) fn is_patch_upgrade(&self, cluster: &Cluster) -> bool {
-        let running = running_version(cluster).map(KafkaVersion::without_patch);
+        let running = running_version(cluster).map(Version::without_patch);
         matches!(self, Self::Upgrade(to) if Some(to.without_patch()) == running)
     }
 
@@ -107,7 +107,7 @@ impl Request {
     }
 }
 
-fn upgrade(to: KafkaVersion, cluster: &Cluster) -> Result<Operation, PlanError> {
+fn upgrade(to: Version, cluster: &Cluster) -> Result<Operation, PlanError> {
     let Some(from) = running_version(cluster) else {
         return Err(PlanError::UpgradeFromUnknownVersion);
     };

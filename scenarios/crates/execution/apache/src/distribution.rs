@@ -6,51 +6,28 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::str::FromStr;
 use std::{env, fmt, fs, io};
 
+use cluster::Version;
 use process::Sandbox;
 
 use crate::error::LaunchError;
 
-/// A release version in Maven's format, such as `4.4.0`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ExactVersion(pub [u32; 3]);
+/// The oldest supported release. Earlier clients lack APIs that we need, and their ZooKeeper
+/// client cannot resolve addresses on Java 14 or later (ZOOKEEPER-3779).
+pub const OLDEST_VERSION: Version = Version::exact([2, 5, 0]);
+/// The oldest release that the Apache engine can format and observe in KRaft mode.
+pub(crate) const OLDEST_KRAFT_VERSION: Version = Version::exact([3, 9, 0]);
+/// The first release that rejects segment sizes below 1 MiB (KIP-1030).
+pub const LARGE_SEGMENTS_SINCE: Version = Version::exact([4, 0, 0]);
 
-impl ExactVersion {
-    /// The oldest supported release. Earlier clients lack APIs that we need, and their ZooKeeper
-    /// client cannot resolve addresses on Java 14 or later (ZOOKEEPER-3779).
-    pub const OLDEST: Self = Self([2, 5, 0]);
-    /// The oldest release that the Apache engine can format and observe in KRaft mode.
-    pub const OLDEST_KRAFT: Self = Self([3, 9, 0]);
-    /// The first release that rejects segment sizes below 1 MiB (KIP-1030).
-    pub const LARGE_SEGMENTS: Self = Self([4, 0, 0]);
-
-    /// The minimum Java version for this release's brokers and for our own programs.
-    fn java_needed(self) -> u32 {
-        if self >= Self([4, 0, 0]) { 17 } else { 11 }
-    }
-
-    fn scala(self) -> &'static str {
-        if self >= Self([2, 8, 0]) { "2.13" } else { "2.12" }
-    }
+/// The minimum Java version for this release's brokers and for our own programs.
+fn java_needed(kafka: Version) -> u32 {
+    if kafka.is_at_least(4, 0) { 17 } else { 11 }
 }
 
-impl fmt::Display for ExactVersion {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [major, minor, patch] = self.0;
-        write!(f, "{major}.{minor}.{patch}")
-    }
-}
-
-impl FromStr for ExactVersion {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let numbers: Result<Vec<u32>, _> = text.split('.').map(str::parse).collect();
-        let numbers = numbers.ok().and_then(|numbers| numbers.try_into().ok());
-        numbers.map(Self).ok_or_else(|| "expected a three-part version such as 4.4.0".to_owned())
-    }
+fn scala_version(kafka: Version) -> &'static str {
+    if kafka.is_at_least(2, 8) { "2.13" } else { "2.12" }
 }
 
 /// The SLF4J backend used for all releases, which otherwise ship with different backends or none.
@@ -89,7 +66,7 @@ struct Jdk {
 
 #[derive(Clone, Debug)]
 pub struct Distribution {
-    version: ExactVersion,
+    version: Version,
     jdk: Jdk,
     dir: PathBuf,
     classpath: Vec<PathBuf>,
@@ -101,17 +78,22 @@ impl Distribution {
     /// a download starts.
     ///
     /// # Errors
-    /// Fails if Java or Maven is missing or too old, or if Maven cannot find the release.
+    /// Fails if `version` has no patch number, if Java or Maven is missing or too old, or if Maven
+    /// cannot find the release.
     pub fn get(
-        version: ExactVersion,
+        version: Version,
         sandbox: &Sandbox,
         on_download: &dyn Fn(),
     ) -> Result<Self, LaunchError> {
-        if version < ExactVersion::OLDEST {
+        if !version.is_exact() {
+            let message = format!("Kafka {version} has no patch number");
+            return Err(LaunchError::new(message, "use a three-part version such as 4.4.0"));
+        }
+        if version < OLDEST_VERSION {
             let message = format!("real Kafka {version} is too old to run");
             return Err(LaunchError::new(
                 message,
-                format!("the oldest supported version is {}", ExactVersion::OLDEST),
+                format!("the oldest supported version is {OLDEST_VERSION}"),
             ));
         }
         let jdk = check_java(version, sandbox)?;
@@ -177,7 +159,7 @@ impl Distribution {
         Self { jvm_options: &PRODUCTION_JVM_OPTIONS, ..self }
     }
 
-    pub fn version(&self) -> ExactVersion {
+    pub fn version(&self) -> Version {
         self.version
     }
 
@@ -268,7 +250,7 @@ fn run(command: &mut Command, name: &str, help: &str) -> Result<Output, LaunchEr
 }
 
 /// Checks that Java is recent enough.
-fn check_java(kafka: ExactVersion, sandbox: &Sandbox) -> Result<Jdk, LaunchError> {
+fn check_java(kafka: Version, sandbox: &Sandbox) -> Result<Jdk, LaunchError> {
     let mut java = sandbox.command(&jdk_program("java"));
     let output = run(java.args(["-XshowSettings:properties", "-version"]), "java", INSTALL_JAVA)?;
     let text = String::from_utf8_lossy(&output.stderr);
@@ -278,7 +260,7 @@ fn check_java(kafka: ExactVersion, sandbox: &Sandbox) -> Result<Jdk, LaunchError
         return Err(LaunchError::new(message, INSTALL_JAVA));
     };
     let major = version.split(|symbol: char| !symbol.is_ascii_digit()).next();
-    let needed = kafka.java_needed();
+    let needed = java_needed(kafka);
     if major.and_then(|major| major.parse().ok()) < Some(needed) {
         let message =
             format!("Kafka {kafka} needs Java {needed} or later, but found Java {version}");
@@ -345,9 +327,9 @@ fn pom_dependency(group: &str, artifact: &str, version: impl fmt::Display) -> St
     )
 }
 
-fn download(version: ExactVersion, target: &Path, sandbox: &Sandbox) -> Result<(), LaunchError> {
+fn download(version: Version, target: &Path, sandbox: &Sandbox) -> Result<(), LaunchError> {
     let dependencies = [
-        pom_dependency("org.apache.kafka", &format!("kafka_{}", version.scala()), version),
+        pom_dependency("org.apache.kafka", &format!("kafka_{}", scala_version(version)), version),
         pom_dependency("org.apache.kafka", "kafka-clients", version),
         pom_dependency("org.apache.kafka", "kafka-tools", version),
         pom_dependency("org.slf4j", "slf4j-api", SLF4J_VERSION),

@@ -2,19 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
-use cluster::{Cluster, KafkaVersion};
+use cluster::{Cluster, Version};
 use kafka_wire::release::KafkaRelease;
 use scenario::Scenario;
 use scenario::versions::kafka_model;
 
-use crate::distribution::ExactVersion;
+use crate::distribution::OLDEST_KRAFT_VERSION;
 use crate::error::LaunchError;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EngineOptions {
     /// The release that runs on nodes with the cluster's initial Kafka version. The default is
     /// the release that the scenario names, or else the one that the model is based on.
-    pub version: Option<ExactVersion>,
+    /// It must have a patch number.
+    pub version: Option<Version>,
     /// A directory of jars whose classes override those of that release.
     pub jars: Option<PathBuf>,
     /// Whether every process starts a new JVM, instead of copying one that has already run Kafka.
@@ -30,11 +31,7 @@ pub(crate) fn initial_release(cluster: &Cluster) -> &'static KafkaRelease {
     first.map_or(KafkaRelease::LAST_WITH_ZOOKEEPER, |node| node.release)
 }
 
-fn exact(version: KafkaVersion) -> Option<ExactVersion> {
-    Some(ExactVersion([version.major, version.minor, version.patch?]))
-}
-
-fn model_of(version: KafkaVersion, cluster: &Cluster) -> Option<&'static KafkaRelease> {
+fn model_of(version: Version, cluster: &Cluster) -> Option<&'static KafkaRelease> {
     kafka_model(&version.to_string(), cluster.is_kraft())
 }
 
@@ -60,7 +57,7 @@ impl EngineOptions {
             .into_iter()
             .flatten()
             .find(|version| model_of(*version, cluster) == Some(initial_release(cluster)));
-        self.version = self.version.or(initial.and_then(exact));
+        self.version = self.version.or(initial.filter(Version::is_exact));
         self.is_cold_start |= saved.is_some_and(|saved| saved.is_cold_start);
 
         if saved.is_some_and(|saved| saved.is_patched) && self.jars.is_none() {
@@ -69,14 +66,13 @@ impl EngineOptions {
         }
         if cluster.is_kraft()
             && let Some(version) = self.version
-            && version < ExactVersion::OLDEST_KRAFT
+            && version < OLDEST_KRAFT_VERSION
         {
             let message = format!("the Apache engine cannot run Kafka {version} in KRaft mode");
             return Err(LaunchError::new(message, "use `--kafka-version 3.9-kraft` or later"));
         }
-        for &version in &stated.of_steps {
-            let Some(named) = exact(version) else { continue };
-            let Some(release) = model_of(version, cluster) else { continue };
+        for named in stated.of_steps.iter().copied().filter(Version::is_exact) {
+            let Some(release) = model_of(named, cluster) else { continue };
             let (actual, _) = self.code_of(release, cluster);
             if named != actual {
                 let message = format!("a step names Kafka {named}, but would start Kafka {actual}");
@@ -92,8 +88,8 @@ impl EngineOptions {
         &self,
         model: &KafkaRelease,
         cluster: &Cluster,
-    ) -> (ExactVersion, Option<&Path>) {
-        let default = ExactVersion(model.real_version);
+    ) -> (Version, Option<&Path>) {
+        let default = Version::exact(model.real_version);
         if model == initial_release(cluster) {
             (self.version.unwrap_or(default), self.jars.as_deref())
         } else {

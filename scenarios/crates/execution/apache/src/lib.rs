@@ -23,7 +23,7 @@ mod real_cluster;
 mod relay;
 
 pub use ::process::Sandbox;
-pub use distribution::{Distribution, ExactVersion};
+pub use distribution::{Distribution, LARGE_SEGMENTS_SINCE, OLDEST_VERSION};
 pub use engine::engine;
 pub use engine_options::EngineOptions;
 pub use error::LaunchError;

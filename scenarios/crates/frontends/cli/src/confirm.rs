@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use apache::{Distribution, ExactVersion, LaunchError, Sandbox};
+use apache::{Distribution, LaunchError, OLDEST_VERSION, Sandbox};
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
+use cluster::Version;
 use cluster::shell::quote;
 use differential::comparison::Agreement;
 use differential::executor::{self, Progress};
@@ -99,8 +100,8 @@ pub struct ConfirmArgs {
 
 impl ConfirmArgs {
     /// The value of `--kafka-version`, if it is an exact release such as 4.4.0.
-    fn exact_release(&self) -> Option<ExactVersion> {
-        self.run.target.kafka_versions.first()?.number.parse().ok()
+    fn exact_release(&self) -> Option<Version> {
+        self.run.target.kafka_versions.first()?.number.parse().ok().filter(Version::is_exact)
     }
 }
 
@@ -188,10 +189,10 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
 }
 
 /// The real Kafka release to run the scenario on.
-fn real_release(args: &ConfirmArgs, loaded: &LoadedScenario) -> ExactVersion {
-    let modelled =
-        KafkaVariant::of(&loaded.cluster).map(|variant| ExactVersion(variant.version.real_version));
-    args.exact_release().or(modelled).unwrap_or(ExactVersion::OLDEST)
+fn real_release(args: &ConfirmArgs, loaded: &LoadedScenario) -> Version {
+    let modelled = KafkaVariant::of(&loaded.cluster)
+        .map(|variant| Version::exact(variant.version.real_version));
+    args.exact_release().or(modelled).unwrap_or(OLDEST_VERSION)
 }
 
 fn reject_unsupported(
@@ -254,7 +255,7 @@ fn record(
     args: &ConfirmArgs,
     loaded: &LoadedScenario,
     plan: &Plan,
-    version: ExactVersion,
+    version: Version,
     left_out: Vec<Unreproducible>,
     progress: &ProgressBar,
 ) -> Result<RealRecording, LaunchError> {
@@ -291,7 +292,7 @@ fn command_line(
     args: &ConfirmArgs,
     loaded: &LoadedScenario,
     seed: u64,
-    version: ExactVersion,
+    version: Version,
 ) -> String {
     let mut words = vec!["rehearsal confirm".to_owned()];
     if let Some(file) = &args.file {
@@ -323,7 +324,7 @@ fn read_recordings(
     path: &Path,
     plan: &Plan,
     kafka_variant: &str,
-    version: Option<ExactVersion>,
+    version: Option<Version>,
 ) -> Result<Vec<RealRecording>, CommandError> {
     let name = path.display().to_string();
     let failed =

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use apache::EngineOptions;
 use clap::{Args, ValueEnum, ValueHint};
-use cluster::Cluster;
 use cluster::shell::quote;
+use cluster::{Cluster, Version};
 use runner::Engine;
 use scenario::Scenario;
 
@@ -55,7 +55,7 @@ impl EngineArgs {
             return Ok(Engine::Model);
         }
         let options = EngineOptions {
-            version: kafka.and_then(|kafka| kafka.number.parse().ok()),
+            version: kafka.and_then(|kafka| kafka.number.parse().ok().filter(Version::is_exact)),
             jars: self.jars.clone(),
             is_cold_start: self.cold_start,
             trace_directory: std::env::var_os(TRACE_VARIABLE).map(PathBuf::from),

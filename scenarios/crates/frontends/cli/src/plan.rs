@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand, ValueHint};
-use cluster::KafkaVersion;
+use cluster::Version;
 use machine::Duration;
 use operations::runbook::{COPY_FILE, REASSIGNMENT_FILE, SETUP_FILE};
 use operations::{OperationReport, PlanOptions, Request, Tool};
@@ -63,7 +63,7 @@ enum OperationArgs {
     Upgrade {
         /// Kafka version to upgrade to, such as 4.1
         #[arg(long, value_name = "VERSION", value_parser = parse_version)]
-        to: KafkaVersion,
+        to: Version,
         #[command(flatten)]
         common: CommonArgs,
     },
@@ -166,7 +166,7 @@ fn parse_time(text: &str) -> Result<Duration, String> {
     if matches!(text, "0" | "0s") { Ok(Duration::ZERO) } else { what_if::parse_duration(text) }
 }
 
-fn parse_version(text: &str) -> Result<KafkaVersion, &'static str> {
+fn parse_version(text: &str) -> Result<Version, &'static str> {
     text.trim().parse().map_err(|_| "expected an Apache Kafka version, such as 3.9 or 4.1.1")
 }
 

@@ -49,7 +49,10 @@ mod sim;
 
 #[doc(inline)]
 #[cfg(feature = "apache")]
-pub use apache::{EngineOptions as ApacheOptions, ExactVersion};
+pub use apache::EngineOptions as ApacheOptions;
+#[doc(inline)]
+#[cfg(feature = "apache")]
+pub use cluster::Version;
 pub use cluster::diagnostic::{Diagnostic, Severity};
 pub use rehearsal_macros::tests;
 #[doc(inline)]

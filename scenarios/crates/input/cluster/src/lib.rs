@@ -23,7 +23,7 @@ pub use model::{
 };
 pub use nearest::{did_you_mean, misspelt_key, nearest_names};
 pub use platform::{
-    ComposeService, DeploymentStrategy, InvalidVersion, KafkaVersion, Platform, PlatformKind,
+    ComposeService, DeploymentStrategy, InvalidVersion, Platform, PlatformKind, Version,
 };
 pub use report::inspect::{Finding, IgnoredSetting, Severity};
 pub use report::origin::{Location, Origin};

@@ -21,7 +21,7 @@ use zookeeper::config::{ConfigError, ConfigWarning, QuorumPeerConfig, ZooCfgSynt
 use zookeeper::mechanism::Mechanisms;
 use zookeeper::release::ZooKeeperRelease;
 
-use crate::platform::{KafkaVersion, Platform};
+use crate::platform::{Platform, Version};
 use crate::secrets::mask_value;
 use crate::startup_failure::StartupFailure;
 use crate::values::{PropertyValue, TopicName};
@@ -683,7 +683,7 @@ pub struct Broker {
     /// Whether `broker.id` is generated (-1 in the files).
     pub has_generated_id: bool,
     /// The version specified in the files. `release` may only approximate it.
-    pub stated_version: Option<KafkaVersion>,
+    pub stated_version: Option<Version>,
     /// The bootstrap address for clients, if it is not the first advertised listener.
     pub bootstrap_address: Option<String>,
     /// Whether the broker advertises its container's IP address, which the simulation represents by

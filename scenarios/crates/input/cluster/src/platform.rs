@@ -79,16 +79,38 @@ pub struct ComposeService {
     pub variable_prefix: Option<&'static str>,
 }
 
-/// A real version of Apache Kafka, such as 3.2 or 2.7.1. The simulator models it with a
-/// [`kafka_wire::release::KafkaRelease`], which may be a different version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KafkaVersion {
+/// A real version of Apache Kafka or ZooKeeper, such as 3.2 or 2.7.1. The simulator may model it
+/// with the behaviour of a different version.
+///
+/// A version without a patch number is printed without one, and is ordered before all its patch
+/// releases: 3.1.2 < 3.2 < 3.2.0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Version {
+    /// The 2 in 2.7.1.
     pub major: u32,
+    /// The 7 in 2.7.1.
     pub minor: u32,
+    /// `None` if the version names a whole release line.
     pub patch: Option<u32>,
 }
 
-impl KafkaVersion {
+impl Version {
+    /// The release with these major, minor and patch numbers.
+    pub const fn exact([major, minor, patch]: [u32; 3]) -> Self {
+        Self { major, minor, patch: Some(patch) }
+    }
+
+    /// Whether the version has a patch number, and therefore names one release.
+    pub fn is_exact(&self) -> bool {
+        self.patch.is_some()
+    }
+
+    /// The key for a lookup in a table of releases, where a version without a patch number stands
+    /// for its last patch release.
+    pub fn table_key(self) -> [u32; 3] {
+        [self.major, self.minor, self.patch.unwrap_or(u32::MAX)]
+    }
+
     /// The version without its patch number, as used in `inter.broker.protocol.version`.
     #[must_use]
     pub fn without_patch(self) -> Self {
@@ -100,7 +122,7 @@ impl KafkaVersion {
     }
 }
 
-impl fmt::Display for KafkaVersion {
+impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.major, self.minor)?;
         self.patch.map_or(Ok(()), |patch| write!(f, ".{patch}"))
@@ -111,7 +133,15 @@ impl fmt::Display for KafkaVersion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvalidVersion;
 
-impl FromStr for KafkaVersion {
+impl fmt::Display for InvalidVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("expected a version such as 3.9 or 4.1.1")
+    }
+}
+
+impl std::error::Error for InvalidVersion {}
+
+impl FromStr for Version {
     type Err = InvalidVersion;
 
     fn from_str(text: &str) -> Result<Self, InvalidVersion> {

@@ -14,7 +14,7 @@ use report::inspect::Severity::Information;
 use report::origin::{Location, Origin};
 
 use super::assembly::{ImportedNodes, build_cluster};
-use super::image::Version;
+use super::image::DetectedVersion;
 use super::imported::{ImportedBroker, ImportedZooKeeper, Storage};
 use super::importer::Importer;
 use super::properties;
@@ -113,7 +113,7 @@ impl DeclaredNode {
 /// ZooKeeper role, and in KRaft mode otherwise.
 pub(super) struct DeclaredCluster {
     pub nodes: Vec<DeclaredNode>,
-    pub version: Version,
+    pub version: DetectedVersion,
     pub has_dynamic_voters: bool,
     pub platform: Platform,
     pub location: Location,
@@ -159,7 +159,7 @@ pub fn is_simulated_setting(key: &str) -> bool {
 }
 
 impl DeclaredCluster {
-    pub fn new(version: Version, location: Location) -> Self {
+    pub fn new(version: DetectedVersion, location: Location) -> Self {
         let platform = Platform { has_generated_addresses: true, ..Platform::default() };
         Self { nodes: Vec::new(), version, has_dynamic_voters: false, platform, location }
     }
@@ -215,7 +215,7 @@ impl DeclaredCluster {
                 message,
                 help,
             );
-            self.version = Version::assumed(3, 9, 1);
+            self.version = DetectedVersion::assumed(3, 9, 1);
         }
         let release =
             if is_kraft { self.version.kraft_release() } else { self.version.kafka_release() };

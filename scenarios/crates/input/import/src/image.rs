@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use cluster::KafkaVersion;
+use cluster::Version;
 use kafka_wire::release::KafkaRelease;
 use zookeeper::config::ZooCfgSyntax;
 use zookeeper::release::ZooKeeperRelease;
@@ -173,35 +173,35 @@ impl Image {
         }
     }
 
-    pub fn zookeeper_version(&self) -> Version {
+    pub fn zookeeper_version(&self) -> DetectedVersion {
         match (self.vendor, leading_numbers(&self.tag).as_slice()) {
-            (Vendor::Wurstmeister, []) => Version::assumed(3, 4, 13),
+            (Vendor::Wurstmeister, []) => DetectedVersion::assumed(3, 4, 13),
             (Vendor::Confluent, [major, minor, ..]) => match (major, minor) {
-                (..4, _) => Version::assumed(3, 4, 9),
-                (4, _) => Version::release(3, 4, 10),
-                (5, ..3) => Version::release(3, 4, 13),
-                (5, 3) => Version::release(3, 4, 14),
-                (5, 4) => Version::release(3, 5, 6),
-                (5, _) => Version::release(3, 5, 7),
-                (6, ..2) => Version::release(3, 5, 8),
-                (6, _) => Version::release(3, 5, 9),
-                (7, ..6) => Version::release(3, 6, 3),
-                _ => Version::assumed(3, 8, 4),
+                (..4, _) => DetectedVersion::assumed(3, 4, 9),
+                (4, _) => DetectedVersion::release(3, 4, 10),
+                (5, ..3) => DetectedVersion::release(3, 4, 13),
+                (5, 3) => DetectedVersion::release(3, 4, 14),
+                (5, 4) => DetectedVersion::release(3, 5, 6),
+                (5, _) => DetectedVersion::release(3, 5, 7),
+                (6, ..2) => DetectedVersion::release(3, 5, 8),
+                (6, _) => DetectedVersion::release(3, 5, 9),
+                (7, ..6) => DetectedVersion::release(3, 6, 3),
+                _ => DetectedVersion::assumed(3, 8, 4),
             },
             (Vendor::Debezium, [major, minor, ..]) => debezium_versions([*major, *minor]).1,
-            (Vendor::Confluent | Vendor::Debezium, _) => Version::assumed(3, 8, 4),
-            (_, [major, minor, patch, ..]) => Version::exact(*major, *minor, *patch),
+            (Vendor::Confluent | Vendor::Debezium, _) => DetectedVersion::assumed(3, 8, 4),
+            (_, [major, minor, patch, ..]) => DetectedVersion::exact(*major, *minor, *patch),
             // A tag with two numbers refers to the latest patch release.
             (_, [major, minor]) => {
                 let patches = [(4, 14), (5, 10), (6, 4), (7, 2), (8, 4), (9, 3)];
                 let newest = patches.iter().find(|(of, _)| (*major, of) == (3, minor));
-                Version::assumed(*major, *minor, newest.map_or(0, |(_, patch)| *patch))
+                DetectedVersion::assumed(*major, *minor, newest.map_or(0, |(_, patch)| *patch))
             }
-            _ => Version::assumed(3, 9, 3),
+            _ => DetectedVersion::assumed(3, 9, 3),
         }
     }
 
-    pub fn kafka_version(&self) -> Version {
+    pub fn kafka_version(&self) -> DetectedVersion {
         let tag = match self.vendor {
             // `2.12-2.5.0` is Kafka 2.5.0 for Scala 2.12; old tags were the version alone.
             Vendor::Wurstmeister => self.tag.split_once('-').map_or(&*self.tag, |(_, tag)| tag),
@@ -213,33 +213,37 @@ impl Image {
         };
         match (self.vendor, leading_numbers(tag).as_slice()) {
             (Vendor::Confluent, []) if self.repository.ends_with("cp-enterprise-kafka") => {
-                Version::assumed(2, 8, 0)
+                DetectedVersion::assumed(2, 8, 0)
             }
             (Vendor::Confluent, [major, minor, rest @ ..]) => match major {
-                ..4 => Version::assumed(0, 11, 0),
-                4 => Version::release(1, *minor, 0),
-                5 => Version::release(2, *minor, 0),
-                6 => Version::release(2, minor.saturating_add(6), 0),
-                7.. => Version::release(major - 4, *minor, *rest.first().unwrap_or(&0)),
+                ..4 => DetectedVersion::assumed(0, 11, 0),
+                4 => DetectedVersion::release(1, *minor, 0),
+                5 => DetectedVersion::release(2, *minor, 0),
+                6 => DetectedVersion::release(2, minor.saturating_add(6), 0),
+                7.. => DetectedVersion::release(major - 4, *minor, *rest.first().unwrap_or(&0)),
             },
             // Since June 2025 `latest` is 8.x.
-            (Vendor::Confluent, _) => Version::LATEST_KAFKA,
+            (Vendor::Confluent, _) => DetectedVersion::LATEST_KAFKA,
             (Vendor::Debezium, [major, minor, ..]) => debezium_versions([*major, *minor]).0,
             // Docker Hub has no releases after 3.0.
-            (Vendor::Debezium, _) if self.is_mirrored => Version::LATEST_KAFKA,
-            (Vendor::Debezium, _) => Version::assumed(3, 9, 0),
+            (Vendor::Debezium, _) if self.is_mirrored => DetectedVersion::LATEST_KAFKA,
+            (Vendor::Debezium, _) => DetectedVersion::assumed(3, 9, 0),
             (Vendor::Unknown, [major, minor, rest @ ..]) if tag != self.tag => {
-                Version::exact(*major, *minor, rest.first().copied().unwrap_or_default())
+                DetectedVersion::exact(*major, *minor, rest.first().copied().unwrap_or_default())
             }
-            (Vendor::Unknown, _) if self.server != Server::Kafka => Version::assumed(2, 8, 1),
-            (_, [major, minor, patch, ..]) => Version::exact(*major, *minor, *patch),
-            (_, [major, minor]) => Version::release(*major, *minor, 0),
-            (_, [3]) => Version::assumed(3, 9, 0),
-            (Vendor::Wurstmeister | Vendor::Unknown, _) | (_, [2]) => Version::assumed(2, 8, 1),
-            (Vendor::Lenses, _) => Version::assumed(3, 9, 0),
+            (Vendor::Unknown, _) if self.server != Server::Kafka => {
+                DetectedVersion::assumed(2, 8, 1)
+            }
+            (_, [major, minor, patch, ..]) => DetectedVersion::exact(*major, *minor, *patch),
+            (_, [major, minor]) => DetectedVersion::release(*major, *minor, 0),
+            (_, [3]) => DetectedVersion::assumed(3, 9, 0),
+            (Vendor::Wurstmeister | Vendor::Unknown, _) | (_, [2]) => {
+                DetectedVersion::assumed(2, 8, 1)
+            }
+            (Vendor::Lenses, _) => DetectedVersion::assumed(3, 9, 0),
             // The newest version in `bitnamilegacy`.
-            (Vendor::Bitnami, _) => Version::assumed(4, 0, 0),
-            _ => Version::LATEST_KAFKA,
+            (Vendor::Bitnami, _) => DetectedVersion::assumed(4, 0, 0),
+            _ => DetectedVersion::LATEST_KAFKA,
         }
     }
 
@@ -250,9 +254,11 @@ impl Image {
         let revision =
             self.tag.rsplit_once("-debian-11-r").and_then(|(_, number)| number.parse().ok());
         let first = [([3, 2, 3], 161), ([3, 3, 2], 176), ([3, 4, 1], 50), ([3, 5, 1], 4)];
-        match first.iter().find(|(numbers, _)| *numbers == version.numbers) {
+        match first.iter().find(|(numbers, _)| Version::exact(*numbers) == version.number) {
             Some((_, first)) => revision.is_none_or(|revision: u32| revision >= *first),
-            None if version.precision == Precision::Exact => version.numbers > [3, 5, 1],
+            None if version.precision == Precision::Exact => {
+                version.number > Version::exact([3, 5, 1])
+            }
             None => version.is_at_least(3, 2),
         }
     }
@@ -276,25 +282,26 @@ const DEBEZIUM_RELEASES: [([u32; 2], [u32; 3], [u32; 3]); 12] = [
 
 /// The Kafka and ZooKeeper versions in a Debezium release. An unknown release is assumed to have
 /// those of the preceding one.
-fn debezium_versions(release: [u32; 2]) -> (Version, Version) {
+fn debezium_versions(release: [u32; 2]) -> (DetectedVersion, DetectedVersion) {
     let known = DEBEZIUM_RELEASES.iter().rfind(|(known, ..)| *known <= release);
     let (known, kafka, zookeeper) = *known.expect("the table starts with 0.0");
     // Since Debezium 3.2, images of the same release have shipped with different Kafka or ZooKeeper
     // versions.
     let version = |numbers| {
         if known == release && release < [3, 2] {
-            Version { numbers, precision: Precision::Exact }
+            DetectedVersion { number: Version::exact(numbers), precision: Precision::Exact }
         } else {
-            Version { numbers, precision: Precision::Assumed }
+            DetectedVersion { number: Version::exact(numbers), precision: Precision::Assumed }
         }
     };
     (version(kafka), version(zookeeper))
 }
 
-/// A version of Kafka or ZooKeeper.
+/// The version of Kafka or ZooKeeper that the files indicate, and how certain it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Version {
-    numbers: [u32; 3],
+pub(super) struct DetectedVersion {
+    /// Always has a patch number, which is a guess unless `precision` is `Exact`.
+    number: Version,
     precision: Precision,
 }
 
@@ -309,15 +316,17 @@ enum Precision {
     AtLeast,
 }
 
-impl Version {
-    pub const LATEST_KAFKA: Self =
-        Self { numbers: KafkaRelease::LATEST.first_version(), precision: Precision::AtLeast };
+impl DetectedVersion {
+    pub const LATEST_KAFKA: Self = Self {
+        number: Version::exact(KafkaRelease::LATEST.first_version()),
+        precision: Precision::AtLeast,
+    };
 
     /// The latest release, assumed when the files do not indicate a version.
     pub const ASSUMED_KAFKA: Self = Self { precision: Precision::Assumed, ..Self::LATEST_KAFKA };
 
     pub const fn assumed(major: u32, minor: u32, patch: u32) -> Self {
-        Self { numbers: [major, minor, patch], precision: Precision::Assumed }
+        Self { number: Version::exact([major, minor, patch]), precision: Precision::Assumed }
     }
 
     /// Reads `3.9.0`, `3.9.x.kraft` or `4.1-IV1`.
@@ -330,11 +339,11 @@ impl Version {
     }
 
     const fn exact(major: u32, minor: u32, patch: u32) -> Self {
-        Self { numbers: [major, minor, patch], precision: Precision::Exact }
+        Self { number: Version::exact([major, minor, patch]), precision: Precision::Exact }
     }
 
     const fn release(major: u32, minor: u32, patch: u32) -> Self {
-        Self { numbers: [major, minor, patch], precision: Precision::Release }
+        Self { number: Version::exact([major, minor, patch]), precision: Precision::Release }
     }
 
     /// Describes the version of `software` in the files and the release that is simulated. Returns
@@ -356,14 +365,16 @@ impl Version {
     }
 
     /// The version that the files specify, or `None` if it is assumed.
-    pub fn stated(&self) -> Option<KafkaVersion> {
-        let [major, minor, patch] = self.numbers;
-        let patch = (self.precision == Precision::Exact).then_some(patch);
-        (!self.is_assumed()).then_some(KafkaVersion { major, minor, patch })
+    pub fn stated(&self) -> Option<Version> {
+        match self.precision {
+            Precision::Exact => Some(self.number),
+            Precision::Release | Precision::AtLeast => Some(self.number.without_patch()),
+            Precision::Assumed => None,
+        }
     }
 
     pub fn is_at_least(&self, major: u32, minor: u32) -> bool {
-        self.numbers >= [major, minor, 0]
+        self.number.is_at_least(major, minor)
     }
 
     pub fn is_assumed(&self) -> bool {
@@ -372,12 +383,12 @@ impl Version {
 
     /// Whether the version is known, rather than assumed, to be exactly this release.
     pub fn is_release(&self, numbers: [u32; 3]) -> bool {
-        self.numbers == numbers && !self.is_assumed()
+        self.number == Version::exact(numbers) && !self.is_assumed()
     }
 
     /// The ZooKeeper version bundled with this Kafka version (`gradle/dependencies.gradle`).
     pub fn bundled_zookeeper(&self) -> Self {
-        let numbers = match self.numbers {
+        let numbers = match self.number.table_key() {
             [..2, ..] => [3, 4, 10],
             [2, ..=2, _] => [3, 4, 13],
             [2, 3, _] => [3, 4, 14],
@@ -391,11 +402,11 @@ impl Version {
             [3, 7, _] => [3, 8, 3],
             _ => [3, 8, 4],
         };
-        Self { numbers, precision: self.precision }
+        Self { number: Version::exact(numbers), precision: self.precision }
     }
 
     pub fn zookeeper_release(&self) -> &'static ZooKeeperRelease {
-        ZooKeeperRelease::for_version(self.numbers)
+        ZooKeeperRelease::for_version(self.number.table_key())
     }
 
     pub fn zoo_cfg_syntax(&self) -> ZooCfgSyntax {
@@ -403,21 +414,20 @@ impl Version {
     }
 
     pub fn kafka_release(&self) -> &'static KafkaRelease {
-        KafkaRelease::for_version(self.numbers)
+        KafkaRelease::for_version(self.number.table_key())
     }
 
     pub fn kraft_release(&self) -> &'static KafkaRelease {
-        KafkaRelease::for_kraft_version(self.numbers)
+        KafkaRelease::for_kraft_version(self.number.table_key())
     }
 }
 
-impl fmt::Display for Version {
+impl fmt::Display for DetectedVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [major, minor, patch] = self.numbers;
         match self.precision {
-            Precision::Release => write!(f, "{major}.{minor}"),
-            Precision::AtLeast => write!(f, "{major}.{minor} or later"),
-            _ => write!(f, "{major}.{minor}.{patch}"),
+            Precision::Release => write!(f, "{}", self.number.without_patch()),
+            Precision::AtLeast => write!(f, "{} or later", self.number.without_patch()),
+            _ => write!(f, "{}", self.number),
         }
     }
 }

@@ -7,7 +7,7 @@ use cluster::{Broker, ComposeService, Topic, ZooKeeper};
 use report::origin::Location;
 
 use super::compose::{Mount, PortMapping, is_within};
-use super::image::Version;
+use super::image::DetectedVersion;
 use super::storage_tool::FormatArguments;
 
 /// The settings through which a KRaft node finds the controllers, in order of precedence.
@@ -124,7 +124,7 @@ impl ImportedZooKeeper {
 pub(super) struct ImportedBroker {
     pub broker: Broker,
     pub location: Location,
-    pub version: Version,
+    pub version: DetectedVersion,
     pub format: FormatArguments,
     pub ports: Vec<PortMapping>,
     pub mounts: Vec<Mount>,
@@ -152,7 +152,7 @@ pub(super) struct AutoCreateTopic {
 
 impl ImportedBroker {
     /// A node that runs without a container.
-    pub fn on_machine(broker: Broker, location: Location, version: Version) -> Self {
+    pub fn on_machine(broker: Broker, location: Location, version: DetectedVersion) -> Self {
         Self {
             broker,
             location,

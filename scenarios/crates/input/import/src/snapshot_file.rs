@@ -10,7 +10,7 @@ use report::origin::Location;
 
 use super::Source;
 use super::declared::{DeclaredCluster, DeclaredNode, Role, read_ids, read_number, read_settings};
-use super::image::Version;
+use super::image::DetectedVersion;
 use super::importer::{Importer, join_names, sanitize_name};
 use super::topics::{TopicDraft, add_topic_draft};
 use super::yaml::{YamlNode, YamlValue};
@@ -20,7 +20,7 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
     let base = importer.add_file(&source.name, &source.text);
     let root = parse_file(importer, base)?.swap_remove(0);
     let location = importer.location(&root.span);
-    let version = root.text_at("kafka-version").and_then(Version::parse);
+    let version = root.text_at("kafka-version").and_then(DetectedVersion::parse);
     let (Some("1"), Some(mut version)) = (root.text_at("rehearsal-snapshot"), version) else {
         let message = "this snapshot does not use format version 1, or has no `kafka-version`";
         importer.refuse(
@@ -44,7 +44,7 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
         let message =
             format!("Kafka {version} without eligible leader replicas is simulated as 4.0");
         importer.assume(&location, message);
-        version = Version::parse("4.0").expect("the literal is a valid version");
+        version = DetectedVersion::parse("4.0").expect("the literal is a valid version");
     }
     let mut declared = DeclaredCluster::new(version, location);
     declared.platform.cluster_id = root.text_at("cluster-id").map(str::to_owned);

@@ -13,7 +13,7 @@ use report::finding_code::FindingCode;
 use report::origin::{Location, Origin};
 
 use super::declared::{DeclaredCluster, DeclaredNode, NODES_MAX, Role, SNAPSHOT_HELP};
-use super::image::Version;
+use super::image::DetectedVersion;
 use super::importer::{Importer, join_path, normalize_path};
 use super::topics::{TopicDraft, add_topic_draft};
 use super::{Source, properties};
@@ -131,7 +131,7 @@ pub(super) fn import_terraform(
     let Some(brokers @ 1..=NODES_MAX) = brokers else {
         return refuse_unknown(importer, cluster, "number_of_broker_nodes");
     };
-    let Some(numbers) = version.as_deref().and_then(Version::parse) else {
+    let Some(numbers) = version.as_deref().and_then(DetectedVersion::parse) else {
         return refuse_unknown(importer, cluster, "kafka_version");
     };
     let location = importer.location(&cluster.span(""));

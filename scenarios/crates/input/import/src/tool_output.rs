@@ -9,7 +9,7 @@ use report::origin::Location;
 
 use super::Source;
 use super::declared::{ASSUMED_QUORUM_SIZE, DeclaredCluster, DeclaredNode, Role, is_generated_key};
-use super::image::Version;
+use super::image::DetectedVersion;
 use super::imported::ListedController;
 use super::importer::Importer;
 use super::topics::TopicDrafts;
@@ -187,11 +187,11 @@ impl ToolOutput {
         let is_kraft = !voters.is_empty()
             || setting("process.roles").is_some()
             || (servers.is_none() && self.has_topic_ids);
-        let written = setting("inter.broker.protocol.version").and_then(Version::parse);
+        let written = setting("inter.broker.protocol.version").and_then(DetectedVersion::parse);
         let version = written.unwrap_or(match (is_kraft, self.has_topic_ids) {
-            (true, _) if self.has_eligible_replicas => Version::ASSUMED_KAFKA,
-            (false, false) => Version::assumed(2, 5, 0),
-            _ => Version::assumed(3, 9, 1),
+            (true, _) if self.has_eligible_replicas => DetectedVersion::ASSUMED_KAFKA,
+            (false, false) => DetectedVersion::assumed(2, 5, 0),
+            _ => DetectedVersion::assumed(3, 9, 1),
         });
         let location = &self.location;
         let mut declared = DeclaredCluster::new(version, location.clone());

@@ -11,7 +11,7 @@ use std::ops::{Deref, Range};
 use std::sync::Arc;
 
 use cluster::diagnostic::{Diagnostic, Severity};
-use cluster::{KafkaVersion, did_you_mean};
+use cluster::{Version, did_you_mean};
 use machine::SortedMap;
 use report::not_simulated::NotSimulated;
 use serde::{Deserialize, Serialize};
@@ -84,10 +84,10 @@ pub struct Source {
 #[derive(Clone, Debug, Default)]
 pub struct StatedVersions {
     /// From `--kafka-version`.
-    pub requested: Option<KafkaVersion>,
+    pub requested: Option<Version>,
     /// From `run-on`, or else from `kafka-version`.
-    pub of_cluster: Option<KafkaVersion>,
-    pub of_steps: Vec<KafkaVersion>,
+    pub of_cluster: Option<Version>,
+    pub of_steps: Vec<Version>,
 }
 
 impl PartialEq for Source {

@@ -1,6 +1,6 @@
 //! Maps the version numbers of real Kafka and ZooKeeper releases to the releases that are modelled.
 
-use cluster::KafkaVersion;
+use cluster::Version;
 use kafka_wire::release::KafkaRelease;
 use report::not_simulated::NotSimulated;
 use serde_json::json;
@@ -9,40 +9,36 @@ use zookeeper::release::ZooKeeperRelease;
 use crate::file_context::{Located, NOWHERE, Source};
 use crate::table_reader::{self, TableReader};
 
-/// Parses `3.7` or `3.7.1`. A version without a patch number stands for its last patch release.
-fn parse(text: &str) -> Option<[u32; 3]> {
-    let KafkaVersion { major, minor, patch } = text.parse().ok()?;
-    Some([major, minor, patch.unwrap_or(u32::MAX)])
-}
-
 /// The model for a version of Apache Kafka, such as `3.7.1`. `None` if there was no such release
 /// line, or if it is newer than every model.
 pub fn kafka_model(text: &str, is_kraft: bool) -> Option<&'static KafkaRelease> {
-    let version = parse(text)?;
-    let [latest_major, latest_minor, _] = parse(KafkaRelease::LATEST.name())?;
-    let exists = match version {
-        [1, minor, _] => minor <= 1,
-        [2, minor, _] => minor <= 8,
-        [3, minor, _] => minor <= 9,
-        [major, minor, _] => major == latest_major && minor <= latest_minor,
+    let version: Version = text.parse().ok()?;
+    let latest: Version = KafkaRelease::LATEST.name().parse().ok()?;
+    let exists = match version.major {
+        1 => version.minor <= 1,
+        2 => version.minor <= 8,
+        3 => version.minor <= 9,
+        major => major == latest.major && version.minor <= latest.minor,
     };
     if !exists {
         return None;
     }
     // KRaft was first released with Kafka 2.8.
-    let row = if is_kraft && version >= [2, 8, 0] {
-        KafkaRelease::for_kraft_version(version)
+    let row = if is_kraft && version.is_at_least(2, 8) {
+        KafkaRelease::for_kraft_version(version.table_key())
     } else {
-        KafkaRelease::for_version(version)
+        KafkaRelease::for_version(version.table_key())
     };
     KafkaRelease::named(row.name())
 }
 
 /// The model for a version of ZooKeeper from 3.4 to 3.9.
 fn zookeeper_model(text: &str) -> Option<&'static ZooKeeperRelease> {
-    parse(text)
-        .filter(|version| matches!(version, [3, 4..=9, _]))
-        .map(ZooKeeperRelease::for_version)
+    let version: Version = text.parse().ok()?;
+    if !matches!(version, Version { major: 3, minor: 4..=9, .. }) {
+        return None;
+    }
+    Some(ZooKeeperRelease::for_version(version.table_key()))
 }
 
 /// The approximation to report when `version` is simulated by `model`. `None` if `version` is the
@@ -78,7 +74,7 @@ impl Source {
 
     /// Removes the note that the Kafka version is only approximated, for a caller that deals with
     /// the approximation itself. Returns the requested version.
-    pub fn take_approximated_kafka(&mut self) -> Option<KafkaVersion> {
+    pub fn take_approximated_kafka(&mut self) -> Option<Version> {
         let version = self.approximated_kafka()?.0.parse().ok()?;
         self.approximations.retain(|approximation| kafka_version_of(approximation).is_none());
         Some(version)
@@ -102,7 +98,7 @@ pub(crate) fn read_kafka(
     description: &str,
     is_kraft: bool,
     is_allowed: fn(&KafkaRelease) -> bool,
-) -> Option<(KafkaVersion, &'static KafkaRelease)> {
+) -> Option<(Version, &'static KafkaRelease)> {
     let models = KafkaRelease::all().filter(|release| is_allowed(release));
     let models: Vec<_> = models.map(KafkaRelease::name).collect();
     let version = read_number(fields, key, description, &models)?;

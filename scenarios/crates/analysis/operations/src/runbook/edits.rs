@@ -2,7 +2,7 @@
 //! properties, Compose variables, Helm values, a Strimzi resource, Terraform or Ansible variables.
 
 use cluster::shell::quote;
-use cluster::{Broker, KafkaVersion, PlatformKind, Property};
+use cluster::{Broker, PlatformKind, Property, Version};
 use import::properties::format_entry;
 use report::style::first_names;
 use serde_json::{Value, json};
@@ -99,7 +99,7 @@ fn variable_name(prefix: &str, key: &str) -> String {
 }
 
 /// The Confluent Platform release that contains this version of Kafka.
-fn confluent_release(version: KafkaVersion) -> String {
+fn confluent_release(version: Version) -> String {
     match (version.major, version.minor) {
         (2, minor @ 6..) => format!("6.{}", minor - 6),
         (major @ ..=2, minor) => format!("{}.{minor}", major + 3),
@@ -207,7 +207,7 @@ impl Writer<'_> {
     }
 
     /// Tells the user how to select the software that the nodes run after their next start.
-    pub(super) fn select_software(&self, nodes: &[String], version: KafkaVersion) -> Instruction {
+    pub(super) fn select_software(&self, nodes: &[String], version: Version) -> Instruction {
         let names = first_names(nodes, usize::MAX - 1);
         let confluent = confluent_release(version);
         let service = nodes.first().and_then(|node| self.cluster.platform.services.get(node));

@@ -11,7 +11,7 @@ mod strimzi;
 use std::collections::BTreeMap;
 
 use cluster::shell::quote;
-use cluster::{Broker, Cluster, KafkaVersion, PlatformKind};
+use cluster::{Broker, Cluster, PlatformKind, Version};
 use explore::runbook::{Safeguard, Stage};
 use serde::Serialize;
 use what_if::MoveEstimate;
@@ -156,7 +156,7 @@ impl<'a> Writer<'a> {
         &self.cluster.platform.kind
     }
 
-    fn running_version(&self) -> Option<KafkaVersion> {
+    fn running_version(&self) -> Option<Version> {
         request::running_version(self.cluster)
     }
 

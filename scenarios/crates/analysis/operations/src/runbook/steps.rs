@@ -2,7 +2,7 @@
 
 use broker::config::PROTOCOL_VERSION;
 use cluster::shell::quote;
-use cluster::{Broker, KafkaVersion, Origin, PlatformKind, Property};
+use cluster::{Broker, Origin, PlatformKind, Property, Version};
 use explore::runbook::{Stage, StageAction, TO_KRAFT};
 use report::style::first_names;
 
@@ -20,7 +20,7 @@ fn origin() -> Origin {
     Origin::Derived("the runbook".to_owned())
 }
 
-fn protocol(version: KafkaVersion) -> Property {
+fn protocol(version: Version) -> Property {
     Property::new(PROTOCOL_VERSION, &version.without_patch().to_string(), origin())
 }
 
@@ -87,7 +87,7 @@ impl Writer<'_> {
     }
 
     /// The version that an upgrade installs.
-    pub(super) fn target(&self) -> KafkaVersion {
+    pub(super) fn target(&self) -> Version {
         let Request::Upgrade(version) = self.request else { unreachable!("only upgrades install") };
         *version
     }

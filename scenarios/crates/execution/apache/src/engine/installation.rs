@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use cluster::Cluster;
+use cluster::{Cluster, Version};
 use kafka_wire::release::KafkaRelease;
 use process::Sandbox;
 use process::hosted::{Host, HostedProcess, Snapshot, Termination};
@@ -11,19 +11,19 @@ use report::apache_build::ApacheBuild;
 
 use super::jvm::{self, Jvm};
 use super::warm_up;
-use crate::distribution::{Distribution, ExactVersion};
+use crate::distribution::Distribution;
 use crate::engine_options::{EngineOptions, initial_release};
 use crate::error::LaunchError;
 
 pub struct Installation {
     pub options: EngineOptions,
     /// Keyed by version, and by whether the user's jars are included.
-    releases: Mutex<BTreeMap<(ExactVersion, bool), Arc<InstalledRelease>>>,
+    releases: Mutex<BTreeMap<(Version, bool), Arc<InstalledRelease>>>,
     sandbox: Sandbox,
 }
 
 pub struct InstalledRelease {
-    pub version: ExactVersion,
+    pub version: Version,
     pub jvm: Jvm,
     zookeeper_snapshot: OnceLock<Result<Snapshot, Termination>>,
     kraft_snapshot: OnceLock<Result<Snapshot, Termination>>,

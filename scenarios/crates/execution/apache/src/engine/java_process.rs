@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use cluster::Version;
 use history::{NodeEvent, RealEvent};
 use machine::{Context, DiskContents, Duration, Input, Instant, Level, Machine, WallTime};
 use process::Activity;
@@ -12,7 +13,6 @@ use runner::external::Program;
 use super::doubt::Doubt;
 use super::retry_limiter::{self, RetryLimiter};
 use super::run_state::RunState;
-use crate::distribution::ExactVersion;
 use crate::observe::log_line::{LastError, LogLine};
 use crate::observe::observer::Observed;
 use crate::observe::wire::KafkaConnections;
@@ -23,7 +23,7 @@ const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 
 pub struct JavaProcess {
     /// `None` until the process has booted. Dropped before `run`, which owns its snapshot.
-    process: Option<(HostedProcess, ExactVersion)>,
+    process: Option<(HostedProcess, Version)>,
     run: Rc<RefCell<RunState>>,
     monitor: Monitor,
     limiter: RetryLimiter,
@@ -146,7 +146,7 @@ impl Monitor {
     fn observe(
         &mut self,
         activity: &Activity,
-        version: ExactVersion,
+        version: Version,
         now: Instant,
         wall_time: WallTime,
         disk: &dyn DiskContents,

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cluster::Cluster;
+use cluster::{Cluster, Version};
 use import::properties;
 use kafka_wire::release::KafkaRelease;
 use machine::address::is_loopback;
@@ -20,7 +20,7 @@ use super::doubt::Doubt;
 use super::installation::Installation;
 use super::launch::{ClusterSetup, JavaLaunch, SETTINGS_FILE};
 use super::support;
-use crate::distribution::ExactVersion;
+use crate::distribution::LARGE_SEGMENTS_SINCE;
 use crate::engine_options::initial_release;
 use crate::observe::observer::Observer;
 
@@ -79,7 +79,7 @@ impl RunState {
         node: &str,
         program: &Program,
         cx: &mut Context<'_, E>,
-    ) -> Result<(HostedProcess, ExactVersion), Termination> {
+    ) -> Result<(HostedProcess, Version), Termination> {
         let initial = initial_release(&self.cluster);
         let (release, is_kraft): (&KafkaRelease, _) = match program {
             Program::Kafka(config) => (config.release, config.roles.is_some()),
@@ -94,7 +94,7 @@ impl RunState {
         let mut launch = JavaLaunch::of(program, disk, &self.setup);
         if matches!(program, Program::Kafka(_))
             && self.setup.has_small_segments
-            && installed.version >= ExactVersion::LARGE_SEGMENTS
+            && installed.version >= LARGE_SEGMENTS_SINCE
         {
             launch.commands.insert(0, "min-segment-bytes\t14".to_owned());
             let remark = "Kafka's minimum segment size of 1 MiB was lifted for this scenario";

@@ -1,6 +1,7 @@
 //! The interface of the components that derive events from a process's activity.
 
 use bytes::Bytes;
+use cluster::Version;
 use history::NodeEvent;
 use machine::{DiskContents, Instant, WallTime};
 use process::Activity;
@@ -8,7 +9,6 @@ pub use runner::external::Program as Role;
 
 use super::log_line::LogLine;
 use super::wire::KafkaMessage;
-use crate::distribution::ExactVersion;
 
 /// The process that is being observed, and the destination of its events.
 pub struct Observed<'a> {
@@ -16,7 +16,7 @@ pub struct Observed<'a> {
     pub node: &'a str,
     pub role: &'a Role,
     /// The Kafka release whose jars the process runs.
-    pub version: ExactVersion,
+    pub version: Version,
     pub now: Instant,
     /// The reading of the node's wall clock, which faults can set back.
     pub wall_time: WallTime,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use broker::config::KafkaConfig;
 use broker::mechanism::Mechanisms;
 use bytes::Bytes;
+use cluster::Version;
 use history::NodeEvent;
 use kafka_wire::release::KafkaRelease;
 use machine::{DiskContents, Instant, WallTime};
@@ -12,7 +13,6 @@ use process::Activity;
 
 use super::log_line::LogLine;
 use super::observer::{Observed, Observer, Role};
-use crate::distribution::ExactVersion;
 
 #[derive(Default)]
 pub struct Files(pub BTreeMap<&'static str, Vec<u8>>);
@@ -38,13 +38,13 @@ impl DiskContents for Files {
 pub struct TestNode<O> {
     observer: O,
     role: Role,
-    version: ExactVersion,
+    version: Version,
     pub files: Files,
     pub gaps: Vec<String>,
 }
 
 impl<O: Observer + Default> TestNode<O> {
-    pub fn new(role: Role, version: ExactVersion) -> Self {
+    pub fn new(role: Role, version: Version) -> Self {
         Self { observer: O::default(), role, version, files: Files::default(), gaps: Vec::new() }
     }
 
@@ -52,7 +52,7 @@ impl<O: Observer + Default> TestNode<O> {
         let (config, _) =
             KafkaConfig::from_properties(&properties(settings), release, Mechanisms::of(release))
                 .expect("the settings are valid");
-        Self::new(Role::Kafka(config.into()), ExactVersion(release.real_version))
+        Self::new(Role::Kafka(config.into()), Version::exact(release.real_version))
     }
 
     pub fn observe(&mut self, activity: &Activity) -> Vec<NodeEvent> {

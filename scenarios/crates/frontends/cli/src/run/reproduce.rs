@@ -1,9 +1,8 @@
 //! Builds shell commands that replay a run or resume an interrupted series of runs. Paths are
 //! relative to the current working directory.
 
-use apache::ExactVersion;
-use cluster::Cluster;
 use cluster::shell::quote;
+use cluster::{Cluster, Version};
 use differential::reproducible;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::Plan;
@@ -31,7 +30,7 @@ pub fn confirm_command(
     is_chaos: bool,
     target: &TargetArgs,
 ) -> Option<String> {
-    let version = ExactVersion(KafkaVariant::of(cluster)?.version.real_version);
+    let version = Version::exact(KafkaVariant::of(cluster)?.version.real_version);
     let mut reproducible = plan.clone();
     let left_out =
         reproducible::remove_unreproducible(&mut reproducible, &mut cluster.clone(), version);

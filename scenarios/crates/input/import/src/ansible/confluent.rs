@@ -11,7 +11,7 @@ use super::inventory::{Inventory, entries_of};
 use super::jinja::{Scope, UNKNOWN, is_true};
 use super::{HashBehaviour, PlacedNode, PlayVariables, hosts_with};
 use crate::declared::{DeclaredCluster, Role, SNAPSHOT_HELP, is_generated_key};
-use crate::image::{Image, Version};
+use crate::image::{DetectedVersion, Image};
 use crate::importer::Importer;
 
 /// An inventory group, with the variable that sets a node's id, and the id of the first node.
@@ -116,16 +116,17 @@ fn version(
     scope: &Scope,
     is_kraft: bool,
     file: &Range<usize>,
-) -> Version {
+) -> DetectedVersion {
     let text_of = |name: &str| scope.get(name).map(|value| value.to_string());
     let archived = text_of("confluent_archive_file_source")
         .filter(|_| text_of("installation_method").is_some_and(|method| method == "archive"))
         .and_then(|url| Some(url.strip_suffix(".tar.gz")?.rsplit_once('-')?.1.to_owned()));
     let release = text_of("confluent_package_version").or(archived);
-    if let Some(release) = release.filter(|release| Version::parse(release).is_some()) {
+    if let Some(release) = release.filter(|release| DetectedVersion::parse(release).is_some()) {
         return Image::parse(&format!("confluentinc/cp-server:{release}")).kafka_version();
     }
-    let version = if is_kraft { Version::ASSUMED_KAFKA } else { Version::assumed(3, 9, 1) };
+    let version =
+        if is_kraft { DetectedVersion::ASSUMED_KAFKA } else { DetectedVersion::assumed(3, 9, 1) };
     let message = format!("no `confluent_package_version` is set: assuming Kafka {version}");
     importer.assume(file, message);
     version

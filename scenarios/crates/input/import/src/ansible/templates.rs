@@ -14,7 +14,7 @@ use super::jinja::{Scope, UNKNOWN};
 use super::{HashBehaviour, PlacedNode, PlayVariables, hosts_with};
 use crate::connect_string::{server_addresses, split_chroot};
 use crate::declared::{DeclaredCluster, GENERATED_ID, Role, SNAPSHOT_HELP, is_generated_key};
-use crate::image::Version;
+use crate::image::DetectedVersion;
 use crate::imported::ListedController;
 use crate::importer::{Importer, join_names, join_path};
 use crate::name_resolution::is_loopback;
@@ -96,7 +96,7 @@ pub fn declare(
         return None;
     };
     let (location, settings) = (first.node.location.clone(), first.node.settings.clone());
-    let version = version.unwrap_or(Version::assumed(3, 9, 1));
+    let version = version.unwrap_or(DetectedVersion::assumed(3, 9, 1));
     let mut declared = DeclaredCluster::new(version, location);
     declared.has_dynamic_voters =
         settings.iter().any(|line| line.key.ends_with("bootstrap.servers"));
@@ -105,10 +105,10 @@ pub fn declare(
 }
 
 /// The version in one of the variables that roles commonly use for it.
-fn kafka_version(scope: &Scope) -> Option<Version> {
+fn kafka_version(scope: &Scope) -> Option<DetectedVersion> {
     let value = ["kafka_version", "kafkaversion"].into_iter().find_map(|name| scope.get(name))?;
     // The value may start with the Scala version, as in `2.13-3.5.0`.
-    Version::parse(value.to_string().rsplit('-').next()?)
+    DetectedVersion::parse(value.to_string().rsplit('-').next()?)
         .filter(|version| !version.is_at_least(5, 0))
 }
 

@@ -10,7 +10,7 @@ use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::{FormatCommand, ScriptStart, Service, Variable};
-use crate::image::{Server, Version};
+use crate::image::{DetectedVersion, Server};
 use crate::importer::{Importer, Located};
 use crate::interpolate::{interpolate, text_of};
 use crate::storage_tool::{ClusterIdArgument, FormatArguments, VotersArgument};
@@ -305,7 +305,7 @@ fn check_tool_options(
     importer: &mut Importer<'_>,
     service: &Service,
     span: &Range<usize>,
-    version: Version,
+    version: DetectedVersion,
     command: &[String],
 ) {
     let runs = |tool| runs(command, tool);

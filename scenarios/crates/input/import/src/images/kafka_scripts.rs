@@ -11,7 +11,7 @@ use report::inspect::Severity::{Error, Warning};
 use super::ContainerServers;
 use super::start_script::{StartScript, is_about_java};
 use crate::compose::{ScriptStart, Service};
-use crate::image::{Server, Version};
+use crate::image::{DetectedVersion, Server};
 use crate::imported::ImportedBroker;
 use crate::importer::Importer;
 use crate::storage_tool::VotersArgument;
@@ -69,8 +69,8 @@ fn start_kraft_node(
     let is_in_kraft_directory = directory.ends_with("/kraft");
     let version = match service.image.kafka_version() {
         version if !version.is_assumed() => version,
-        _ if is_in_kraft_directory => Version::assumed(3, 9, 1),
-        _ => Version::LATEST_KAFKA,
+        _ if is_in_kraft_directory => DetectedVersion::assumed(3, 9, 1),
+        _ => DetectedVersion::LATEST_KAFKA,
     };
     let mut script = StartScript::new(importer, service, version);
     if start.written_lines.is_none() {

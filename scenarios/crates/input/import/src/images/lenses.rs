@@ -10,7 +10,7 @@ use report::inspect::Severity::Information;
 use super::ContainerServers;
 use super::start_script::{StartScript, dotted_key};
 use crate::compose::Service;
-use crate::image::Version;
+use crate::image::DetectedVersion;
 use crate::imported::ImportedZooKeeper;
 use crate::importer::Importer;
 
@@ -35,9 +35,9 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
     script.set_from_or("clientPort", port, "2181");
     script.set_prefixed("ZOOKEEPER_", |_| false, |name| name.replace('_', "."));
     let version = if script.version.is_at_least(3, 0) {
-        Version::assumed(3, 6, 3)
+        DetectedVersion::assumed(3, 6, 3)
     } else {
-        Version::assumed(3, 5, 8)
+        DetectedVersion::assumed(3, 5, 8)
     };
     let release = version.zookeeper_release();
     if let Some(message) = version.difference("ZooKeeper", release.name()) {

@@ -17,7 +17,7 @@ use report::finding_code::FindingCode;
 use report::inspect::Severity::Error;
 
 use super::compose::{Mount, Service};
-use super::image::{Server, Vendor, Version};
+use super::image::{DetectedVersion, Server, Vendor};
 use super::imported::{ImportedBroker, ImportedZooKeeper};
 use super::importer::{Importer, UnknownBroker};
 use super::properties;
@@ -109,10 +109,10 @@ fn start_with_mounted_file(
         &mount.span,
         format!("{} is assumed to run Kafka with the mounted file", service.image.text),
     );
-    let tagged = Version::parse(&service.image.tag)
+    let tagged = DetectedVersion::parse(&service.image.tag)
         .filter(|version| version.is_at_least(2, 0) && !version.is_at_least(5, 0));
     let mut script =
-        StartScript::new(importer, service, tagged.unwrap_or(Version::assumed(3, 9, 1)));
+        StartScript::new(importer, service, tagged.unwrap_or(DetectedVersion::assumed(3, 9, 1)));
     script.read_mounted_config(&mount.target);
     Some(script.into_broker(&[]))
 }

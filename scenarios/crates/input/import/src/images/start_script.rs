@@ -12,7 +12,7 @@ use report::inspect::Severity::{Error, Information, Warning};
 use report::origin::{Location, Origin};
 
 use crate::compose::{Service, Variable};
-use crate::image::{Server, Vendor, Version};
+use crate::image::{DetectedVersion, Server, Vendor};
 use crate::imported::{AutoCreateTopic, ImportedBroker, ImportedZooKeeper, Storage};
 use crate::importer::Importer;
 use crate::properties;
@@ -21,7 +21,7 @@ use crate::storage_tool::{ClusterIdArgument, FormatArguments, VotersArgument};
 pub(super) struct StartScript<'r, 'a> {
     pub importer: &'r mut Importer<'a>,
     pub service: &'r Service,
-    pub version: Version,
+    pub version: DetectedVersion,
     pub properties: Vec<Property>,
     pub myid: Option<Property>,
     /// How long the script waits for ZooKeeper, in milliseconds.
@@ -95,7 +95,11 @@ pub(super) fn is_yes(variable: Option<&Variable>) -> bool {
 }
 
 impl<'r, 'a> StartScript<'r, 'a> {
-    pub fn new(importer: &'r mut Importer<'a>, service: &'r Service, version: Version) -> Self {
+    pub fn new(
+        importer: &'r mut Importer<'a>,
+        service: &'r Service,
+        version: DetectedVersion,
+    ) -> Self {
         Self {
             importer,
             service,

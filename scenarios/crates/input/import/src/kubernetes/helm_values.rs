@@ -13,7 +13,7 @@ use crate::Source;
 use crate::declared::{
     DeclaredCluster, DeclaredNode, Role, SNAPSHOT_HELP, read_count, read_number, read_settings,
 };
-use crate::image::Version;
+use crate::image::DetectedVersion;
 use crate::images::dotted_key;
 use crate::importer::{Importer, join_path, sanitize_name};
 use crate::topics::{TopicDraft, add_topic_draft};
@@ -168,7 +168,7 @@ impl Chart<'_> {
         if has_zookeeper && !is_kraft {
             self.add_pods(importer, &mut pods, "zookeeper", Role::ZooKeeper);
         }
-        let tag = values.text_at("image.tag").and_then(Version::parse);
+        let tag = values.text_at("image.tag").and_then(DetectedVersion::parse);
         let mut declared =
             DeclaredCluster::new(tag.unwrap_or(self.default_kafka()), self.location.clone());
         declared.platform.kind = PlatformKind::Helm { chart: self.version };
@@ -210,9 +210,9 @@ impl Chart<'_> {
     }
 
     /// The `appVersion` of the chart.
-    fn default_kafka(&self) -> Version {
+    fn default_kafka(&self) -> DetectedVersion {
         let minor = match self.version {
-            32.. => return Version::assumed(4, 0, 0),
+            32.. => return DetectedVersion::assumed(4, 0, 0),
             31 => 9,
             30 => 8,
             27..30 => 7,
@@ -221,7 +221,7 @@ impl Chart<'_> {
             21..23 => 4,
             ..21 => 3,
         };
-        Version::assumed(3, minor, 0)
+        DetectedVersion::assumed(3, minor, 0)
     }
 
     /// Adds the pods described by the values under `key`, or by the top-level values if `key` is

@@ -12,7 +12,7 @@ use crate::declared::{
     DeclaredCluster, DeclaredNode, NODES_MAX, Role, is_generated_key, read_count, read_number,
     read_settings,
 };
-use crate::image::Version;
+use crate::image::DetectedVersion;
 use crate::importer::{Importer, join_names, sanitize_name};
 use crate::topics::{TopicDraft, add_topic_draft};
 use crate::yaml::YamlNode;
@@ -51,9 +51,12 @@ pub(super) fn import(
     // With KRaft enabled, a leftover `spec.zookeeper` is ignored.
     let zookeeper = if kraft_state == Some("enabled") { None } else { kafka.at("spec.zookeeper") };
     let version =
-        kafka.text_at("spec.kafka.version").and_then(Version::parse).unwrap_or_else(|| {
-            let version =
-                if zookeeper.is_some() { Version::assumed(3, 9, 1) } else { Version::LATEST_KAFKA };
+        kafka.text_at("spec.kafka.version").and_then(DetectedVersion::parse).unwrap_or_else(|| {
+            let version = if zookeeper.is_some() {
+                DetectedVersion::assumed(3, 9, 1)
+            } else {
+                DetectedVersion::LATEST_KAFKA
+            };
             importer.assume(
                 &location,
                 format!("the operator chooses the version: assuming Kafka {version}"),
@@ -208,7 +211,7 @@ fn has_prefix(key: &str, prefixes: &str) -> bool {
 fn kafka_settings(
     importer: &mut Importer<'_>,
     kafka: &YamlNode,
-    version: Version,
+    version: DetectedVersion,
 ) -> Vec<Property> {
     let is_kafka_4 = version.is_at_least(4, 0);
     let config = kafka.at("spec.kafka.config");

@@ -16,7 +16,7 @@ use crate::declared::{
     ASSUMED_QUORUM_SIZE, DeclaredCluster, DeclaredNode, GENERATED_ID, Role, SNAPSHOT_HELP,
     is_generated_key, read_count, read_settings,
 };
-use crate::image::{Image, Server, Vendor, Version};
+use crate::image::{DetectedVersion, Image, Server, Vendor};
 use crate::images::{dotted_key, shipped_replication_settings};
 use crate::imported::ListedController;
 use crate::importer::{Importer, Located, sanitize_name};
@@ -76,7 +76,7 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
     let location = importer.location(&first.image_span());
     let version = match first.image.kafka_version() {
         version if is_kraft && version.is_assumed() && !version.is_at_least(3, 0) => {
-            Version::LATEST_KAFKA
+            DetectedVersion::LATEST_KAFKA
         }
         version => version,
     };

@@ -15,7 +15,7 @@ use report::origin::Location;
 use super::properties_file::PropertiesFile;
 use crate::connect_string::{server_addresses, split_chroot};
 use crate::declared::is_generated_key;
-use crate::image::Version;
+use crate::image::DetectedVersion;
 use crate::imported::{ImportedBroker, ListedController};
 use crate::importer::{Importer, join_path, sanitize_name};
 use crate::name_resolution::{is_loopback, is_numeric, is_wildcard};
@@ -211,7 +211,7 @@ impl<'s> ServerProperties<'s> {
         })
     }
 
-    fn detect_version(&self, importer: &mut Importer<'_>, name: &str) -> Version {
+    fn detect_version(&self, importer: &mut Importer<'_>, name: &str) -> DetectedVersion {
         let protocol = self.file.entry("inter.broker.protocol.version");
         let numbers = protocol.map_or("", |entry| &entry.value).split(['.', '-']);
         let numbers: Vec<u32> = numbers.map_while(|number| number.parse().ok()).collect();
@@ -221,12 +221,12 @@ impl<'s> ServerProperties<'s> {
             || self.file.get("zookeeper.connect").is_some()
             || self.file.directory().ends_with("config/kraft");
         let version = match numbers.as_slice() {
-            _ if is_kraft && !is_before_4 => Version::LATEST_KAFKA,
-            _ if is_kraft => Version::assumed(3, 9, 1),
-            [0..=1, ..] | [2, 0..=3, ..] => Version::assumed(2, 3, 0),
-            [2, 7 | 8, ..] => Version::assumed(2, 8, 0),
-            [3, ..] => Version::assumed(3, 9, 1),
-            _ => Version::assumed(2, 5, 0),
+            _ if is_kraft && !is_before_4 => DetectedVersion::LATEST_KAFKA,
+            _ if is_kraft => DetectedVersion::assumed(3, 9, 1),
+            [0..=1, ..] | [2, 0..=3, ..] => DetectedVersion::assumed(2, 3, 0),
+            [2, 7 | 8, ..] => DetectedVersion::assumed(2, 8, 0),
+            [3, ..] => DetectedVersion::assumed(3, 9, 1),
+            _ => DetectedVersion::assumed(2, 5, 0),
         };
         let release = version.kafka_release();
         let (span, protocol) = match protocol {

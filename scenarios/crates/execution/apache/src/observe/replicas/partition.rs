@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use broker::config::TopicConfig;
 use broker::event::BrokerEvent;
+use cluster::Version;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, Uuid};
 use machine::{Duration, Instant};
 
 use super::log::Log;
-use crate::distribution::ExactVersion;
 use crate::observe::observer::Observed;
 use crate::observe::text::{brokers_after, value_after};
 
 /// Earlier leaders write the ISR to ZooKeeper while they hold the partition's lock (KIP-497).
-const ALTER_PARTITION_SINCE: ExactVersion = ExactVersion([2, 7, 0]);
+const ALTER_PARTITION_SINCE: Version = Version::exact([2, 7, 0]);
 /// How long a partition is blocked before this is reported, as in the model.
 const BLOCKED_REPORT_DELAY: Duration = Duration::from_secs(1);
 const ACKS_ALL: i16 = -1;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use broker::config::KafkaConfig;
 use broker::event::{BrokerEvent, CheckpointKind};
+use cluster::Version;
 use kafka_wire::id::{ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::messages::LeaderAndIsrRequest;
 use kafka_wire::produce::{ProduceRequest, ProduceResponse};
@@ -21,7 +22,6 @@ use super::files;
 use super::loader::LogLoader;
 use super::log::Log;
 use super::partition::{Partition, RequestedState};
-use crate::distribution::ExactVersion;
 use crate::observe::log_line::LogLine;
 use crate::observe::observer::Observed;
 use crate::observe::text::{split_context, value_after};
@@ -29,7 +29,7 @@ use crate::observe::wire::KafkaMessage;
 
 const METADATA_TOPIC: &str = "__cluster_metadata";
 /// Earlier releases log only that a new follower starts to fetch.
-const FOLLOWERS_LOGGED_SINCE: ExactVersion = ExactVersion([2, 6, 0]);
+const FOLLOWERS_LOGGED_SINCE: Version = Version::exact([2, 6, 0]);
 
 pub struct ReplicaManager {
     config: Rc<KafkaConfig>,

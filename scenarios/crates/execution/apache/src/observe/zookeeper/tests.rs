@@ -12,7 +12,7 @@ use zookeeper::txn::{Txn, TxnHeader, TxnLogEntry};
 use zookeeper::wire::quorum_packet::QuorumPacket;
 
 use super::*;
-use crate::distribution::ExactVersion;
+use crate::distribution::OLDEST_VERSION;
 use crate::observe::test_node::{TestNode, properties};
 
 const ZXID: Zxid = Zxid::new(Epoch(1), 1);
@@ -35,7 +35,7 @@ fn observe_leader(activities: &[Activity]) -> (Vec<NodeEvent>, Vec<String>) {
         QuorumPeerConfig::from_properties(&properties, Some("1"), release, release.mechanisms())
             .expect("the config is valid");
     let mut leader =
-        TestNode::<ZooKeeperObserver>::new(Role::ZooKeeper(config.into()), ExactVersion::OLDEST);
+        TestNode::<ZooKeeperObserver>::new(Role::ZooKeeper(config.into()), OLDEST_VERSION);
     let start = [
         Activity::Started,
         Activity::Accepted { conn: Conn(1), port: 2888 },
