@@ -202,7 +202,7 @@ impl<'a> Trials<'a> {
 
     /// The DNS cache time in the `[cluster]` table, if any.
     pub fn stated_dns_cache(&self) -> Option<Duration> {
-        self.base.cluster_section.dns_cache
+        self.base.cluster_section.hardware.dns_cache
     }
 
     /// Says how the runs differ from the whole cluster.
@@ -285,9 +285,9 @@ impl<'a> Trials<'a> {
             + FAILURE_TIME
             + recovery_time;
         let mut base = Scenario { seed: Some(trial.seed), ..self.base.clone() };
-        base.cluster_section.catch_up_time = Some(trial.catch_up_time);
+        base.cluster_section.hardware.catch_up_time = Some(trial.catch_up_time);
         if self.procedure.has_pods {
-            base.cluster_section.dns_cache = Some(trial.dns_cache);
+            base.cluster_section.hardware.dns_cache = Some(trial.dns_cache);
         }
         let nodes = Selector::union([Selector::Servers.without(Selector::Brokers), survivors]);
         let scenario = Builder::from(base)

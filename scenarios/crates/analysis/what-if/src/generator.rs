@@ -79,9 +79,9 @@ pub fn generate(
     if question.nodes_return() {
         // KRaft controllers keep the scenario language's default startup time.
         if !experiment.is_kraft() {
-            section.zookeeper_start_time.get_or_insert(ZOOKEEPER_START_TIME);
+            section.hardware.zookeeper_start_time.get_or_insert(ZOOKEEPER_START_TIME);
         }
-        section.broker_start_time.get_or_insert(BROKER_START_TIME);
+        section.hardware.broker_start_time.get_or_insert(BROKER_START_TIME);
     }
     let scenario =
         Builder::from(base).description(&expected.description).duration(experiment.duration);

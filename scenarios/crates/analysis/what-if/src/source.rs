@@ -12,7 +12,7 @@ use import::{ImportOptions, Source, import_files_with, import_sources_with};
 use kafka_wire::release::KafkaRelease;
 use report::not_simulated::NotSimulated;
 use scenario::client::Acks;
-use scenario::cluster_section::{ClusterSection, nodes_matching, share_zone};
+use scenario::cluster_section::{ClusterSection, HardwareOverrides, nodes_matching, share_zone};
 use scenario::kafka_variant::KafkaVariant;
 use scenario::target_cluster::{cluster_files, import_options, no_files};
 use scenario::{Located, Scenario, ScenarioError, ScenarioNames};
@@ -211,11 +211,14 @@ impl SourceCluster {
             zookeeper_mechanisms: section.zookeeper_mechanisms.clone(),
             kraft_mechanisms: section.kraft_mechanisms.clone(),
             kafka_mechanisms: section.kafka_mechanisms.clone(),
-            zookeeper_start_time: section.zookeeper_start_time,
-            broker_start_time: section.broker_start_time,
-            controller_start_time: section.controller_start_time,
-            work_time: section.work_time,
-            catch_up_time: section.catch_up_time,
+            hardware: HardwareOverrides {
+                zookeeper_start_time: section.hardware.zookeeper_start_time,
+                broker_start_time: section.hardware.broker_start_time,
+                controller_start_time: section.hardware.controller_start_time,
+                work_time: section.hardware.work_time,
+                catch_up_time: section.hardware.catch_up_time,
+                ..HardwareOverrides::default()
+            },
             ..ClusterSection::default()
         };
         let base = Scenario { cluster_section, ..Scenario::default() };

@@ -342,14 +342,14 @@ impl Baseline {
                 baseline.add_aggregate(sink, [&a, &b, &c], inputs.len(), application);
             }
         }
-        let rows = (0..application.results.len()).map(Sink::Rows);
-        for sink in application.output.iter().cloned().map(Sink::Topic).chain(rows) {
+        let rows = (0..application.results.commands.len()).map(Sink::Rows);
+        for sink in application.results.output.iter().cloned().map(Sink::Topic).chain(rows) {
             if !sinks.contains(&sink) && sink.is_verified(application) {
                 baseline.problems.push(format!(
                     "nothing new appears in {sink}, even without faults. Check that the \
                      application accepts `samples` such as `{:.200}`, and that `reset` removes \
                      all state",
-                    application.samples[0].value
+                    application.input.samples[0].value
                 ));
             }
         }
@@ -566,7 +566,8 @@ mod tests {
             let lines = (1..).zip(&names).map(|(n, id)| row(n).replace("{id}", id));
             Vec::from_iter(lines.map(|line| ResultItem::of_line(Sink::Rows(0), &line, u64::MAX)))
         };
-        let application = Application { samples: vec![sample.into()], ..Application::new("") };
+        let mut application = Application::new("");
+        application.input.samples = vec![sample.into()];
         let baseline = Baseline::learn(&application, &names, [&items(normal); 2], || Err(()));
         baseline.expect("no third run is needed").compare(&items(faulted))
     }

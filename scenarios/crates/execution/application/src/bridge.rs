@@ -108,7 +108,7 @@ impl Bridge {
         let record = ProcessRecord { node: node.to_owned(), ..ProcessRecord::default() };
         setup.journal.borrow_mut().processes.push(record);
         let first_report_delay =
-            if index == 0 { setup.application.first_effect_takes } else { None };
+            if index == 0 { setup.application.process.first_effect_takes } else { None };
         Self {
             process: None,
             starts_at: None,
@@ -147,7 +147,7 @@ impl Bridge {
         let setup = &self.setup;
         let application = &setup.application;
         let brokers = setup.brokers.len();
-        let clock = if application.has_real_clock { Clock::Real } else { Clock::Simulated };
+        let clock = if application.process.has_real_clock { Clock::Real } else { Clock::Simulated };
         let ports = Ports::open(clock, brokers + 2)?;
         self.ports = ports.numbers().to_vec();
         let addresses: Vec<_> =
@@ -163,8 +163,9 @@ impl Bridge {
         if dependencies.iter().all(|dependency| dependency.protocol != Protocol::Registry) {
             variables.push(("SCHEMA_REGISTRY_URL", registry.clone()));
         }
-        let names =
-            BOOTSTRAP_VARIABLES.into_iter().chain(application.bootstrap_variable.as_deref());
+        let names = BOOTSTRAP_VARIABLES
+            .into_iter()
+            .chain(application.process.bootstrap_variable.as_deref());
         variables.extend(names.map(|name| (name, bootstrap.clone())));
         let shared = setup.variables();
         let ca =
@@ -175,7 +176,7 @@ impl Bridge {
                 .replace("{ca}", ca)
         };
         variables.extend(shared.iter().map(|(name, value)| (name.as_str(), fill(value))));
-        let command = application.command.iter().map(|word| expand(&fill(word)));
+        let command = application.process.command.iter().map(|word| expand(&fill(word)));
         let launch = Launch {
             command: command.collect::<Result<_, _>>()?,
             variables: variables
@@ -283,8 +284,8 @@ impl Bridge {
                 self.remove(socket);
             }
             Effect::Listening { port } => {
-                setup.journal.borrow_mut().listening_since.entry(port).or_insert(self.now);
-                if let Some(text) = &setup.application.http_input
+                setup.journal.borrow_mut().network.listening_since.entry(port).or_insert(self.now);
+                if let Some(text) = &setup.application.input.http
                     && let Ok(input) = text.parse::<HttpInput>()
                     && input.port == port
                 {
@@ -292,7 +293,7 @@ impl Bridge {
                 }
             }
             Effect::DroppedDatagram { port } => {
-                setup.journal.borrow_mut().dropped_udp_ports.insert(port);
+                setup.journal.borrow_mut().network.dropped_udp_ports.insert(port);
             }
             Effect::SignalNotForwarded => setup.journal.borrow_mut().has_missed_sigterm = true,
             Effect::Printed(line) => {
@@ -383,7 +384,7 @@ impl Bridge {
                 let broker = match port_index {
                     Some(index) if index < brokers => index,
                     _ => {
-                        setup.journal.borrow_mut().redirected.insert(address.clone());
+                        setup.journal.borrow_mut().network.redirected.insert(address.clone());
                         self.redirections += 1;
                         self.redirections % brokers
                     }
@@ -400,12 +401,12 @@ impl Bridge {
                 self.peers.insert(socket, Peer::Report { request, due });
             }
             (_, Ok(Some(request))) => {
-                let is_known = setup.journal.borrow().redirected.contains(&address);
+                let is_known = setup.journal.borrow().network.redirected.contains(&address);
                 if port_index.is_none() && !is_known && !Registry::serves(&request.path) {
                     return self.refuse(socket, " (HTTP)");
                 }
                 if port_index.is_none() {
-                    setup.journal.borrow_mut().redirected.insert(address.clone());
+                    setup.journal.borrow_mut().network.redirected.insert(address.clone());
                 }
                 let server = Server::Stub(String::new());
                 let registry = Dependency { protocol: Protocol::Registry, address, server };
@@ -422,7 +423,12 @@ impl Bridge {
 
     fn refuse(&mut self, socket: Socket, detail: &str) {
         if let Some(Peer::Unknown { address, .. }) = self.peers.get(&socket) {
-            self.setup.journal.borrow_mut().refused.insert(address.clone(), detail.to_owned());
+            self.setup
+                .journal
+                .borrow_mut()
+                .network
+                .refused
+                .insert(address.clone(), detail.to_owned());
         }
         self.close(socket);
     }
@@ -493,7 +499,7 @@ impl Bridge {
         let Some((keyword, id)) = keyword_and_id else { return false };
         // If the application has an output topic, a `done` report is no substitute for a record in
         // that topic.
-        if keyword == "done" && self.setup.application.output.is_some() {
+        if keyword == "done" && self.setup.application.results.output.is_some() {
             return false;
         }
         self.setup.journal.borrow_mut().report(self.index, keyword, id, self.now)
@@ -525,7 +531,7 @@ impl Bridge {
             match self.start(cx) {
                 Ok(process) => self.process = Some(process),
                 Err(error) => {
-                    let program = &self.setup.application.command[0];
+                    let program = &self.setup.application.process.command[0];
                     self.setup.give_up(format!("cannot be started with `{program}`: {error}"));
                 }
             }
@@ -554,12 +560,13 @@ impl Machine for Bridge {
         let setup = self.setup.clone();
         self.now = cx.now();
         setup.journal.borrow_mut().now = self.now;
-        let had_fault = setup.journal.borrow().injected.is_some();
+        let had_fault = setup.journal.borrow().calls.injected.is_some();
         let application = &setup.application;
         match input {
             // A production cluster has its group coordinators ready, so trigger their creation.
             Input::Booted
-                if application.input.is_some() && self.index < application.instances as usize =>
+                if application.input.topic.is_some()
+                    && self.index < application.process.instances as usize =>
             {
                 self.starts_at = Some(self.now + COORDINATOR_SETUP_TIME);
                 cx.connect(&setup.brokers[0]);
@@ -587,7 +594,7 @@ impl Machine for Bridge {
             self.run_process(cx);
         }
         let journal = setup.journal.borrow();
-        if !had_fault && let Some(injected) = &journal.injected {
+        if !had_fault && let Some(injected) = &journal.calls.injected {
             cx.emit(NodeEvent::Guest(format!("fault: {}", injected.fault)));
         }
         if let Some(problem) = &journal.problem {

@@ -25,8 +25,11 @@ fn list(names: impl IntoIterator<Item = impl ToString>) -> Option<String> {
 
 /// Describes what the application needed from its environment and did not get.
 pub fn obstacle(journal: &Journal) -> Option<String> {
-    let refused =
-        journal.refused.iter().filter(|(address, _)| !journal.redirected.contains(*address));
+    let refused = journal
+        .network
+        .refused
+        .iter()
+        .filter(|(address, _)| !journal.network.redirected.contains(*address));
     let mut obstacles = Vec::new();
     if let Some(names) = list(refused.map(|(address, detail)| format!("{address}{detail}"))) {
         obstacles.push(format!(
@@ -34,7 +37,7 @@ pub fn obstacle(journal: &Journal) -> Option<String> {
              use --dependency with postgres://, http:// or tcp:// and ADDRESS=localhost:PORT"
         ));
     }
-    if let Some(names) = list(&journal.rejected_apis) {
+    if let Some(names) = list(&journal.network.rejected_apis) {
         obstacles.push(format!(
             "the broker rejected {names}. Change the client's version, or use --kafka-version"
         ));
@@ -53,11 +56,11 @@ fn call_sites(
     gaps: &mut Vec<String>,
 ) -> Vec<CallSite> {
     let mut by_name = BTreeMap::<_, Vec<_>>::new();
-    for (index, call) in journal.calls.iter().enumerate() {
+    for (index, call) in journal.calls.records.iter().enumerate() {
         by_name.entry(&call.name).or_default().push(index);
     }
     let unique =
-        journal.calls.iter().map(|call| &call.name).filter(|name| by_name[name].len() == 1);
+        journal.calls.records.iter().map(|call| &call.name).filter(|name| by_name[name].len() == 1);
     let omitted: BTreeSet<_> = unique.skip(UNIQUE_CALLS_MAX).collect();
     by_name.retain(|name, _| !omitted.contains(name));
     if let Some(names) = list(omitted) {
@@ -79,7 +82,7 @@ fn call_sites(
         // An application that polls makes most of its calls after the input has ended.
         let busy = indexes
             .iter()
-            .filter(|index| journal.calls[**index].at <= journal.last_progress_at)
+            .filter(|index| journal.calls.records[**index].at <= journal.last_progress_at)
             .count();
         let busy = busy.max(1);
         // The number of these calls per input, rounded.
@@ -88,14 +91,14 @@ fn call_sites(
         let mut successors = BTreeSet::new();
         let mut predecessors = BTreeSet::new();
         for (position, index) in indexes.iter().enumerate().take(busy).skip(busy / 3) {
-            let predecessor = index.checked_sub(1).map(|index| &journal.calls[index].name);
-            let successor = journal.calls.get(index + 1).map(|call| &call.name);
+            let predecessor = index.checked_sub(1).map(|index| &journal.calls.records[index].name);
+            let successor = journal.calls.records.get(index + 1).map(|call| &call.name);
             let is_new_predecessor = predecessors.insert(predecessor);
             let is_new_successor = successor.is_some_and(|name| successors.insert(name));
             let is_new_context = (is_new_predecessor || is_new_successor)
                 && predecessors.len().max(successors.len()) <= REPETITIONS_MAX;
             // A call without any id is assumed to be made once for each input.
-            let input = journal.calls[*index].input;
+            let input = journal.calls.records[*index].input;
             let sample = input.map_or(position, |id| id as usize) % samples;
             let path = input.and_then(|id| paths.get(&id));
             let results = path.and_then(|path| path.values().copied().max()).unwrap_or(1);
@@ -104,7 +107,7 @@ fn call_sites(
             let is_new_path =
                 *calls <= results.min(REPETITIONS_MAX) && seen_paths.len() <= REPETITIONS_MAX;
             if is_new_context || is_new_path || position < busy / 3 + repetitions {
-                let kind = &journal.calls[*index].kind;
+                let kind = &journal.calls.records[*index].kind;
                 let nth = position as u64 + 1;
                 // The calls for each input come before those of the initialisation.
                 let is_initialisation = busy < 3;
@@ -125,7 +128,7 @@ fn unread_writes<'j>(journal: &'j Journal, commands: &[String]) -> BTreeSet<&'j 
         commands.split(|letter: char| !letter.is_alphanumeric() && letter != '_'),
     );
     let mut unread = BTreeSet::new();
-    for call in &journal.calls {
+    for call in &journal.calls.records {
         let is_unread = match &call.kind {
             CallKind::RowChange { table } | CallKind::OtherSql { table } => {
                 table.as_ref().is_none_or(|table| {
@@ -159,42 +162,61 @@ pub fn describe(
             gaps.clone_from(&baseline.not_verified);
         }
         None => {
-            if let Some(topic) = &application.output {
+            if let Some(topic) = &application.results.output {
                 report.verified.push(format!("the ids in {topic}"));
             }
             gaps.push("record values".to_owned());
         }
     }
-    report.calls =
-        call_sites(&journal, results, report.records as usize, application.samples.len(), gaps);
-    let refused = journal.refused.keys().filter(|address| !journal.redirected.contains(*address));
+    report.calls = call_sites(
+        &journal,
+        results,
+        report.records as usize,
+        application.input.samples.len(),
+        gaps,
+    );
+    let refused = journal
+        .network
+        .refused
+        .keys()
+        .filter(|address| !journal.network.redirected.contains(*address));
     if let Some(names) = list(refused) {
         gaps.push(format!("all use of {names} (refused)"));
     }
     if let Some(names) = list(&journal.unverified_sinks) {
         gaps.push(names);
     }
-    if let Some(names) = list(unread_writes(&journal, &application.results)) {
+    if let Some(names) = list(unread_writes(&journal, &application.results.commands)) {
         gaps.push(format!("the effects of {names}, unless --results reads them"));
     }
-    let idle = journal.other_inputs.iter().filter(|topic| !setup.is_result_topic(topic));
+    let idle =
+        journal.consumption.other_inputs.iter().filter(|topic| !setup.is_result_topic(topic));
     if let Some(names) = list(idle) {
         gaps.push(format!("input from {names}"));
     }
-    if let Some(ports) = list(&journal.dropped_udp_ports) {
+    if let Some(ports) = list(&journal.network.dropped_udp_ports) {
         gaps.push(format!("UDP to port {ports} (dropped)"));
     }
-    let has_topic = application.input.is_some();
+    let has_topic = application.input.topic.is_some();
     for (is_gap, text) in [
-        (application.is_in_order && !application.results.is_empty(), "the order of rows"),
-        (application.samples.len() > REPETITIONS_MAX, "faults for more than 12 of the samples"),
-        (!application.is_exactly_once, "duplicates (--guarantee)"),
         (
-            application.has_tombstones && application.keys.is_none(),
+            application.results.is_in_order && !application.results.commands.is_empty(),
+            "the order of rows",
+        ),
+        (
+            application.input.samples.len() > REPETITIONS_MAX,
+            "faults for more than 12 of the samples",
+        ),
+        (!application.results.is_exactly_once, "duplicates (--guarantee)"),
+        (
+            application.input.has_tombstones && application.input.keys.is_none(),
             "what tombstones delete (--keys)",
         ),
-        (has_topic && !application.has_tombstones, "tombstones (--tombstones)"),
-        (application.has_input() && !application.has_malformed_record, "bad input (--malformed)"),
+        (has_topic && !application.input.has_tombstones, "tombstones (--tombstones)"),
+        (
+            application.has_input() && !application.input.has_malformed_record,
+            "bad input (--malformed)",
+        ),
     ] {
         if is_gap {
             gaps.push(text.to_owned());

@@ -53,19 +53,19 @@ pub fn check_samples(application: &Application) -> Result<(), String> {
 
 /// An id from the embedded registry would select an unrelated schema in the user's own.
 fn check_schema_ids(application: &Application) -> Result<(), &'static str> {
-    let entries = application.dependencies.iter().flat_map(|entry| expand_variables(entry));
+    let entries = application.process.dependencies.iter().flat_map(|entry| expand_variables(entry));
     let has_own_registry = entries.flat_map(|entry| entry.parse()).any(|dependency| {
         matches!(
             dependency,
             Dependency { protocol: Protocol::Registry, server: Server::Real(_), .. }
         )
     });
-    if !has_own_registry || application.is_unframed {
+    if !has_own_registry || application.input.is_unframed {
         Ok(())
-    } else if application.key_schema.is_some() {
+    } else if application.input.key_schema.is_some() {
         Err("`key-schema` requires the embedded registry. Remove the registry:// dependency, or \
              write the encoded `key` with {hex:…}")
-    } else if application.schema.is_some() && application.schema_id.is_none() {
+    } else if application.input.schema.is_some() && application.input.schema_id.is_none() {
         Err("`schema-id` is missing. Set it to the id that `schema` has in your registry")
     } else {
         Ok(())
@@ -79,37 +79,38 @@ impl InputSource {
         let mut load = |file: &Option<String>, part: &str, id: Option<u32>| {
             let Some(file) = file else { return Ok::<_, String>(None) };
             let schema = Schema::load(file).map_err(|error| error.to_string())?;
-            let topic = application.input.as_deref().unwrap_or_default();
+            let topic = application.input.topic.as_deref().unwrap_or_default();
             let id = id.unwrap_or_else(|| registry.register(&format!("{topic}-{part}"), &schema));
-            let id = if application.is_unframed { None } else { Some(id) };
+            let id = if application.input.is_unframed { None } else { Some(id) };
             Ok(Some(Encoding { schema, id }))
         };
         let source = Self {
-            value_encoding: load(&application.schema, "value", application.schema_id)?,
-            key_encoding: load(&application.key_schema, "key", None)?,
+            value_encoding: load(&application.input.schema, "value", application.input.schema_id)?,
+            key_encoding: load(&application.input.key_schema, "key", None)?,
             application: application.clone(),
         };
-        for id in (ids::FIRST..).take(application.samples.len()) {
+        for id in (ids::FIRST..).take(application.input.samples.len()) {
             source.message(id).map_err(|why| format!("sample {}: {why}", position(id)))?;
         }
         Ok(source)
     }
 
     fn sample(&self, id: u64) -> &Sample {
-        let samples = &self.application.samples;
+        let samples = &self.application.input.samples;
         &samples[(id - ids::FIRST) as usize % samples.len()]
     }
 
     fn key(&self, id: u64) -> u64 {
-        self.application.keys.map_or(id, |keys| (id - ids::FIRST) % keys + 1)
+        self.application.input.keys.map_or(id, |keys| (id - ids::FIRST) % keys + 1)
     }
 
     fn is_tombstone(&self, id: u64) -> bool {
-        self.application.has_tombstones && position(id) % TOMBSTONE_INTERVAL == FIRST_TOMBSTONE
+        self.application.input.has_tombstones
+            && position(id) % TOMBSTONE_INTERVAL == FIRST_TOMBSTONE
     }
 
     fn is_malformed(&self, id: u64) -> bool {
-        self.application.has_malformed_record && position(id) == MALFORMED_POSITION
+        self.application.input.has_malformed_record && position(id) == MALFORMED_POSITION
     }
 
     /// Describes an input that need not have a result.
@@ -125,7 +126,7 @@ impl InputSource {
 
     /// Whether the baseline includes the input. It omits those that must not affect other results.
     pub(crate) fn is_in_baseline(&self, id: u64) -> bool {
-        !self.is_malformed(id) && (!self.is_tombstone(id) || self.application.keys.is_some())
+        !self.is_malformed(id) && (!self.is_tombstone(id) || self.application.input.keys.is_some())
     }
 
     /// Equal keys are in the same partition, and consecutive keys are in consecutive partitions.

@@ -32,12 +32,6 @@ pub struct Journal {
     pub problem: Option<String>,
     /// Whether `problem` was caused by an operation that the simulated clock does not support.
     pub has_escaped: bool,
-    /// The time of the application's first fetch from each input partition.
-    pub first_fetches: BTreeMap<i32, Instant>,
-    /// The last time that any result was acknowledged or reported. `last_new_result_at` ignores
-    /// duplicates.
-    pub last_result_at: Option<Instant>,
-    pub last_new_result_at: Instant,
     /// The last time that the application first fetched, mentioned or committed some input.
     pub last_progress_at: Instant,
     /// When the application was sent the final SIGTERM.
@@ -46,66 +40,100 @@ pub struct Journal {
     pub(crate) now: Instant,
     /// The highest id of any input so far, or 0.
     pub last_id: u64,
-    /// When the application first listened on each TCP port.
-    pub listening_since: BTreeMap<u16, Instant>,
-
-    /// The calls and file changes since the application started working.
-    pub calls: Vec<CallRecord>,
-    /// The fault to inject.
-    pending_fault: Option<PendingFault>,
-    pub injected: Option<InjectedFault>,
-    /// The index of the last call that contained each input id.
-    pub(crate) last_calls: BTreeMap<String, usize>,
-    /// The undeclared addresses that the application connected to, each with a description.
-    pub(crate) refused: BTreeMap<String, String>,
-    /// The addresses of other Kafka clusters and registries, which the simulation has replaced.
-    pub(crate) redirected: BTreeSet<String>,
-    pub(crate) dropped_udp_ports: BTreeSet<u16>,
-    pub(crate) rejected_apis: BTreeSet<String>,
+    pub network: NetworkUse,
+    pub calls: CallLog,
     /// Whether SIGTERM ended a wrapper process instead of reaching the application.
     pub(crate) has_missed_sigterm: bool,
-    /// The topics besides the input that the application fetched from.
-    pub(crate) other_inputs: BTreeSet<String>,
     /// The topics and HTTP calls that the application wrote to, but that are not verified.
     pub(crate) unverified_sinks: BTreeSet<Sink>,
-    /// The HTTP calls that use PUT or DELETE, and may therefore be repeated.
-    pub(crate) idempotent_sinks: BTreeSet<Sink>,
-    /// The idempotency key with which each input was sent, if an earlier call had the same key.
-    pub(crate) repeated_keys: BTreeMap<String, String>,
+    pub(crate) idempotence: Idempotence,
     /// What the `results` commands printed before the application started.
     pub(crate) initial_rows: Vec<ResultItem>,
-    /// The last body that was sent to each resource with PUT or DELETE, and the idempotency keys.
-    idempotent_calls: BTreeMap<String, Vec<u8>>,
+    pub consumption: Consumption,
+    pub results: ResultLog,
+    /// Whether the application wrote to a file, a database or a topic that is not verified.
+    pub(crate) has_other_storage: bool,
+    pub(crate) output: VecDeque<OutputLine>,
+    pub(crate) printed_lines: u64,
+}
 
-    /// The number of distinct results that were acknowledged or reported as done.
-    pub completed_results: u64,
+/// What the application fetched, and the offsets that it committed.
+#[derive(Default)]
+pub struct Consumption {
     /// The offset after the last batch that the application received from each input partition.
     pub fetched_until: BTreeMap<i32, Offset>,
-    pub(crate) results: BTreeMap<String, ResultRecord>,
-    /// The keys of `results`, in the order in which the application first sent or reported them.
-    pub(crate) ids_in_order: Vec<String>,
-    /// The results that a broker or an HTTP service has acknowledged, and the `done` reports.
-    pub acknowledged: Vec<ResultItem>,
-    /// The highest offset that the application has tried to commit for each input partition.
-    pub(crate) highest_commits: BTreeMap<i32, Offset>,
+    /// The time of the application's first fetch from each input partition.
+    pub first_fetches: BTreeMap<i32, Instant>,
     /// The process and the offset of the last fetch from each input partition.
     pub(crate) last_fetches: BTreeMap<i32, (usize, Offset)>,
+    /// The processes that have received each input batch, by partition and base offset.
+    pub(crate) readers: BTreeMap<(i32, Offset), Vec<usize>>,
+    /// The topics besides the input that the application fetched from.
+    pub(crate) other_inputs: BTreeSet<String>,
+    pub(crate) has_asked_for_log_end: bool,
+    /// The highest offset that the application has tried to commit for each input partition.
+    pub(crate) highest_commits: BTreeMap<i32, Offset>,
     /// The successful non-transactional offset commits for the input topic.
     pub(crate) commits: Vec<Commit>,
     /// The offset commits that got no response, and may have been applied.
     pub(crate) commits_in_doubt: Vec<Commit>,
     /// The last offset sent in a transaction, keyed by input partition.
     pub(crate) transactional_offsets: BTreeMap<i32, Offset>,
-    /// The processes that have received each input batch, by partition and base offset.
-    pub(crate) readers: BTreeMap<(i32, Offset), Vec<usize>>,
-    pub(crate) has_asked_for_log_end: bool,
-    /// Whether the application wrote to a file, a database or a topic that is not verified.
-    pub(crate) has_other_storage: bool,
     /// Whether the application sent offsets to a transaction without its group generation
     /// (KIP-447).
     pub(crate) has_unfenced_commit: bool,
-    pub(crate) output: VecDeque<OutputLine>,
-    pub(crate) printed_lines: u64,
+}
+
+/// The results that the application sent or reported.
+#[derive(Default)]
+pub struct ResultLog {
+    pub(crate) by_id: BTreeMap<String, ResultRecord>,
+    /// The keys of `by_id`, in the order in which the application first sent or reported them.
+    pub(crate) ids_in_order: Vec<String>,
+    /// The results that a broker or an HTTP service has acknowledged, and the `done` reports.
+    pub acknowledged: Vec<ResultItem>,
+    /// The number of distinct results that were acknowledged or reported as done.
+    pub completed: u64,
+    /// The last time that any result was acknowledged or reported. `last_new_at` ignores
+    /// duplicates.
+    pub last_at: Option<Instant>,
+    pub last_new_at: Instant,
+}
+
+/// The application's calls to its dependencies, and the fault in one of them.
+#[derive(Default)]
+pub struct CallLog {
+    /// The calls and file changes since the application started working.
+    pub records: Vec<CallRecord>,
+    /// The index of the last call that contained each input id.
+    pub(crate) last_by_input: BTreeMap<String, usize>,
+    /// The fault to inject.
+    pending_fault: Option<PendingFault>,
+    pub injected: Option<InjectedFault>,
+}
+
+/// The HTTP calls that can be repeated without duplicating a result.
+#[derive(Default)]
+pub(crate) struct Idempotence {
+    /// The HTTP calls that use PUT or DELETE, and may therefore be repeated.
+    pub(crate) sinks: BTreeSet<Sink>,
+    /// The idempotency key with which each input was sent, if an earlier call had the same key.
+    pub(crate) repeated_keys: BTreeMap<String, String>,
+    /// The last body that was sent to each resource with PUT or DELETE, and the idempotency keys.
+    calls: BTreeMap<String, Vec<u8>>,
+}
+
+/// The ports that the application opened, and the traffic that was rejected or redirected.
+#[derive(Default)]
+pub struct NetworkUse {
+    /// When the application first listened on each TCP port.
+    pub listening_since: BTreeMap<u16, Instant>,
+    /// The undeclared addresses that the application connected to, each with a description.
+    pub(crate) refused: BTreeMap<String, String>,
+    /// The addresses of other Kafka clusters and registries, which the simulation has replaced.
+    pub(crate) redirected: BTreeSet<String>,
+    pub(crate) dropped_udp_ports: BTreeSet<u16>,
+    pub(crate) rejected_apis: BTreeSet<String>,
 }
 
 pub struct CallRecord {
@@ -207,7 +235,7 @@ impl ProcessRecord {
 impl Journal {
     pub(crate) fn new(fault: Option<CallFault>) -> Self {
         let pending_fault = fault.map(|fault| PendingFault { fault, matching_calls: 0 });
-        Self { pending_fault, ..Self::default() }
+        Self { calls: CallLog { pending_fault, ..CallLog::default() }, ..Self::default() }
     }
 
     /// Called before an input is sent.
@@ -224,33 +252,34 @@ impl Journal {
         request: &[u8],
         now: Instant,
     ) -> Option<CallAction> {
-        let has_started = self.last_id > 0 || !self.results.is_empty();
+        let has_started = self.last_id > 0 || !self.results.by_id.is_empty();
         if !has_started || self.stopped_at.is_some() {
             return None;
         }
         let mut action = None;
-        if let Some(injected) = &self.injected
+        if let Some(injected) = &self.calls.injected
             && injected.fault.action == CallAction::Outage
             && injected.target == target
             && now < injected.until
         {
             action = Some(CallAction::Outage);
         }
-        if let Some(pending) = &mut self.pending_fault
+        if let Some(pending) = &mut self.calls.pending_fault
             && pending.fault.call == call.name
         {
             pending.matching_calls += 1;
         }
-        let due = self.pending_fault.take_if(|pending| pending.matching_calls >= pending.fault.nth);
+        let due =
+            self.calls.pending_fault.take_if(|pending| pending.matching_calls >= pending.fault.nth);
         if let Some(PendingFault { fault, .. }) = due {
-            assert!(self.injected.is_none(), "a run has at most one call fault");
+            assert!(self.calls.injected.is_none(), "a run has at most one call fault");
             action = Some(fault.action);
             let until = match fault.action {
                 CallAction::Hang => now + HANG_TIME,
                 CallAction::Outage => now + OUTAGE_TIME,
                 _ => now,
             };
-            self.injected = Some(InjectedFault {
+            self.calls.injected = Some(InjectedFault {
                 fault,
                 call_kind: call.kind.clone(),
                 process,
@@ -260,13 +289,13 @@ impl Journal {
             });
         }
         let ids = ids::find(request, self.last_id);
-        let input = ids.first().copied().or(self.calls.last().and_then(|call| call.input));
+        let input = ids.first().copied().or(self.calls.records.last().and_then(|call| call.input));
         for id in ids {
-            if self.last_calls.insert(id.to_string(), self.calls.len()).is_none() {
+            if self.calls.last_by_input.insert(id.to_string(), self.calls.records.len()).is_none() {
                 self.last_progress_at = now;
             }
         }
-        self.calls.push(CallRecord {
+        self.calls.records.push(CallRecord {
             name: call.name.clone(),
             kind: call.kind.clone(),
             process,
@@ -279,7 +308,7 @@ impl Journal {
 
     /// Whether the injected fault is in one of this process's calls.
     pub(crate) fn has_fault_in(&self, process: usize) -> bool {
-        self.injected.as_ref().is_some_and(|injected| injected.process == process)
+        self.calls.injected.as_ref().is_some_and(|injected| injected.process == process)
     }
 
     /// Records a successful HTTP call, unless it only reads or is an idempotent repetition.
@@ -299,11 +328,11 @@ impl Journal {
             self.unverified_sinks.insert(result.sink);
             return;
         }
-        let calls = &mut self.idempotent_calls;
+        let calls = &mut self.idempotence.calls;
         let is_repetition = match idempotency_key {
             Some(key) => calls.insert(format!("{name} {key}"), Vec::new()).is_some(),
             None if method == "PUT" || method == "DELETE" => {
-                self.idempotent_sinks.insert(result.sink.clone());
+                self.idempotence.sinks.insert(result.sink.clone());
                 calls.insert(format!("{name} {path}"), body.clone()).as_ref() == Some(body)
             }
             None => false,
@@ -311,26 +340,28 @@ impl Journal {
         if !is_repetition {
             self.complete(result, now);
         } else if let Some(key) = idempotency_key {
-            self.repeated_keys.extend(result.ids.into_iter().map(|id| (id, key.clone())));
+            self.idempotence
+                .repeated_keys
+                .extend(result.ids.into_iter().map(|id| (id, key.clone())));
         }
     }
 
     /// Whether the application has held back a result until the final SIGTERM.
     pub(crate) fn has_results_after_stop(&self) -> bool {
-        self.stopped_at.is_some_and(|at| self.last_new_result_at > at)
+        self.stopped_at.is_some_and(|at| self.results.last_new_at > at)
     }
 
     /// Whether the application may repeat a result long after it is complete: it does not know that
     /// a call has succeeded, or it may publish from an outbox or a retry topic.
     pub fn may_repeat_later(&self) -> bool {
-        let action = self.injected.as_ref().map(|injected| injected.fault.action);
-        let has_queue = self.has_other_storage || !self.other_inputs.is_empty();
+        let action = self.calls.injected.as_ref().map(|injected| injected.fault.action);
+        let has_queue = self.has_other_storage || !self.consumption.other_inputs.is_empty();
         matches!(action, Some(CallAction::KillAfter | CallAction::LoseResponse))
-            || has_queue && !self.acknowledged.is_empty()
+            || has_queue && !self.results.acknowledged.is_empty()
     }
 
     pub fn is_completed(&self, id: &str) -> bool {
-        self.results.get(id).is_some_and(|result| result.completed_at.is_some())
+        self.results.by_id.get(id).is_some_and(|result| result.completed_at.is_some())
     }
 
     /// A client library bug that stalled a process until the end of the run.
@@ -342,30 +373,30 @@ impl Journal {
     }
 
     pub(crate) fn writes_of(&self, id: &str) -> &[Write] {
-        self.results.get(id).map_or(&[], |result| &result.writes)
+        self.results.by_id.get(id).map_or(&[], |result| &result.writes)
     }
 
     pub(crate) fn result_mut(&mut self, id: &str) -> &mut ResultRecord {
-        self.results.entry(id.to_owned()).or_insert_with(|| {
-            self.ids_in_order.push(id.to_owned());
+        self.results.by_id.entry(id.to_owned()).or_insert_with(|| {
+            self.results.ids_in_order.push(id.to_owned());
             ResultRecord::default()
         })
     }
 
     pub(crate) fn complete(&mut self, result: ResultItem, now: Instant) {
-        self.last_result_at = Some(now);
+        self.results.last_at = Some(now);
         for id in &result.ids {
             if !self.is_completed(id) {
-                self.completed_results += 1;
+                self.results.completed += 1;
             }
             let record = self.result_mut(id);
             record.completed_at.get_or_insert(now);
             if record.sinks.insert(result.sink.clone()) {
-                self.last_new_result_at = now;
+                self.results.last_new_at = now;
                 self.last_progress_at = now;
             }
         }
-        self.acknowledged.push(result);
+        self.results.acknowledged.push(result);
     }
 
     /// Records a `rehearsal: WORD ID` report. Returns whether `word` is a known keyword.

@@ -92,6 +92,7 @@ impl KafkaConnection {
                     let range =
                         range.map_or("none".to_owned(), |(low, high)| format!("v{low} to v{high}"));
                     journal
+                        .network
                         .rejected_apis
                         .insert(format!("{} v{version} (supported: {range})", api.name()));
                 }
@@ -100,7 +101,7 @@ impl KafkaConnection {
             let mut bytes = frames::with_length_prefix(&frame);
             if let Some(mut request) = frames::decode_request(&frame) {
                 if let Request::JoinGroup(body) = &mut request.body
-                    && let Some(timeout) = setup.application.session_timeout
+                    && let Some(timeout) = setup.application.process.session_timeout
                 {
                     body.session_timeout_ms = timeout.as_millis().try_into().unwrap_or(i32::MAX);
                     let client = request.client_id.as_deref().unwrap_or_default();

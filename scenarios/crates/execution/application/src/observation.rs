@@ -84,7 +84,7 @@ fn find_unprocessed(
             Vec::from_iter(inputs.iter().filter(|input| input.partition == partition));
         let mut gaps = in_partition.split(|input| with_result.contains(&input.id));
         let tail = gaps.next_back().unwrap_or_default();
-        let committed = journal.highest_commits.get(&partition);
+        let committed = journal.consumption.highest_commits.get(&partition);
         let longest = gaps.map(<[_]>::len).max();
         // Without any id in the results, only the commits show how far the consumer has come.
         let is_unusual = match longest {
@@ -93,7 +93,7 @@ fn find_unprocessed(
         };
         for input in tail {
             let offset = Some(&input.offset);
-            let was_fetched = journal.fetched_until.get(&partition) > offset;
+            let was_fetched = journal.consumption.fetched_until.get(&partition) > offset;
             // The committed offset is that of the next record to process.
             let has_stopped_here = longest == Some(0) && committed == offset;
             if !was_fetched || has_stopped_here || (is_unusual && committed < offset) {
@@ -118,7 +118,7 @@ impl Observation {
         let initial: BTreeSet<_> = journal.initial_rows.iter().map(|row| &row.fields).collect();
         if let Some(row) =
             results.iter().find(|row| !row.ids.is_empty() && initial.contains(&row.fields))
-            && application.reset.is_none()
+            && application.process.reset.is_none()
         {
             return Err(format!(
                 "{} contained record {} before the run. Provide a `reset` command that removes the \
@@ -128,7 +128,7 @@ impl Observation {
         }
         results.retain(|row| row.ids.is_empty() || !initial.contains(&row.fields));
         // An acknowledged record may have been lost, so results in topics are read from the logs.
-        for result in &journal.acknowledged {
+        for result in &journal.results.acknowledged {
             if !matches!(result.sink, Sink::Topic(_)) {
                 results.push(result.clone());
             }
@@ -147,7 +147,7 @@ impl Observation {
                 ));
             }
         }
-        let topic = application.input.as_deref().unwrap_or_default();
+        let topic = application.input.topic.as_deref().unwrap_or_default();
         let mut inputs = read_input(topic, logs, Visibility::Committed);
         let unprocessed = find_unprocessed(&inputs, &results, &journal);
         inputs.extend(setup.http_load.borrow().accepted.iter().map(|id| InputRecord {
@@ -214,7 +214,7 @@ impl Expected {
         let second = run(BaselineInput { ids: reordered, is_varied: true })?;
         let run_with_loss = || {
             let third = ids.len() / 3;
-            let count = OMITTED_INPUTS.max(application.samples.len()).min(third);
+            let count = OMITTED_INPUTS.max(application.input.samples.len()).min(third);
             let ids = [&ids[..third], &ids[third + count..]].concat();
             run(BaselineInput { ids, is_varied: false }).map(|third| third.results)
         };
@@ -240,11 +240,11 @@ impl Expected {
             }
             // A failed request that is stored like a successful one must have its other results
             // too.
-            application.http_input.is_none()
+            application.input.http.is_none()
                 || id.parse().is_ok_and(|id| load.accepted.contains(&id))
                 || sinks_with(matched, id).any(|sink| matches!(sink, Sink::Rows(_)))
         };
-        if application.http_input.is_some() {
+        if application.input.http.is_some() {
             let rows = missing.iter().filter(|(sink, _)| matches!(sink, Sink::Rows(_)));
             let mut not_stored = rows.flat_map(|(_, ids)| ids).filter(|id| !is_owed(id));
             *phantom = not_stored
@@ -262,7 +262,7 @@ impl Expected {
     /// Whether a running application has produced everything that is expected of it.
     pub fn is_met(&self, setup: &RunSetup) -> bool {
         let Ok(mut results) = setup.read_rows() else { return false };
-        results.extend(setup.journal.borrow().acknowledged.iter().cloned());
+        results.extend(setup.journal.borrow().results.acknowledged.iter().cloned());
         let Differences { missing, changed, unexpected, phantom, .. } =
             self.compare(setup, &results);
         // An unexpected row may be about to be deleted.

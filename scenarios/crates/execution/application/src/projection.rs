@@ -89,7 +89,8 @@ impl Projection {
         let Some(prefix) = first.first().map(|item| format!("{}:", item.sink)) else {
             return Self::default();
         };
-        let ignored = application.ignore.iter().map(|name| name.trim_start_matches(&prefix));
+        let ignored =
+            application.results.ignore.iter().map(|name| name.trim_start_matches(&prefix));
         let mut projection = Self {
             fields: BTreeMap::new(),
             compares_new_fields: field_names(&first) == field_names(&second),
@@ -97,7 +98,8 @@ impl Projection {
         };
         for name in field_names(&first) {
             let values = || first.iter().filter_map(|item| item.fields.get(name));
-            let is_given = |value| application.samples.iter().any(|own| own.value.contains(value));
+            let is_given =
+                |value| application.input.samples.iter().any(|own| own.value.contains(value));
             let is_generated =
                 values().all(|value| is_time(value) && !is_given(value)) || is_serial(name, &first);
             let is_stable = |precision: &Precision| {

@@ -57,15 +57,15 @@ fn has_failed(write: &Write) -> bool {
 }
 
 pub fn first_commit_past<'j>(input: &InputRecord, journal: &'j Journal) -> Option<&'j Commit> {
-    journal.commits.iter().find(|commit| input.is_before(commit))
+    journal.consumption.commits.iter().find(|commit| input.is_before(commit))
 }
 
 /// Whether the last process to read the partition started after the record, and never received it.
 pub fn was_skipped(input: &InputRecord, journal: &Journal) -> bool {
-    let Some((process, position)) = journal.last_fetches.get(&input.partition) else {
+    let Some((process, position)) = journal.consumption.last_fetches.get(&input.partition) else {
         return false;
     };
-    let readers = journal.readers.get(&(input.partition, input.batch));
+    let readers = journal.consumption.readers.get(&(input.partition, input.batch));
     *position > input.offset && readers.is_none_or(|readers| !readers.contains(process))
 }
 
@@ -80,7 +80,7 @@ fn writes_to<'j>(sink: Option<&Sink>, id: &str, journal: &'j Journal) -> Vec<&'j
 /// Explains a loss by the fault that was injected into a call. `commit` is the first one that was
 /// past the lost record.
 fn from_call_fault(id: &str, commit: &Commit, journal: &Journal) -> Option<Reason> {
-    let injected = journal.injected.as_ref()?;
+    let injected = journal.calls.injected.as_ref()?;
     let node = &journal.processes[injected.process].node;
     let call = &injected.fault.call;
     let at = time(injected.at);
@@ -143,13 +143,14 @@ fn from_writes(id: &str, sink: Option<&Sink>, journal: &Journal) -> Option<Reaso
     );
     let had_time_to_retry = last.state != WriteState::Unanswered
         && journal.processes[last.process].ended_at > Some(last.at + RETRY_TIME_MAX);
-    let has_continued = journal.results.values().flat_map(|result| &result.writes).any(|later| {
-        later.process == last.process
-            && later.topic == last.topic
-            && later.partition == last.partition
-            && later.at > last.at
-            && (had_time_to_retry || later.state == WriteState::Acknowledged)
-    });
+    let has_continued =
+        journal.results.by_id.values().flat_map(|result| &result.writes).any(|later| {
+            later.process == last.process
+                && later.topic == last.topic
+                && later.partition == last.partition
+                && later.at > last.at
+                && (had_time_to_retry || later.state == WriteState::Acknowledged)
+        });
     Some(match last.state {
         WriteState::Acknowledged if let Some(sequence) = last.reused_sequence => reason(
             format!(
@@ -198,16 +199,21 @@ pub fn lost_result(
     if let Some(reason) = from_writes(id, sink, journal) {
         return reason;
     }
-    if let (Some(Sink::Http(_)), Some(key)) = (sink, journal.repeated_keys.get(id)) {
+    if let (Some(Sink::Http(_)), Some(key)) = (sink, journal.idempotence.repeated_keys.get(id)) {
         let text = format!("record {id} was sent with the idempotency key of another call: {key}");
         return reason(text, "derive the idempotency key from the record");
     }
-    let readers = journal.readers.get(&(first.partition, first.batch)).cloned().unwrap_or_default();
-    let commits = journal.commits.iter().chain(&journal.commits_in_doubt);
+    let readers = journal
+        .consumption
+        .readers
+        .get(&(first.partition, first.batch))
+        .cloned()
+        .unwrap_or_default();
+    let commits = journal.consumption.commits.iter().chain(&journal.consumption.commits_in_doubt);
     let commit =
         commits.filter(|commit| first.is_before(commit)).min_by_key(|commit| commit.sent_at);
     let successor = commit.map_or(journal.processes.len() - 1, |commit| commit.process);
-    if journal.has_asked_for_log_end && !readers.contains(&successor) {
+    if journal.consumption.has_asked_for_log_end && !readers.contains(&successor) {
         let node = &journal.processes[successor].node;
         let text = format!("{node} started consuming at the log end, past record {id}");
         return reason(text, "resume from committed offsets, with auto.offset.reset=earliest");
@@ -236,7 +242,7 @@ pub fn lost_result(
              stored",
         );
     }
-    let stored = journal.last_calls.get(id).map(|index| &journal.calls[*index]);
+    let stored = journal.calls.last_by_input.get(id).map(|index| &journal.calls.records[*index]);
     if let (Some(Sink::Topic(output)), Some(call)) = (sink, stored)
         && call.fault.is_none()
     {
@@ -338,7 +344,7 @@ fn retry(id: &str, journal: &Journal) -> Option<Reason> {
 /// Whether the application's transactions commit the offset of a partition's last record, instead
 /// of that offset plus one.
 fn commits_one_short(inputs: &[InputRecord], journal: &Journal) -> bool {
-    journal.transactional_offsets.iter().any(|(partition, offset)| {
+    journal.consumption.transactional_offsets.iter().any(|(partition, offset)| {
         let last = inputs.iter().rfind(|input| input.partition == *partition);
         last.is_some_and(|input| input.offset == *offset && journal.is_completed(&input.id))
     })
@@ -370,15 +376,15 @@ pub fn duplicate(
         time(last.at)
     );
     let is_transactional = journal.client.transactional_id.is_some();
-    let has_input = !journal.first_fetches.is_empty();
-    if is_transactional && !journal.commits.is_empty() {
+    let has_input = !journal.consumption.first_fetches.is_empty();
+    if is_transactional && !journal.consumption.commits.is_empty() {
         let text = format!("{text}. Offsets are committed outside the transaction");
         reason(text, "use sendOffsetsToTransaction, with enable.auto.commit=false")
     } else if commits_one_short(inputs, journal) {
         let text =
             format!("{text}. The application commits the offset of the last processed record");
         reason(text, "commit that offset plus one")
-    } else if journal.has_unfenced_commit && first_node != last_node {
+    } else if journal.consumption.has_unfenced_commit && first_node != last_node {
         let text = format!(
             "{text}. Transactional offset commits have no group generation, so a zombie is not \
              fenced"
@@ -402,7 +408,7 @@ fn overtaken_write<'j>(id: &str, journal: &'j Journal) -> Option<&'j Write> {
     let writes = journal.writes_of(id);
     let first = writes.first()?;
     let successful = writes.iter().find(|write| !has_failed(write))?;
-    for other in journal.results.values().flat_map(|result| &result.writes) {
+    for other in journal.results.by_id.values().flat_map(|result| &result.writes) {
         if other.partition == first.partition
             && !has_failed(other)
             && (first.at..successful.at).contains(&other.at)
@@ -447,7 +453,7 @@ pub fn no_progress(journal: &Journal) -> Reason {
     }
     if let Some(process) = journal.processes.iter().find(|process| has_outlived_membership(process))
         && let Some(interval) = journal.client.max_poll_interval_ms
-        && journal.last_result_at > process.left_group_at
+        && journal.results.last_at > process.left_group_at
     {
         let text = format!(
             "{} left its group but kept processing, which suggests that it exceeded \
@@ -462,12 +468,12 @@ pub fn no_progress(journal: &Journal) -> Reason {
         Some((at, code)) if !last.got_sigterm => {
             format!("{node} exited with code {code} at {}", time(at))
         }
-        _ if journal.last_result_at > Some(journal.last_new_result_at) => {
+        _ if journal.results.last_at > Some(journal.results.last_new_at) => {
             format!("{node} keeps reprocessing earlier records")
         }
         _ => format!("{node} is running but makes no progress"),
     };
-    if let Some(injected) = &journal.injected
+    if let Some(injected) = &journal.calls.injected
         && injected.process + 1 == journal.processes.len()
     {
         text += &format!(" after `{}` failed", injected.fault.call);

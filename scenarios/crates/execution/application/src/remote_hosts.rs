@@ -43,7 +43,7 @@ pub(crate) fn check_host(address: &str, application: &Application) -> Result<(),
 /// # Errors
 /// The first host that is neither local nor in [`Application::allowed_hosts`].
 pub fn check_dependencies(application: &Application) -> Result<(), RemoteHost> {
-    for entry in application.dependencies.iter().flat_map(|entry| expand_variables(entry)) {
+    for entry in application.process.dependencies.iter().flat_map(|entry| expand_variables(entry)) {
         if let Ok(Dependency { server: Server::Real(address), .. }) = entry.parse() {
             check_host(&address, application)?;
         }

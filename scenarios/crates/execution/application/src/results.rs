@@ -41,14 +41,14 @@ impl Sink {
     /// Whether the user has named the sink as a place for regular results.
     pub fn is_declared(&self, application: &Application) -> bool {
         match self {
-            Self::Topic(name) => application.output.as_ref() == Some(name),
+            Self::Topic(name) => application.results.output.as_ref() == Some(name),
             Self::Http(_) => false,
             Self::Rows(_) | Self::Reports => true,
         }
     }
 
     pub fn is_dead_letters(&self, application: &Application) -> bool {
-        matches!(self, Self::Topic(name) if application.dead_letters.as_ref() == Some(name))
+        matches!(self, Self::Topic(name) if application.results.dead_letters.as_ref() == Some(name))
     }
 
     /// Whether the sink's contents are results. The internal topics of Kafka Streams and similar
@@ -56,7 +56,7 @@ impl Sink {
     pub fn is_verified(&self, application: &Application) -> bool {
         let name = self.to_string();
         match self {
-            _ if application.ignore.contains(&name) => false,
+            _ if application.results.ignore.contains(&name) => false,
             Self::Topic(_) if application.has_results_in(&name) => true,
             Self::Topic(_) => {
                 application.has_input()
@@ -144,7 +144,7 @@ impl ResultItem {
             if let Some(value) = &record.value {
                 add_field(&mut fields, "value".to_owned(), value);
             }
-            let location = application.id_location.as_ref();
+            let location = application.results.id_location.as_ref();
             let ids = if !application.has_input() {
                 let id = ids::locate(record, raw, location.unwrap_or(&IdLocation::Key));
                 id.iter().map(|id| ids::display(id)).collect()

@@ -35,7 +35,7 @@ pub fn run(
     application: &Application,
     sandbox: &Sandbox,
 ) -> io::Result<ScriptOutput> {
-    if application.has_real_clock {
+    if application.process.has_real_clock {
         return run_uncontained(script, variables, sandbox);
     }
     let script = format!("exec > {RUN_DIRECTORY}/{OUTPUT_FILE}; {script}");

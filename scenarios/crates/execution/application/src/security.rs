@@ -45,7 +45,10 @@ pub(crate) fn of(
     release: &KafkaRelease,
     directory: &Path,
 ) -> Result<Security, String> {
-    if !application.has_tls && application.users.is_empty() && application.security.is_empty() {
+    if !application.process.has_tls
+        && application.process.users.is_empty()
+        && application.process.security.is_empty()
+    {
         return Ok(Security::default());
     }
     let factory = FACTORY.get().ok_or("TLS and SASL require the `rehearsal` command")?;

@@ -95,7 +95,7 @@ impl RunSetup {
     ) -> Self {
         let mut setup = Self {
             _turn: if application.has_outside_state() { Some(take_turn()) } else { None },
-            journal: Journal::new(application.call_fault.clone()).into(),
+            journal: Journal::new(application.process.call_fault.clone()).into(),
             http_load: RefCell::default(),
             process_cache: RefCell::default(),
             brokers,
@@ -120,12 +120,12 @@ impl RunSetup {
         let directory = sandbox.private_files().run_directory();
         std::fs::create_dir_all(directory.join(STATE_DIRECTORY))?;
         let mut dependencies = Vec::new();
-        for entry in &application.dependencies {
+        for entry in &application.process.dependencies {
             let dependency = expand(entry)?.parse();
             dependencies.push(dependency.map_err(|hint| format!("invalid dependency; {hint}"))?);
         }
         let mut env = Vec::new();
-        for entry in &application.env {
+        for entry in &application.process.env {
             if let Some((name, value)) = expand(entry)?.split_once('=') {
                 env.push((name.to_owned(), value.to_owned()));
             }
@@ -133,11 +133,11 @@ impl RunSetup {
         let source = Arc::new(InputSource::new(application, self.registry.get_mut())?);
         let security = security::of(application, release, &directory)?;
         self.resources = Some(Resources { sandbox, source, dependencies, security, env });
-        if let Some(script) = &application.reset {
+        if let Some(script) = &application.process.reset {
             self.run_script("reset", script)?;
         }
         // A command may fail because the application has not created its tables yet.
-        for index in 0..application.results.len() {
+        for index in 0..application.results.commands.len() {
             let rows = self.read_rows_of(index, ids::FIRST + LEFTOVER_IDS).unwrap_or_default();
             self.journal.get_mut().initial_rows.extend(rows);
         }
@@ -174,7 +174,8 @@ impl RunSetup {
     /// Prepares inputs that are about to be sent. Returns `None` if one cannot be encoded.
     pub fn inputs(&self, ids: Arc<[u64]>) -> Option<InputSequence> {
         let source = self.resources().source.clone();
-        let has_schema = self.application.schema.is_some() || self.application.key_schema.is_some();
+        let has_schema =
+            self.application.input.schema.is_some() || self.application.input.key_schema.is_some();
         if has_schema && let Some(error) = ids.iter().find_map(|id| source.message(*id).err()) {
             self.give_up(format!("has an invalid sample: {error}"));
             return None;
@@ -186,7 +187,7 @@ impl RunSetup {
     /// needs real paths.
     pub(crate) fn variables(&self) -> Vec<(String, String)> {
         let real = self.resources().sandbox.private_files().run_directory();
-        let directory = if self.application.has_real_clock {
+        let directory = if self.application.process.has_real_clock {
             real.clone()
         } else {
             PathBuf::from(RUN_DIRECTORY)
@@ -217,7 +218,7 @@ impl RunSetup {
     }
 
     fn read_rows_of(&self, index: usize, last_id: u64) -> Result<Vec<ResultItem>, String> {
-        let text = self.run_script("results", &self.application.results[index])?;
+        let text = self.run_script("results", &self.application.results.commands[index])?;
         let lines = text.lines().filter(|line| !line.trim().is_empty());
         Ok(lines.map(|line| ResultItem::of_line(Sink::Rows(index), line, last_id)).collect())
     }
@@ -226,7 +227,7 @@ impl RunSetup {
     pub(crate) fn read_rows(&self) -> Result<Vec<ResultItem>, String> {
         let last_id = self.journal.borrow().last_id;
         let mut rows = Vec::new();
-        for index in 0..self.application.results.len() {
+        for index in 0..self.application.results.commands.len() {
             if Sink::Rows(index).is_verified(&self.application) {
                 rows.extend(self.read_rows_of(index, last_id)?);
             }

@@ -149,7 +149,7 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
         }
         match inconclusive.first_mut() {
             Some(first) => *first += &format!(". Note that {obstacle}"),
-            None if !violations.is_empty() && !journal.rejected_apis.is_empty() => {
+            None if !violations.is_empty() && !journal.network.rejected_apis.is_empty() => {
                 report.mitigation = Some(obstacle);
             }
             None => report.notes.push(obstacle),
@@ -252,10 +252,10 @@ impl ResultChecker<'_> {
             .count() as u64;
         let mut report = ApplicationReport::default();
         report.name = self.application.name.clone();
-        report.has_real_clock = self.application.has_real_clock;
+        report.has_real_clock = self.application.process.has_real_clock;
         report.escape = if journal.has_escaped { journal.problem.clone() } else { None };
         report.has_real_dependency = self.application.has_real_dependency();
-        report.call_fault = journal.injected.as_ref().map(|injected| {
+        report.call_fault = journal.calls.injected.as_ref().map(|injected| {
             format!("{} at {}", injected.fault, format_length(injected.at.as_micros()))
         });
         report.crashes = crashes;
@@ -278,8 +278,9 @@ impl ResultChecker<'_> {
                  container. A start script should use `exec`";
             self.note(note.to_owned());
         }
-        if !journal.redirected.is_empty() {
-            let addresses = first_names(&Vec::from_iter(journal.redirected.clone()), IDS_MAX);
+        if !journal.network.redirected.is_empty() {
+            let addresses =
+                first_names(&Vec::from_iter(journal.network.redirected.clone()), IDS_MAX);
             self.note(format!("connections to {addresses} were redirected to the simulation"));
         }
         let kept = journal.output.len() as u64;
@@ -334,7 +335,7 @@ impl ResultChecker<'_> {
         for (sink, items) in sinks {
             let in_sink = ResultIds::of(items);
             let mut duplicated = differences.duplicated.get(sink).cloned().unwrap_or_default();
-            if baseline.is_traced(sink) && application.has_one_result_per_input {
+            if baseline.is_traced(sink) && application.results.has_one_result_per_input {
                 duplicated
                     .extend(in_sink.counts.keys().filter(|id| in_sink.count(id) > 1).cloned());
                 duplicated.sort();
@@ -342,7 +343,7 @@ impl ResultChecker<'_> {
             }
             // Repeating a PUT or DELETE is harmless, provided that it addresses the same resource.
             let may_repeat =
-                journal.idempotent_sinks.contains(sink) && baseline.compares_exactly(sink, "path");
+                journal.idempotence.sinks.contains(sink) && baseline.compares_exactly(sink, "path");
             if !may_repeat {
                 self.check_duplicates(duplicated, Some(sink), inputs);
             }
@@ -363,13 +364,13 @@ impl ResultChecker<'_> {
             ));
         }
         // An error report for a malformed input may have no id.
-        if !application.has_malformed_record && !application.has_tombstones {
+        if !application.input.has_malformed_record && !application.input.has_tombstones {
             self.output_verdict.inconclusive.extend(differences.strays);
         }
         if !self.output_verdict.violations.is_empty() {
             return;
         }
-        if let Some(topic) = &application.input {
+        if let Some(topic) = &application.input.topic {
             self.check_commits(topic, inputs);
         }
         if journal.has_results_after_stop() && !expected.has_results_after_stop {
@@ -416,7 +417,7 @@ impl ResultChecker<'_> {
         ids.retain(|id| self.irregularity(id).is_none());
         let regular = ids.len();
         ids.retain(|id| !baseline.expects_result_of(id));
-        let mut is_required = self.application.has_one_result_per_input;
+        let mut is_required = self.application.results.has_one_result_per_input;
         if baseline.has_aggregates() && results.counts.is_empty() {
             let found = observation.results.len();
             if is_required && found < regular {
@@ -454,7 +455,7 @@ impl ResultChecker<'_> {
             Some(format!("However, {blocker}"))
         } else if has_other_inputs {
             Some("That may be correct, because some inputs were rejected".to_owned())
-        } else if change.may_be_duplicate && !self.application.is_exactly_once {
+        } else if change.may_be_duplicate && !self.application.results.is_exactly_once {
             let why = "Processing an input twice could explain that, but so could a bug. Use \
                  --guarantee exactly-once to require equal values, or --ignore FIELD";
             Some(why.to_owned())
@@ -472,7 +473,7 @@ impl ResultChecker<'_> {
         let application = self.application;
         let has_other_inputs =
             differences.unexpected.keys().any(|sink| sink.is_dead_letters(application))
-                || application.http_input.is_some()
+                || application.input.http.is_some()
                     && observation.inputs.len() != expected.accepted_inputs;
         // A change that is certainly a failure takes precedence.
         let certain = differences
@@ -534,8 +535,8 @@ impl ResultChecker<'_> {
         let Some(first) = ids.first() else { return };
         let count = pluralize(ids.len() as u64, "record", "records");
         let what = format!("{count} reached {sink} only in this run (first: {first})");
-        let is_retry_topic =
-            matches!(sink, Sink::Topic(name) if self.journal.other_inputs.contains(name));
+        let other_inputs = &self.journal.consumption.other_inputs;
+        let is_retry_topic = matches!(sink, Sink::Topic(name) if other_inputs.contains(name));
         if sink.is_dead_letters(application) && last.is_some_and(|id| ids.contains(id)) {
             self.output_verdict.inconclusive.push(format!(
                 "{what}, including the last one, which was sent after the fault. The application \
@@ -543,7 +544,7 @@ impl ResultChecker<'_> {
             ));
         } else if sink.is_dead_letters(application) || is_retry_topic {
             self.note(what);
-        } else if application.is_exactly_once && sink.is_declared(application) {
+        } else if application.results.is_exactly_once && sink.is_declared(application) {
             let text = format!("without faults, record {first} has no result in {sink}");
             let what = format!("have an unexpected result in {sink}");
             self.fail_records(&CHANGED, ids, &what, Reason { text, mitigation: None });
@@ -591,7 +592,7 @@ impl ResultChecker<'_> {
         if self.ending.blocker.is_some() && journal.has_other_storage {
             return self.stall(format!("record {first} has no result{place}"));
         }
-        let Some(topic) = &self.application.input else {
+        let Some(topic) = &self.application.input.topic else {
             let is_accepted = inputs.iter().any(|input| input.id == *first);
             let reason = reasons::lost_request(first, sink, is_accepted, journal);
             let what = format!("produced no result{place}");
@@ -642,15 +643,16 @@ impl ResultChecker<'_> {
 
     /// Whether the application may have dropped the inputs on purpose, instead of being stuck.
     fn may_have_filtered(&self, inputs: &[&InputRecord]) -> bool {
-        if self.application.has_one_result_per_input {
+        if self.application.results.has_one_result_per_input {
             return false;
         }
-        let Journal { processes, fetched_until, .. } = self.journal;
+        let Journal { processes, consumption, .. } = self.journal;
         let has_survived_faults = self.ending.is_faulted && self.output_verdict.report.crashes == 0;
         let has_run_until_sigterm =
             processes.iter().all(|process| process.got_sigterm && process.left_group_at.is_none());
-        let has_fetched_all =
-            inputs.iter().all(|input| fetched_until.get(&input.partition) > Some(&input.offset));
+        let has_fetched_all = inputs
+            .iter()
+            .all(|input| consumption.fetched_until.get(&input.partition) > Some(&input.offset));
         (has_survived_faults || has_run_until_sigterm) && has_fetched_all
     }
 
@@ -672,7 +674,7 @@ impl ResultChecker<'_> {
     fn check_duplicates(&mut self, ids: Vec<String>, sink: Option<&Sink>, inputs: &[InputRecord]) {
         let place = sink.map_or(String::new(), |sink| format!(" in {sink}"));
         let Some(first) = ids.first() else { return };
-        if self.application.is_exactly_once {
+        if self.application.results.is_exactly_once {
             let reason = reasons::duplicate(first, sink, inputs, self.journal);
             self.fail_records(
                 &DUPLICATED,
@@ -690,7 +692,7 @@ impl ResultChecker<'_> {
 
     /// `places` is keyed by id.
     fn check_order(&mut self, places: &BTreeMap<&str, SourcePosition>, results: &ResultIds) {
-        if !self.application.is_in_order {
+        if !self.application.results.is_in_order {
             return;
         }
         let mut late = Vec::new();
@@ -724,7 +726,7 @@ impl ResultChecker<'_> {
         let mut first_early_commit = None;
         let mut at_risk = Vec::new();
         for input in inputs {
-            if let Some(result) = journal.results.get(&input.id)
+            if let Some(result) = journal.results.by_id.get(&input.id)
                 && let Some(completed_at) = result.completed_at
                 && let Some(commit) = reasons::first_commit_past(input, journal)
                 && commit.sent_at < completed_at
@@ -735,7 +737,7 @@ impl ResultChecker<'_> {
         }
         let Some(commit) = first_early_commit else { return };
         let reason = reasons::early_commit(commit, &at_risk, topic, journal);
-        if self.application.allows_at_risk || journal.has_other_storage {
+        if self.application.results.allows_at_risk || journal.has_other_storage {
             self.note(format!(
                 "{}. A crash would lose these records, unless the application stores them \
                  elsewhere",
@@ -756,14 +758,17 @@ impl ResultChecker<'_> {
     /// of earlier processes.
     fn compare_with_claims(&mut self, results: &ResultIds) {
         let Self { application, journal, .. } = *self;
-        let topic =
-            application.output.as_deref().expect("the application has an input or an output");
+        let topic = application
+            .results
+            .output
+            .as_deref()
+            .expect("the application has an input or an output");
         let starters =
-            journal.ids_in_order.first().map(|id| self.senders_of(id)).unwrap_or_default();
+            journal.results.ids_in_order.first().map(|id| self.senders_of(id)).unwrap_or_default();
         let mut lost = Vec::new();
         let mut duplicated = Vec::new();
         let mut places = BTreeMap::new();
-        for (position, id) in (0..).zip(&journal.ids_in_order) {
+        for (position, id) in (0..).zip(&journal.results.ids_in_order) {
             let senders = self.senders_of(id);
             let records = senders.intersection(&starters).count().max(1);
             self.output_verdict.report.records += records as u64;
@@ -809,7 +814,7 @@ impl ResultChecker<'_> {
             self.output_verdict.inconclusive.push(why.to_owned());
         } else if self.ending.has_stalled {
             self.stall("no further records were acknowledged".to_owned());
-        } else if let Some(expected) = application.sends
+        } else if let Some(expected) = application.results.sends
             && has_finished
             && records < expected
         {
@@ -820,8 +825,10 @@ impl ResultChecker<'_> {
         }
         // Whether the application tried to send all its records and correctly reported none as
         // sent, because none was acknowledged.
-        let has_nothing_to_report = application.sends.is_some() && journal.last_result_at.is_none();
-        if !has_nothing_to_report && journal.results.values().all(|result| result.claims.is_empty())
+        let has_nothing_to_report =
+            application.results.sends.is_some() && journal.results.last_at.is_none();
+        if !has_nothing_to_report
+            && journal.results.by_id.values().all(|result| result.claims.is_empty())
         {
             self.output_verdict.inconclusive.push(format!(
                 "{} does not report which records it sent. Make it print `rehearsal: sent ID` \
@@ -833,13 +840,13 @@ impl ResultChecker<'_> {
 
     /// The processes that have written or reported a record.
     fn senders_of(&self, id: &str) -> BTreeSet<usize> {
-        let result = &self.journal.results[id];
+        let result = &self.journal.results.by_id[id];
         let writers = result.writes.iter().map(|write| write.process);
         writers.chain(result.claims.keys().copied()).collect()
     }
 
     fn has_claimed(&self, process: usize, id: &str) -> bool {
-        let result = &self.journal.results[id];
+        let result = &self.journal.results.by_id[id];
         let record = &self.journal.processes[process];
         let is_acknowledged = result
             .writes

@@ -67,8 +67,8 @@ impl SentRecord {
 }
 
 fn note_commit(partition: i32, offset: Offset, journal: &mut Journal, now: Instant) {
-    if journal.highest_commits.get(&partition) < Some(&offset) {
-        journal.highest_commits.insert(partition, offset);
+    if journal.consumption.highest_commits.get(&partition) < Some(&offset) {
+        journal.consumption.highest_commits.insert(partition, offset);
         journal.last_progress_at = now;
     }
 }
@@ -114,12 +114,13 @@ impl WireReader {
                 for fetched in &body.partitions {
                     if self.is_input(&fetched.topic, fetched.topic_id) {
                         client.reads_committed = Some(body.isolation_level == READ_COMMITTED);
-                        journal.first_fetches.entry(fetched.partition).or_insert(now);
+                        journal.consumption.first_fetches.entry(fetched.partition).or_insert(now);
                         journal
+                            .consumption
                             .last_fetches
                             .insert(fetched.partition, (self.process, fetched.fetch_offset));
                     } else {
-                        journal.other_inputs.insert(
+                        journal.consumption.other_inputs.insert(
                             self.topics.resolve(&fetched.topic, fetched.topic_id).to_owned(),
                         );
                     }
@@ -127,7 +128,7 @@ impl WireReader {
             }
             Request::ListOffsets(body) => {
                 let mut partitions = body.topics.iter().flat_map(|topic| &topic.partitions);
-                journal.has_asked_for_log_end |=
+                journal.consumption.has_asked_for_log_end |=
                     partitions.any(|partition| partition.timestamp == LATEST);
             }
             Request::JoinGroup(body) => {
@@ -152,16 +153,19 @@ impl WireReader {
             Request::OffsetCommit(body) => {
                 for commit in self.commits(body, now) {
                     note_commit(commit.partition, commit.offset, journal, now);
-                    journal.commits_in_doubt.push(commit);
+                    journal.consumption.commits_in_doubt.push(commit);
                 }
             }
             Request::TxnOffsetCommit(body) => {
-                journal.has_unfenced_commit |= body.generation_id_or_member_epoch < 0;
+                journal.consumption.has_unfenced_commit |= body.generation_id_or_member_epoch < 0;
                 let inputs =
                     body.topics.iter().filter(|topic| self.is_input(&topic.name, topic.topic_id));
                 for partition in inputs.flat_map(|topic| &topic.partitions) {
                     let offset = Offset(partition.committed_offset);
-                    journal.transactional_offsets.insert(partition.partition_index, offset);
+                    journal
+                        .consumption
+                        .transactional_offsets
+                        .insert(partition.partition_index, offset);
                     note_commit(partition.partition_index, offset, journal, now);
                 }
             }
@@ -297,10 +301,14 @@ impl WireReader {
                     let batches = record_batch::split_batches(&data.records).unwrap_or_default();
                     for (header, _) in batches {
                         let batch = (data.partition, header.base_offset);
-                        journal.readers.entry(batch).or_default().push(self.process);
-                        if journal.fetched_until.get(&data.partition) < Some(&header.next_offset())
+                        journal.consumption.readers.entry(batch).or_default().push(self.process);
+                        if journal.consumption.fetched_until.get(&data.partition)
+                            < Some(&header.next_offset())
                         {
-                            journal.fetched_until.insert(data.partition, header.next_offset());
+                            journal
+                                .consumption
+                                .fetched_until
+                                .insert(data.partition, header.next_offset());
                             journal.last_progress_at = now;
                         }
                     }
@@ -345,14 +353,14 @@ impl WireReader {
         journal: &mut Journal,
     ) {
         let commits = self.commits(request, sent_at);
-        journal.commits_in_doubt.retain(|commit| !commits.contains(commit));
+        journal.consumption.commits_in_doubt.retain(|commit| !commits.contains(commit));
         let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
         if let Some(rejected) = results.find(|partition| partition.error_code != error::NONE) {
             journal.processes[self.process].last_error =
                 Some(("OffsetCommit", rejected.error_code));
             return;
         }
-        journal.commits.extend(commits);
+        journal.consumption.commits.extend(commits);
     }
 
     fn commits(&self, request: &OffsetCommitRequest, sent_at: Instant) -> Vec<Commit> {

@@ -202,9 +202,9 @@ pub fn security_for_application(
     release: &KafkaRelease,
     directory: &Path,
 ) -> Result<application::security::Security, String> {
-    let users = expand_pairs(&application.users, ':')?;
-    let configs = expand_pairs(&application.security, '=')?;
-    let args = SecurityArgs { tls: application.has_tls, users };
+    let users = expand_pairs(&application.process.users, ':')?;
+    let configs = expand_pairs(&application.process.security, '=')?;
+    let args = SecurityArgs { tls: application.process.has_tls, users };
     let security = args.resolve(&configs).map_err(|UpError { message, help }| match help {
         Some(help) => format!("{message}; {help}"),
         None => message,

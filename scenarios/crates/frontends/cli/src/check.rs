@@ -120,8 +120,8 @@ fn check_options_file(name: &str) -> Option<Vec<Diagnostic>> {
 
 /// An options file may leave the command to the command line.
 fn add_placeholder_command(application: &mut Application) {
-    if application.command.is_empty() {
-        application.command.push("YOUR_COMMAND".to_owned());
+    if application.process.command.is_empty() {
+        application.process.command.push("YOUR_COMMAND".to_owned());
     }
 }
 

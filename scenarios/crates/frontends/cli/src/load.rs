@@ -144,7 +144,7 @@ fn check_version_is_kept(loaded: &LoadedScenario, imported: &Cluster) -> Result<
 
 /// Warns before an application is started on the real clock.
 pub fn warn_if_uncontained(scenario: &Scenario) {
-    if scenario.application.as_ref().is_some_and(|application| application.has_real_clock) {
+    if scenario.application.as_ref().is_some_and(|application| application.process.has_real_clock) {
         crate::terminal::print_warning(
             "on the real clock, the application is not contained: it can reach real clusters and \
              databases, and change your files",
@@ -157,16 +157,23 @@ pub fn warn_if_uncontained(scenario: &Scenario) {
 pub fn indirect_inputs(scenario: &Scenario, cluster: &Cluster) -> Vec<PathBuf> {
     let mut files: Vec<_> = cluster.source_files.iter().cloned().collect();
     let Some(application) = &scenario.application else { return files };
-    let scripts = application.reset.iter().chain(&application.results);
-    let schemas = application.schema.iter().chain(&application.key_schema);
-    for word in application.command.iter().chain(scripts).chain(schemas).chain(&application.env) {
+    let scripts = application.process.reset.iter().chain(&application.results.commands);
+    let schemas = application.input.schema.iter().chain(&application.input.key_schema);
+    for word in application
+        .process
+        .command
+        .iter()
+        .chain(scripts)
+        .chain(schemas)
+        .chain(&application.process.env)
+    {
         // Paths may be embedded in an argument: `sh -c 'python shop.py'`, `--config=shop.ini`, `-cp
         // a.jar:b.jar`.
         let parts = word.split([' ', '=', ':', ';', '<', '#', '"', '\'']);
         files.extend(parts.chain([word.as_str()]).map(PathBuf::from));
     }
     let search_path = std::env::var_os("PATH").unwrap_or_default();
-    let program = &application.command[0];
+    let program = &application.process.command[0];
     files.extend(std::env::split_paths(&search_path).map(|directory| directory.join(program)));
     files
 }

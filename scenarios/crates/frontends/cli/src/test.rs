@@ -243,54 +243,54 @@ impl ApplicationArgs {
             }
         }
         if !command.is_empty() {
-            application.command = command.to_vec();
+            application.process.command = command.to_vec();
         }
-        replace(&mut application.input, &self.input);
-        replace(&mut application.output, &self.output);
-        replace(&mut application.dead_letters, &self.dead_letters);
-        replace(&mut application.id_location, &self.id_location);
+        replace(&mut application.input.topic, &self.input);
+        replace(&mut application.results.output, &self.output);
+        replace(&mut application.results.dead_letters, &self.dead_letters);
+        replace(&mut application.results.id_location, &self.id_location);
         if let Some(guarantee) = &self.guarantee {
-            application.is_exactly_once = guarantee == "exactly-once";
+            application.results.is_exactly_once = guarantee == "exactly-once";
         }
-        application.is_in_order |= self.in_order;
-        application.allows_at_risk |= self.allow_at_risk;
+        application.results.is_in_order |= self.in_order;
+        application.results.allows_at_risk |= self.allow_at_risk;
         if !samples.is_empty() {
-            application.samples = samples.to_vec();
+            application.input.samples = samples.to_vec();
         }
-        for sample in &mut application.samples {
+        for sample in &mut application.input.samples {
             replace(&mut sample.key, &self.key);
             sample.headers.extend_from_slice(&self.headers);
         }
-        replace(&mut application.http_input, &self.http_input);
-        replace(&mut application.keys, &self.keys);
-        replace(&mut application.schema, &self.schema);
-        replace(&mut application.key_schema, &self.key_schema);
-        replace(&mut application.schema_id, &self.schema_id);
-        application.dependencies.extend_from_slice(&self.dependencies);
-        application.results.extend_from_slice(&self.results);
-        application.ignore.extend_from_slice(&self.ignore);
-        application.users.extend_from_slice(&self.users);
-        application.security.extend_from_slice(&self.security);
-        application.has_one_result_per_input |= self.one_result_per_input;
-        application.is_unframed |= self.unframed;
-        application.has_tombstones |= self.tombstones;
-        application.has_malformed_record |= self.malformed;
-        application.has_tls |= self.tls;
-        replace(&mut application.records, &self.records);
-        replace(&mut application.records_per_second, &self.rate);
-        application.has_transactional_input |= self.transactional_input;
-        replace(&mut application.sends, &self.sends);
-        replace(&mut application.instances, &self.instances);
+        replace(&mut application.input.http, &self.http_input);
+        replace(&mut application.input.keys, &self.keys);
+        replace(&mut application.input.schema, &self.schema);
+        replace(&mut application.input.key_schema, &self.key_schema);
+        replace(&mut application.input.schema_id, &self.schema_id);
+        application.process.dependencies.extend_from_slice(&self.dependencies);
+        application.results.commands.extend_from_slice(&self.results);
+        application.results.ignore.extend_from_slice(&self.ignore);
+        application.process.users.extend_from_slice(&self.users);
+        application.process.security.extend_from_slice(&self.security);
+        application.results.has_one_result_per_input |= self.one_result_per_input;
+        application.input.is_unframed |= self.unframed;
+        application.input.has_tombstones |= self.tombstones;
+        application.input.has_malformed_record |= self.malformed;
+        application.process.has_tls |= self.tls;
+        replace(&mut application.input.records, &self.records);
+        replace(&mut application.input.records_per_second, &self.rate);
+        application.input.is_transactional |= self.transactional_input;
+        replace(&mut application.results.sends, &self.sends);
+        replace(&mut application.process.instances, &self.instances);
         if let Some(clock) = &self.clock {
-            application.has_real_clock = clock == "real";
+            application.process.has_real_clock = clock == "real";
         }
         let restart =
             RESTART_POLICIES.iter().find(|(word, _)| self.restart.as_deref() == Some(word));
-        replace(&mut application.restart, &restart.map(|(_, policy)| *policy));
-        replace(&mut application.recovers_within, &self.recovers_within);
-        replace(&mut application.session_timeout, &self.session_timeout);
-        replace(&mut application.reset, &self.reset);
-        replace(&mut application.bootstrap_variable, &self.bootstrap_variable);
+        replace(&mut application.process.restart, &restart.map(|(_, policy)| *policy));
+        replace(&mut application.results.recovers_within, &self.recovers_within);
+        replace(&mut application.process.session_timeout, &self.session_timeout);
+        replace(&mut application.process.reset, &self.reset);
+        replace(&mut application.process.bootstrap_variable, &self.bootstrap_variable);
     }
 }
 
@@ -369,7 +369,7 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), CommandError> {
     let apply = &|application: &mut Application| {
         args.application.apply(&args.command, &samples, application);
         let variables = args.import.options().variables.into_iter();
-        application.env.extend(variables.map(|(name, value)| format!("{name}={value}")));
+        application.process.env.extend(variables.map(|(name, value)| format!("{name}={value}")));
     };
     let default_name = &args.application.name.clone().unwrap_or_else(|| name_of(&args.command));
     let mut target = TargetCluster::FromScenario;
@@ -431,7 +431,8 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), CommandError> {
 
 /// A missing program is invalid input, like a missing file.
 fn check_program_exists(scenario: &Scenario) -> Result<(), CommandError> {
-    let program = scenario.application.as_ref().and_then(|application| application.command.first());
+    let program =
+        scenario.application.as_ref().and_then(|application| application.process.command.first());
     // A placeholder such as `{env:NAME}` is only replaced when the program starts.
     let Some(program) = program.filter(|program| !program.contains('{')) else { return Ok(()) };
     let search_path = std::env::var_os("PATH").unwrap_or_default();

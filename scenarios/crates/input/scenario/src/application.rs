@@ -21,6 +21,17 @@ use crate::table_writer::{Table, Value};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Application {
     pub name: String,
+    pub process: ProcessOptions,
+    /// The remote hosts that dependencies, `reset` and `results` may reach. This is the user's
+    /// consent, so it is neither read from a file nor saved in one.
+    pub allowed_hosts: Vec<String>,
+    pub input: InputOptions,
+    pub results: ResultOptions,
+}
+
+/// How the application's processes are run, and what they can connect to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProcessOptions {
     pub command: Vec<String>,
     /// Each entry is `NAME=VALUE`.
     pub env: Vec<String>,
@@ -28,13 +39,9 @@ pub struct Application {
     pub bootstrap_variable: Option<String>,
     pub instances: u32,
     pub has_real_clock: bool,
-    /// The remote hosts that dependencies, `reset` and `results` may reach. This is the user's
-    /// consent, so it is neither read from a file nor saved in one.
-    pub allowed_hosts: Vec<String>,
     pub restart: RestartPolicy,
     pub session_timeout: Option<Duration>,
     pub first_effect_takes: Option<Duration>,
-
     pub has_tls: bool,
     /// Each entry is `NAME:PASSWORD`.
     pub users: Vec<String>,
@@ -43,10 +50,14 @@ pub struct Application {
     /// Each entry is a [`Dependency`] once its `{env:NAME}` references are expanded.
     pub dependencies: Vec<String>,
     pub call_fault: Option<CallFault>,
+}
 
-    pub input: Option<String>,
+/// The records or HTTP requests that the simulator sends to the application.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InputOptions {
+    pub topic: Option<String>,
     /// An [`HttpInput`].
-    pub http_input: Option<String>,
+    pub http: Option<String>,
     pub samples: Vec<Sample>,
     pub keys: Option<u64>,
     pub schema: Option<String>,
@@ -57,12 +68,16 @@ pub struct Application {
     pub has_malformed_record: bool,
     pub records: Option<u64>,
     pub records_per_second: u64,
-    pub has_transactional_input: bool,
+    pub is_transactional: bool,
+}
 
+/// Where the application's results are found, and the guarantees that they must meet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResultOptions {
     pub output: Option<String>,
     pub dead_letters: Option<String>,
     pub other_topics: Option<Vec<String>>,
-    pub results: Vec<String>,
+    pub commands: Vec<String>,
     pub ignore: Vec<String>,
     pub id_location: Option<IdLocation>,
     pub has_one_result_per_input: bool,
@@ -129,75 +144,88 @@ impl Application {
     pub fn new(name: &str) -> Self {
         Self {
             name: name.to_owned(),
-            command: Vec::new(),
-            env: Vec::new(),
-            reset: None,
-            bootstrap_variable: None,
-            instances: 1,
-            has_real_clock: false,
+            process: ProcessOptions {
+                command: Vec::new(),
+                env: Vec::new(),
+                reset: None,
+                bootstrap_variable: None,
+                instances: 1,
+                has_real_clock: false,
+                restart: RESTART_POLICIES[0].1,
+                session_timeout: None,
+                first_effect_takes: None,
+                has_tls: false,
+                users: Vec::new(),
+                security: Vec::new(),
+                dependencies: Vec::new(),
+                call_fault: None,
+            },
             allowed_hosts: Vec::new(),
-            restart: RESTART_POLICIES[0].1,
-            session_timeout: None,
-            first_effect_takes: None,
-            has_tls: false,
-            users: Vec::new(),
-            security: Vec::new(),
-            dependencies: Vec::new(),
-            call_fault: None,
-            input: None,
-            http_input: None,
-            samples: vec![DEFAULT_SAMPLE.into()],
-            keys: None,
-            schema: None,
-            key_schema: None,
-            schema_id: None,
-            is_unframed: false,
-            has_tombstones: false,
-            has_malformed_record: false,
-            records: None,
-            records_per_second: DEFAULT_RECORDS_PER_SECOND,
-            has_transactional_input: false,
-            output: None,
-            dead_letters: None,
-            other_topics: None,
-            results: Vec::new(),
-            ignore: Vec::new(),
-            id_location: None,
-            has_one_result_per_input: false,
-            is_exactly_once: false,
-            is_in_order: false,
-            allows_at_risk: false,
-            sends: None,
-            recovers_within: DEFAULT_RECOVERY_TIME,
+            input: InputOptions {
+                topic: None,
+                http: None,
+                samples: vec![DEFAULT_SAMPLE.into()],
+                keys: None,
+                schema: None,
+                key_schema: None,
+                schema_id: None,
+                is_unframed: false,
+                has_tombstones: false,
+                has_malformed_record: false,
+                records: None,
+                records_per_second: DEFAULT_RECORDS_PER_SECOND,
+                is_transactional: false,
+            },
+            results: ResultOptions {
+                output: None,
+                dead_letters: None,
+                other_topics: None,
+                commands: Vec::new(),
+                ignore: Vec::new(),
+                id_location: None,
+                has_one_result_per_input: false,
+                is_exactly_once: false,
+                is_in_order: false,
+                allows_at_risk: false,
+                sends: None,
+                recovers_within: DEFAULT_RECOVERY_TIME,
+            },
         }
     }
 
     /// Whether the simulator drives the application, with records or with HTTP requests.
     pub fn has_input(&self) -> bool {
-        self.input.is_some() || self.http_input.is_some()
+        self.input.topic.is_some() || self.input.http.is_some()
     }
 
     /// Whether the application uses state outside the sandbox, so that its runs must take turns.
     pub fn has_outside_state(&self) -> bool {
-        self.reset.is_some() || self.has_real_dependency()
+        self.process.reset.is_some() || self.has_real_dependency()
     }
 
     pub fn has_real_dependency(&self) -> bool {
-        !self.dependencies.iter().all(|entry| entry.ends_with("=stub") || entry.contains("=stub:"))
+        !self
+            .process
+            .dependencies
+            .iter()
+            .all(|entry| entry.ends_with("=stub") || entry.contains("=stub:"))
     }
 
     /// The node names of the application's instances.
     pub fn nodes(&self) -> Vec<String> {
-        (1..=self.instances).map(|copy| format!("{}-{copy}", self.name)).collect()
+        (1..=self.process.instances).map(|copy| format!("{}-{copy}", self.name)).collect()
     }
 
     /// The topics that are used to verify the application: input, output and dead-letter topic.
     pub fn topics(&self) -> impl Iterator<Item = &str> {
-        [&self.input, &self.output, &self.dead_letters].into_iter().flatten().map(String::as_str)
+        [&self.input.topic, &self.results.output, &self.results.dead_letters]
+            .into_iter()
+            .flatten()
+            .map(String::as_str)
     }
 
     pub fn is_input(&self, topic: &str) -> bool {
-        self.input.as_deref() == Some(topic)
+        self.input.topic.as_deref() == Some(topic)
     }
 
     /// Whether the topic is declared as `output` or `dead-letters`.
@@ -229,33 +257,33 @@ impl ApplicationOverrides<'_> {
 
 /// All keys except `name`.
 fn keys(application: &mut Application, keys: &mut Keys<'_, '_>) {
-    process_keys(application, keys);
-    input_keys(application, keys);
-    result_keys(application, keys);
+    process_keys(&mut application.process, keys);
+    input_keys(&mut application.input, keys);
+    result_keys(&mut application.results, keys);
 }
 
-fn process_keys(application: &mut Application, keys: &mut Keys<'_, '_>) {
-    keys.key("command", "The program and its arguments").texts(&mut application.command);
+fn process_keys(process: &mut ProcessOptions, keys: &mut Keys<'_, '_>) {
+    keys.key("command", "The program and its arguments").texts(&mut process.command);
     keys.key("env", "Environment variables for all commands, each as NAME=VALUE")
-        .texts(&mut application.env);
-    keys.key("reset", "A shell command to execute before each run").text(&mut application.reset);
+        .texts(&mut process.env);
+    keys.key("reset", "A shell command to execute before each run").text(&mut process.reset);
     keys.key(
         "bootstrap-variable",
         "An additional environment variable that is set to the broker addresses",
     )
-    .text(&mut application.bootstrap_variable);
+    .text(&mut process.bootstrap_variable);
     keys.key("instances", "The number of instances (default: 1)").number_or(
-        &mut application.instances,
+        &mut process.instances,
         1,
         limits::INSTANCES,
     );
     keys.key("clock", "The clock that the application runs on (default: `simulated`)").word_or(
-        &mut application.has_real_clock,
+        &mut process.has_real_clock,
         false,
         &[("simulated", false), ("real", true)],
     );
     keys.key("restart", "The restart policy (default: `on-failure`)").word_or(
-        &mut application.restart,
+        &mut process.restart,
         RESTART_POLICIES[0].1,
         &RESTART_POLICIES,
     );
@@ -263,30 +291,30 @@ fn process_keys(application: &mut Application, keys: &mut Keys<'_, '_>) {
         "session-timeout",
         "Override the application's session.timeout.ms by rewriting its requests",
     )
-    .duration(&mut application.session_timeout);
+    .duration(&mut process.session_timeout);
     keys.key(
         "first-effect-takes",
         "Delay the application's first `done` report, to simulate a slow side effect",
     )
-    .duration(&mut application.first_effect_takes);
-    keys.key("tls", "Accept TLS connections to the brokers").flag(&mut application.has_tls);
-    keys.key("users", "The SASL users, each as NAME:PASSWORD").texts(&mut application.users);
+    .duration(&mut process.first_effect_takes);
+    keys.key("tls", "Accept TLS connections to the brokers").flag(&mut process.has_tls);
+    keys.key("users", "The SASL users, each as NAME:PASSWORD").texts(&mut process.users);
     keys.key("security", "Broker `ssl.` and `sasl.` settings, each as KEY=VALUE")
-        .texts(&mut application.security);
+        .texts(&mut process.security);
     keys.key(
         "dependencies",
         "The services that the application may reach, such as postgres://db:5432",
     )
-    .texts(&mut application.dependencies);
+    .texts(&mut process.dependencies);
     keys.key("call-fault", "A fault in one call to a dependency, or in one change to a file")
-        .table(&mut application.call_fault, read_call_fault, write_call_fault);
+        .table(&mut process.call_fault, read_call_fault, write_call_fault);
 }
 
-fn input_keys(application: &mut Application, keys: &mut Keys<'_, '_>) {
+fn input_keys(input: &mut InputOptions, keys: &mut Keys<'_, '_>) {
     keys.key("http-input", "Send the samples as HTTP requests, such as `POST :8080/orders`")
-        .text(&mut application.http_input);
+        .text(&mut input.http);
     keys.key("input", "The input topic, to which the simulator produces numbered records").custom(
-        &mut application.input,
+        &mut input.topic,
         read_topic,
         |topic| topic.into(),
     );
@@ -294,84 +322,81 @@ fn input_keys(application: &mut Application, keys: &mut Keys<'_, '_>) {
         "samples",
         "Templates for the input, used in rotation. `{id}` is replaced by the record's id",
     )
-    .with_default(&mut application.samples, vec![DEFAULT_SAMPLE.into()], |key, samples| {
+    .with_default(&mut input.samples, vec![DEFAULT_SAMPLE.into()], |key, samples| {
         key.custom(samples, read_samples, |samples| Value::list(samples.iter().map(write_sample)));
     });
     keys.key("keys", "The number of distinct input keys (default: no key repeats)")
-        .number(&mut application.keys, limits::INPUT_RECORDS);
+        .number(&mut input.keys, limits::INPUT_RECORDS);
     keys.key("schema", "An .avsc, .proto or .json schema for the input values")
-        .text(&mut application.schema);
-    keys.key("key-schema", "A schema file for the input keys").text(&mut application.key_schema);
+        .text(&mut input.schema);
+    keys.key("key-schema", "A schema file for the input keys").text(&mut input.key_schema);
     keys.key("schema-id", "The id of `schema` in your own schema registry")
-        .number(&mut application.schema_id, 0..=u32::MAX.into());
+        .number(&mut input.schema_id, 0..=u32::MAX.into());
     keys.key("unframed", "Encode the input without Schema Registry framing")
-        .flag(&mut application.is_unframed);
-    keys.key("tombstones", "Make some input records tombstones")
-        .flag(&mut application.has_tombstones);
-    keys.key("malformed", "Make one input record malformed")
-        .flag(&mut application.has_malformed_record);
+        .flag(&mut input.is_unframed);
+    keys.key("tombstones", "Make some input records tombstones").flag(&mut input.has_tombstones);
+    keys.key("malformed", "Make one input record malformed").flag(&mut input.has_malformed_record);
     keys.key(
         "records",
         "The number of input records. The run ends when all records and steps are complete",
     )
-    .number(&mut application.records, limits::INPUT_RECORDS);
+    .number(&mut input.records, limits::INPUT_RECORDS);
     keys.key("rate", "Input records per second (default: 20)").number_or(
-        &mut application.records_per_second,
+        &mut input.records_per_second,
         DEFAULT_RECORDS_PER_SECOND,
         limits::INPUT_RATE,
     );
     keys.key("transactional-input", "Write the input in transactions, some of which are aborted")
-        .flag(&mut application.has_transactional_input);
+        .flag(&mut input.is_transactional);
 }
 
-fn result_keys(application: &mut Application, keys: &mut Keys<'_, '_>) {
+fn result_keys(results: &mut ResultOptions, keys: &mut Keys<'_, '_>) {
     keys.key("output", "The topic to which the application writes its results").custom(
-        &mut application.output,
+        &mut results.output,
         read_topic,
         |topic| topic.into(),
     );
     keys.key("dead-letters", "A dead-letter topic. A record in this topic also counts as a result")
-        .custom(&mut application.dead_letters, read_topic, |topic| topic.into());
+        .custom(&mut results.dead_letters, read_topic, |topic| topic.into());
     keys.key(
         "other-topics",
         "The cluster's topics to create in addition to the application's topics. Its other \
          topics are not created",
     )
-    .custom(&mut application.other_topics, read_other_topics, |topics| Value::texts(topics));
+    .custom(&mut results.other_topics, read_other_topics, |topics| Value::texts(topics));
     keys.key("results", "Shell commands that print one result per line")
-        .texts(&mut application.results);
-    keys.key("ignore", "The outputs and fields that are not verified")
-        .texts(&mut application.ignore);
+        .texts(&mut results.commands);
+    keys.key("ignore", "The outputs and fields that are not verified").texts(&mut results.ignore);
     keys.key(
         "match",
         "Where an output record holds the id of its input record: key, value, header:NAME or \
          json:FIELD",
     )
-    .custom(&mut application.id_location, read_id_location, |location| Value::text(location));
+    .custom(&mut results.id_location, read_id_location, |location| Value::text(location));
     keys.key("one-result-per-input", "Fail if an input has no result, even in a fault-free run")
-        .flag(&mut application.has_one_result_per_input);
+        .flag(&mut results.has_one_result_per_input);
     keys.key("guarantee", "The processing guarantee to verify (default: `at-least-once`)").word_or(
-        &mut application.is_exactly_once,
+        &mut results.is_exactly_once,
         false,
         &[("at-least-once", false), ("exactly-once", true)],
     );
     keys.key("in-order", "Require results to preserve the order of their input partition")
-        .flag(&mut application.is_in_order);
+        .flag(&mut results.is_in_order);
     keys.key(
         "allow-at-risk",
         "Allow offsets to be committed before their results are acknowledged",
     )
-    .flag(&mut application.allows_at_risk);
+    .flag(&mut results.allows_at_risk);
     keys.key(
         "sends",
         "For an application without `input`: the minimum number of records that it must send",
     )
-    .number(&mut application.sends, 0..=u64::MAX);
+    .number(&mut results.sends, 0..=u64::MAX);
     keys.key(
         "recovers-within",
         "How long the application may go without progress after the faults (default: 120s)",
     )
-    .duration_or(&mut application.recovers_within, DEFAULT_RECOVERY_TIME);
+    .duration_or(&mut results.recovers_within, DEFAULT_RECOVERY_TIME);
 }
 
 pub(crate) fn write(application: &Application) -> Table {
@@ -396,7 +421,7 @@ pub(crate) fn read(
     // These two are shorthands, which are saved as parts of each sample.
     let key = text(fields, "key", "The record key of the samples that have none");
     let headers = fields.plain_texts("headers", "Headers for all samples, each as NAME=VALUE");
-    for sample in &mut application.samples {
+    for sample in &mut application.input.samples {
         sample.key = sample.key.take().or(key.clone());
         sample.headers.extend_from_slice(&headers);
     }
@@ -410,15 +435,15 @@ pub(crate) fn read(
 
 pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
     Keys::check(keys, application, fields);
-    if application.samples.is_empty() {
+    if application.input.samples.is_empty() {
         fields.report_missing("samples").help("add at least one sample value");
     }
-    if application.command.is_empty() {
+    if application.process.command.is_empty() {
         fields
             .report_missing("command")
             .help("add the program to run, such as `command = [\"python\", \"shop.py\"]`");
     }
-    if !application.has_input() && application.output.is_none() {
+    if !application.has_input() && application.results.output.is_none() {
         fields.report_missing("input").help(
             "add an `input` topic, an `output` topic or both, so that results can be verified",
         );
@@ -431,22 +456,23 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
             "`input`, `output` and `dead-letters` must be different topics",
         );
     }
-    let has_samples = fields.has("samples") || application.samples != Application::new("").samples;
-    let input = ("input", application.input.is_some());
+    let has_samples =
+        fields.has("samples") || application.input.samples != Application::new("").input.samples;
+    let input = ("input", application.input.topic.is_some());
     let any_input = ("input", application.has_input());
-    let schema = ("schema", application.schema.is_some());
+    let schema = ("schema", application.input.schema.is_some());
     for (key, is_set, (required, is_present)) in [
         ("samples", has_samples, any_input),
-        ("keys", application.keys.is_some(), any_input),
-        ("schema", application.schema.is_some(), any_input),
-        ("malformed", application.has_malformed_record, any_input),
-        ("results", !application.results.is_empty(), any_input),
-        ("one-result-per-input", application.has_one_result_per_input, any_input),
-        ("transactional-input", application.has_transactional_input, input),
-        ("tombstones", application.has_tombstones, input),
-        ("key-schema", application.key_schema.is_some(), input),
-        ("schema-id", application.schema_id.is_some(), schema),
-        ("unframed", application.is_unframed, schema),
+        ("keys", application.input.keys.is_some(), any_input),
+        ("schema", application.input.schema.is_some(), any_input),
+        ("malformed", application.input.has_malformed_record, any_input),
+        ("results", !application.results.commands.is_empty(), any_input),
+        ("one-result-per-input", application.results.has_one_result_per_input, any_input),
+        ("transactional-input", application.input.is_transactional, input),
+        ("tombstones", application.input.has_tombstones, input),
+        ("key-schema", application.input.key_schema.is_some(), input),
+        ("schema-id", application.input.schema_id.is_some(), schema),
+        ("unframed", application.input.is_unframed, schema),
     ] {
         if is_set && !is_present {
             fields
@@ -456,37 +482,39 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
         }
     }
 
-    let nth = application.call_fault.as_ref().map(|fault| fault.nth);
+    let nth = application.process.call_fault.as_ref().map(|fault| fault.nth);
     fields.check_range("nth", nth, limits::POSITIVE);
     check_syntax(application, fields);
-    let http_input = ("http-input", application.http_input.is_some());
-    let real_clock = ("clock", application.has_real_clock);
+    let http_input = ("http-input", application.input.http.is_some());
+    let real_clock = ("clock", application.process.has_real_clock);
     fields.not_both_set(input, http_input);
-    fields.not_both_set(http_input, ("in-order", application.is_in_order));
+    fields.not_both_set(http_input, ("in-order", application.results.is_in_order));
     fields.not_both_set(real_clock, http_input);
-    fields.not_both_set(real_clock, ("dependencies", !application.dependencies.is_empty()));
-    fields.not_both_set(any_input, ("sends", application.sends.is_some()));
+    fields.not_both_set(real_clock, ("dependencies", !application.process.dependencies.is_empty()));
+    fields.not_both_set(any_input, ("sends", application.results.sends.is_some()));
     fields.not_both_set(
-        ("output", application.output.is_some()),
-        ("first-effect-takes", application.first_effect_takes.is_some()),
+        ("output", application.results.output.is_some()),
+        ("first-effect-takes", application.process.first_effect_takes.is_some()),
     );
 }
 
 fn check_syntax(application: &Application, fields: &TableReader<'_>) {
-    if let Some(text) = &application.http_input
+    if let Some(text) = &application.input.http
         && let Err(error) = text.parse::<HttpInput>()
     {
         report_syntax("http-input", error, fields);
     }
-    let mut literal = application.dependencies.iter().filter(|text| !text.contains("{env:"));
+    let mut literal =
+        application.process.dependencies.iter().filter(|text| !text.contains("{env:"));
     if let Some(error) = literal.find_map(|text| text.parse::<Dependency>().err()) {
         report_syntax("dependencies", error, fields);
     }
-    let headers = application.samples.iter().flat_map(|sample| sample.headers.clone()).collect();
+    let headers =
+        application.input.samples.iter().flat_map(|sample| sample.headers.clone()).collect();
     for (key, entries, separator, help) in [
-        ("env", &application.env, '=', "write each entry as NAME=VALUE"),
-        ("security", &application.security, '=', "write each entry as KEY=VALUE"),
-        ("users", &application.users, ':', "write each entry as NAME:PASSWORD"),
+        ("env", &application.process.env, '=', "write each entry as NAME=VALUE"),
+        ("security", &application.process.security, '=', "write each entry as KEY=VALUE"),
+        ("users", &application.process.users, ':', "write each entry as NAME:PASSWORD"),
         ("samples", &headers, '=', "write each header as NAME=VALUE"),
     ] {
         if entries.iter().any(|entry| !entry.contains(separator) || entry.starts_with(separator)) {

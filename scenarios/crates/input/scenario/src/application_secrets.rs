@@ -6,7 +6,7 @@ use std::ops::Range;
 use cluster::secrets::{MASK, find_secrets, find_secrets_in_script, is_secret};
 use cluster::shell;
 
-use crate::application::Application;
+use crate::application::{Application, ProcessOptions};
 
 const REFERENCE_START: &str = "{env:";
 /// Secrets of at least this length are masked wherever they appear. A shorter secret is masked only
@@ -43,9 +43,10 @@ pub struct Secrets {
 /// The settings besides `command` that may contain a secret. Each comes with the option that would
 /// precede it on a command line, which determines how its secrets are recognised.
 fn other_settings(application: &mut Application) -> Vec<(&'static str, &mut String)> {
-    let Application { reset, results, env, security, users, samples, .. } = application;
-    let scripts = reset.iter_mut().chain(results).map(|script| ("-c", script));
-    let headers = samples.iter_mut().flat_map(|sample| &mut sample.headers);
+    let ProcessOptions { reset, env, security, users, .. } = &mut application.process;
+    let scripts =
+        reset.iter_mut().chain(&mut application.results.commands).map(|script| ("-c", script));
+    let headers = application.input.samples.iter_mut().flat_map(|sample| &mut sample.headers);
     let assignments = env.iter_mut().chain(security).chain(headers).map(|entry| ("--env", entry));
     scripts.chain(assignments).chain(users.iter_mut().map(|user| ("--user", user))).collect()
 }
@@ -56,7 +57,7 @@ impl Secrets {
         let variables = std::env::vars_os().filter_map(|(name, value)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         });
-        let mut words = application.command.clone();
+        let mut words = application.process.command.clone();
         for (option, setting) in other_settings(&mut application.clone()) {
             words.extend([option.to_owned(), setting.clone()]);
         }
@@ -133,7 +134,7 @@ impl Secrets {
             }
             format!("{REFERENCE_START}{name}}}")
         };
-        application.command = self.replace(&application.command, &mut refer);
+        application.process.command = self.replace(&application.process.command, &mut refer);
         for (option, setting) in other_settings(application) {
             *setting = self.replace(&[option.to_owned(), setting.clone()], &mut refer).remove(1);
         }
@@ -232,9 +233,10 @@ mod tests {
             ),
         ] {
             let secrets = Secrets::new(&words(line), environment.clone());
-            let mut application = Application { command: words(line), ..Application::new("") };
+            let mut application = Application::new("");
+            application.process.command = words(line);
             secrets.redact(&mut application);
-            assert_eq!(application.command.join(" "), expected);
+            assert_eq!(application.process.command.join(" "), expected);
             assert_eq!(secrets.mask("key=17 letmein hunter2".to_owned()), "key=17 ****** ******");
         }
     }
@@ -249,18 +251,19 @@ mod tests {
     fn redacting_a_script_preserves_the_command_after_a_password() {
         let command = ["sh", "-c", "DB_PASSWORD=a,b ./shop --verbose"].map(str::to_owned);
         let reset = "export PGPASSWORD=hunter2; psql -f empty.sql".to_owned();
-        let mut redacted = Application {
-            command: command.to_vec(),
-            reset: Some(reset),
-            env: words("TOKEN=abc A=b"),
-            users: words("me:pw"),
-            ..Application::new("")
-        };
+        let mut redacted = Application::new("");
+        redacted.process.command = command.to_vec();
+        redacted.process.reset = Some(reset);
+        redacted.process.env = words("TOKEN=abc A=b");
+        redacted.process.users = words("me:pw");
         Secrets::new(&command, []).redact(&mut redacted);
-        assert_eq!(redacted.env, ["TOKEN={env:REHEARSAL_SECRET_3}", "A=b"]);
-        assert_eq!(redacted.users, ["me:{env:REHEARSAL_SECRET_4}"]);
-        assert_eq!(redacted.command[2], "DB_PASSWORD={env:REHEARSAL_SECRET_1} ./shop --verbose");
+        assert_eq!(redacted.process.env, ["TOKEN={env:REHEARSAL_SECRET_3}", "A=b"]);
+        assert_eq!(redacted.process.users, ["me:{env:REHEARSAL_SECRET_4}"]);
+        assert_eq!(
+            redacted.process.command[2],
+            "DB_PASSWORD={env:REHEARSAL_SECRET_1} ./shop --verbose"
+        );
         let expected = "export PGPASSWORD={env:REHEARSAL_SECRET_2}; psql -f empty.sql";
-        assert_eq!(redacted.reset.as_deref(), Some(expected));
+        assert_eq!(redacted.process.reset.as_deref(), Some(expected));
     }
 }

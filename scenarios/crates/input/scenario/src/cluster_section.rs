@@ -3,7 +3,9 @@
 //!
 //! The files themselves are read by [`import`].
 
-use cluster::{Cluster, ImportOptions, LivenessProbe, StartTime, Topic, is_node_specific_key};
+use cluster::{
+    Cluster, Hardware, ImportOptions, LivenessProbe, StartTime, Topic, is_node_specific_key,
+};
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, WorkTime};
 use serde::Serialize;
@@ -66,6 +68,25 @@ pub struct ClusterSection {
     pub topics: Vec<Located<Topic>>,
     /// The names of the `best-effort` topics, whose creation may fail.
     pub best_effort_topics: Vec<String>,
+    pub hardware: HardwareOverrides,
+    /// The number and layout of the KRaft controllers that are added to a ZooKeeper-mode cluster
+    /// for a migration.
+    pub migrate_to: Option<Located<(u64, ControllerLayout)>>,
+    /// The names or patterns of the nodes that stay down until a step starts them.
+    pub new_nodes: Vec<Located<String>>,
+    /// The number of brokers that are added to the cluster and stay down until a step starts them.
+    pub added_brokers: u64,
+    /// The number of voters that are added to the cluster, and that the other nodes do not list.
+    pub added_voters: Option<Located<u64>>,
+    /// The names or patterns of the brokers that are removed from the cluster.
+    pub left_out: Vec<Located<String>>,
+    /// Whether the topics in the imported files are ignored.
+    pub has_only_own_topics: bool,
+}
+
+/// The keys of `[cluster]` that override the speeds, sizes and timings of the cluster's hardware.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HardwareOverrides {
     /// `link_speed`, `host_speed` and `disk_speed` are in bytes per second. `None` uses the default
     /// for a typical machine.
     pub link_speed: Option<u64>,
@@ -81,19 +102,32 @@ pub struct ClusterSection {
     pub controller_start_time: Option<DurationRange>,
     pub work_time: Option<DurationRange>,
     pub catch_up_time: Option<Duration>,
-    /// The number and layout of the KRaft controllers that are added to a ZooKeeper-mode cluster
-    /// for a migration.
-    pub migrate_to: Option<Located<(u64, ControllerLayout)>>,
-    /// The names or patterns of the nodes that stay down until a step starts them.
-    pub new_nodes: Vec<Located<String>>,
-    /// The number of brokers that are added to the cluster and stay down until a step starts them.
-    pub added_brokers: u64,
-    /// The number of voters that are added to the cluster, and that the other nodes do not list.
-    pub added_voters: Option<Located<u64>>,
-    /// The names or patterns of the brokers that are removed from the cluster.
-    pub left_out: Vec<Located<String>>,
-    /// Whether the topics in the imported files are ignored.
-    pub has_only_own_topics: bool,
+}
+
+impl HardwareOverrides {
+    fn apply_to(&self, hardware: &mut Hardware) {
+        hardware.link_speed = self.link_speed.unwrap_or(hardware.link_speed);
+        hardware.host_speed = self.host_speed.or(hardware.host_speed);
+        hardware.liveness_probe = self.liveness_probe.or(hardware.liveness_probe);
+        hardware.disk_size = self.disk_size.or(hardware.disk_size);
+        hardware.broker_stop_time = self.broker_stop_time.unwrap_or(hardware.broker_stop_time);
+        hardware.disk_speed = self.disk_speed.unwrap_or(hardware.disk_speed);
+        hardware.dns_cache = self.dns_cache.unwrap_or(hardware.dns_cache);
+        hardware.catch_up_time = self.catch_up_time.unwrap_or(hardware.catch_up_time);
+        if let Some(range) = self.zookeeper_start_time {
+            hardware.zookeeper_start_time = start_time(range);
+        }
+        if let Some(range) = self.broker_start_time {
+            hardware.broker_start_time = start_time(range);
+        }
+        if let Some(range) = self.controller_start_time {
+            hardware.controller_start_time = start_time(range);
+        }
+        if let Some(range) = self.work_time {
+            let shortest = range.min.unwrap_or_default();
+            hardware.work_time = WorkTime { shortest, longest: range.max.unwrap_or(shortest) };
+        }
+    }
 }
 
 /// The source of the ZooKeeper servers or controllers.
@@ -289,28 +323,7 @@ impl ClusterSection {
                 set_property(&mut server.properties, key, value, from);
             }
         }
-        let hardware = &mut cluster.hardware;
-        hardware.link_speed = self.link_speed.unwrap_or(hardware.link_speed);
-        hardware.host_speed = self.host_speed.or(hardware.host_speed);
-        hardware.liveness_probe = self.liveness_probe.or(hardware.liveness_probe);
-        hardware.disk_size = self.disk_size.or(hardware.disk_size);
-        hardware.broker_stop_time = self.broker_stop_time.unwrap_or(hardware.broker_stop_time);
-        hardware.disk_speed = self.disk_speed.unwrap_or(hardware.disk_speed);
-        hardware.dns_cache = self.dns_cache.unwrap_or(hardware.dns_cache);
-        hardware.catch_up_time = self.catch_up_time.unwrap_or(hardware.catch_up_time);
-        if let Some(range) = self.zookeeper_start_time {
-            hardware.zookeeper_start_time = start_time(range);
-        }
-        if let Some(range) = self.broker_start_time {
-            hardware.broker_start_time = start_time(range);
-        }
-        if let Some(range) = self.controller_start_time {
-            hardware.controller_start_time = start_time(range);
-        }
-        if let Some(range) = self.work_time {
-            let shortest = range.min.unwrap_or_default();
-            hardware.work_time = WorkTime { shortest, longest: range.max.unwrap_or(shortest) };
-        }
+        self.hardware.apply_to(&mut cluster.hardware);
         if cluster.connect_string.is_empty() {
             cluster.connect_string = generated_nodes::connect_string(&cluster);
         }
@@ -412,10 +425,10 @@ pub(crate) fn check(section: &ClusterSection, fields: &TableReader<'_>) {
             .check_key(&Located { value: key.clone(), span: value.span.clone() }, cx);
     }
     check_topic_names(&section.topics, cx);
-    fields.check_range("disk-size", section.disk_size, limits::DISK_SIZE);
+    fields.check_range("disk-size", section.hardware.disk_size, limits::DISK_SIZE);
     let added_voters = section.added_voters.as_ref().map(|count| count.value);
     fields.check_range("add-voters", added_voters, limits::SERVERS);
-    if let Some(probe) = section.liveness_probe {
+    if let Some(probe) = section.hardware.liveness_probe {
         for limit in probe.startup_timeout.into_iter().chain([probe.fails_after]) {
             check_probe(&fields.locate("liveness-probe", limit), cx);
         }
@@ -561,7 +574,7 @@ fn keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
     keys.key("new-nodes", "Nodes that do not run until a step starts them")
         .located_texts(&mut section.new_nodes);
     setting_keys(section, keys);
-    hardware_keys(section, keys);
+    hardware_keys(&mut section.hardware, keys);
     keys.key(
         "add-brokers",
         "The number of brokers to add. They copy the last broker's settings, and stay down until \
@@ -661,67 +674,67 @@ fn setting_keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
     .collection(&mut section.kafka_mechanisms, KafkaOverrides::read, write_mechanisms);
 }
 
-fn hardware_keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
+fn hardware_keys(hardware: &mut HardwareOverrides, keys: &mut Keys<'_, '_>) {
     keys.key(
         "link-speed",
         "The bandwidth between two hosts, in bytes per second (default: 125000000, or 1 Gbit/s)",
     )
-    .number(&mut section.link_speed, limits::SPEED);
+    .number(&mut hardware.link_speed, limits::SPEED);
     keys.key(
         "host-speed",
         "A node's total bandwidth, in bytes per second in each direction (default: unlimited)",
     )
-    .number(&mut section.host_speed, limits::SPEED);
+    .number(&mut hardware.host_speed, limits::SPEED);
     keys.key("disk-speed", "The throughput of each disk, in bytes per second (default: 200000000)")
-        .number(&mut section.disk_speed, limits::SPEED);
+        .number(&mut hardware.disk_speed, limits::SPEED);
     keys.key(
         "dns-cache",
         "The DNS TTL: how long a node's name resolves to its old address after `new-address` \
          (default: 30s)",
     )
-    .duration(&mut section.dns_cache);
+    .duration(&mut hardware.dns_cache);
     keys.key(
         "disk-size",
         "The size of each broker's disk, such as `100GB` (default: from the imported files, or \
          unlimited). A broker whose disk is full halts",
     )
-    .custom(&mut section.disk_size, topic::read_size, |bytes| topic::write_size(*bytes));
+    .custom(&mut hardware.disk_size, topic::read_size, |bytes| topic::write_size(*bytes));
     keys.key(
         "liveness-probe",
         "Kill and restart a broker that does not start or stops responding: it is paused, its \
          disk is stalled, or all its request handlers are blocked",
     )
-    .table(&mut section.liveness_probe, read_liveness_probe, write_liveness_probe);
+    .table(&mut hardware.liveness_probe, read_liveness_probe, write_liveness_probe);
     keys.key(
         "broker-stop-time",
         "The time that a stopping broker needs to flush and close its logs (default: 0s). If a \
          grace period expires first, the broker is killed and must recover its logs",
     )
-    .duration(&mut section.broker_stop_time);
+    .duration(&mut hardware.broker_stop_time);
     keys.key(
         "zookeeper-start-time",
         "The startup time of a ZooKeeper server (default for restarts: `1s..2s`)",
     )
-    .duration_range(&mut section.zookeeper_start_time);
+    .duration_range(&mut hardware.zookeeper_start_time);
     keys.key("broker-start-time", "The startup time of a broker (default for restarts: `2s..5s`)")
-        .duration_range(&mut section.broker_start_time);
+        .duration_range(&mut hardware.broker_start_time);
     keys.key(
         "controller-start-time",
         "The startup time of a dedicated controller (default for restarts: `2s..4s`)",
     )
-    .duration_range(&mut section.controller_start_time);
+    .duration_range(&mut hardware.controller_start_time);
     keys.key(
         "work-time",
         "The time that a server takes for one internal task (default: `5ms..70ms`). A role \
          change counts as one or two tasks, and starting or stopping a service as ten",
     )
-    .duration_range(&mut section.work_time);
+    .duration_range(&mut hardware.work_time);
     keys.key(
         "catch-up-time",
         "How long a restarted broker replicates no records, representing load that is not \
          simulated (default: 0s)",
     )
-    .duration(&mut section.catch_up_time);
+    .duration(&mut hardware.catch_up_time);
 }
 
 /// Reads the `[cluster]` table.
@@ -738,7 +751,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     }
     section.brokers = section.brokers.max(section.source.combined_nodes());
     fields.not_both("racks", "zones");
-    fields.check_range("disk-size", section.disk_size, limits::DISK_SIZE);
+    fields.check_range("disk-size", section.hardware.disk_size, limits::DISK_SIZE);
     if let Some(version) = section.kafka_version {
         check_version(version, &section.source, fields);
     }

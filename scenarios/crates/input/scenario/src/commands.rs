@@ -11,11 +11,11 @@ use crate::{Scenario, ScenarioError};
 
 /// Lists everything that determines which code runs, including variables such as `LD_PRELOAD`.
 fn list_commands(application: &Application) -> String {
-    let mut parts = vec![format!("command `{}`", shell::join(&application.command))];
-    parts.extend(application.reset.iter().map(|script| format!("reset `{script}`")));
-    parts.extend(application.results.iter().map(|script| format!("results `{script}`")));
-    parts.extend(application.env.iter().map(|variable| format!("env `{variable}`")));
-    if application.has_real_clock {
+    let mut parts = vec![format!("command `{}`", shell::join(&application.process.command))];
+    parts.extend(application.process.reset.iter().map(|script| format!("reset `{script}`")));
+    parts.extend(application.results.commands.iter().map(|script| format!("results `{script}`")));
+    parts.extend(application.process.env.iter().map(|variable| format!("env `{variable}`")));
+    if application.process.has_real_clock {
         parts.push("all without containment (`clock = \"real\"`)".to_owned());
     }
     // A line break ends a shell comment, so it must not be shown as a space.

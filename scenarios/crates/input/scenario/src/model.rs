@@ -59,7 +59,7 @@ impl Scenario {
             cluster_section::share_zone(&mut cluster, nodes.iter().map(|node| node.as_str()));
         }
         if let Some(application) = &self.application
-            && let Some(others) = &application.other_topics
+            && let Some(others) = &application.results.other_topics
         {
             cluster.topics.retain(|topic| {
                 others.iter().any(|other| topic.name == *other)

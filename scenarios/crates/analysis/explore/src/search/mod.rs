@@ -145,7 +145,7 @@ pub fn search(
         if !options.denies_known {
             base.expect.known = KnownIssue::ALL.to_vec();
         }
-        application_of(&mut base).records.get_or_insert(RECORDS);
+        application_of(&mut base).input.records.get_or_insert(RECORDS);
     }
     let cores = parallel::cores();
     let jobs = if application.has_outside_state() { 1 } else { options.jobs.unwrap_or(cores) };
@@ -213,7 +213,11 @@ impl Trial {
     fn outcome(&self, point: &Point) -> PointOutcome {
         let was_evaluated = !self.report().summary.is_empty();
         let has_fault = !point.scenario.steps.is_empty()
-            || point.scenario.application.as_ref().is_some_and(|app| app.call_fault.is_some());
+            || point
+                .scenario
+                .application
+                .as_ref()
+                .is_some_and(|app| app.process.call_fault.is_some());
         let was_injected = !self.run.steps.is_empty() || self.report().call_fault.is_some();
         match self.run.verdict {
             Verdict::Fail => PointOutcome::Failed,
@@ -246,8 +250,8 @@ impl Searcher<'_> {
     fn search(mut self) -> Search {
         let started = Instant::now();
         let cpu_before = process::cpu_time_of_children();
-        let is_search = self.base.steps.is_empty() && self.application.call_fault.is_none();
-        let adds_topics = is_search && self.application.other_topics.is_none();
+        let is_search = self.base.steps.is_empty() && self.application.process.call_fault.is_none();
+        let adds_topics = is_search && self.application.results.other_topics.is_none();
         let mut first = self.run_first(adds_topics);
         if adds_topics && self.add_topics(&first.report().client.missing_topics) {
             first = self.run_first(false);
@@ -255,9 +259,9 @@ impl Searcher<'_> {
         if !first.has_worked() || !is_search {
             return self.finish(first, Vec::new());
         }
-        if self.application.has_real_clock
+        if self.application.process.has_real_clock
             && self.options.jobs.is_none()
-            && self.application.reset.is_none()
+            && self.application.process.reset.is_none()
         {
             let load =
                 (process::cpu_time_of_children() - cpu_before).div_duration_f64(started.elapsed());
@@ -271,7 +275,9 @@ impl Searcher<'_> {
             self.notes.push(note.to_owned());
             return self.finish(second, Vec::new());
         }
-        if !self.application.has_real_clock && first.run.fingerprint != second.run.fingerprint {
+        if !self.application.process.has_real_clock
+            && first.run.fingerprint != second.run.fingerprint
+        {
             let note = "two runs with the same seed differed, so a replay repeats the faults but \
                  not the exact run";
             self.notes.push(note.to_owned());
@@ -323,10 +329,10 @@ impl Searcher<'_> {
     /// second run has two instances.
     fn repeat(&mut self, first: &Trial) -> (Trial, Option<Trial>) {
         let needs_two_instances =
-            first.report().client.group.is_some() && self.application.instances == 1;
+            first.report().client.group.is_some() && self.application.process.instances == 1;
         let mut second = self.base.clone();
         if needs_two_instances {
-            application_of(&mut second).instances = 2;
+            application_of(&mut second).process.instances = 2;
         }
         let trials = parallel::map(self.jobs, 2, |index| {
             if index == 0 { self.run_exactly(&self.base) } else { self.run(&second) }
@@ -339,7 +345,7 @@ impl Searcher<'_> {
             !trials[1].has_worked_like(first)
         };
         let has_conflict = !trials[0].has_worked_like(first) || has_second_failed;
-        if has_conflict && self.application.has_real_clock && self.jobs > 1 {
+        if has_conflict && self.application.process.has_real_clock && self.jobs > 1 {
             self.jobs = 1;
             self.notes.push(
                 "parallel runs interfered with each other, so they were executed sequentially"
@@ -356,13 +362,13 @@ impl Searcher<'_> {
 
     fn apply_baseline(&mut self, report: &ApplicationReport) {
         let application = &self.application;
-        if !application.has_input() && application.sends.is_none() {
-            application_of(&mut self.base).sends = Some(report.records);
+        if !application.has_input() && application.results.sends.is_none() {
+            application_of(&mut self.base).results.sends = Some(report.records);
         }
         let partitions: i32 = self.cluster.topics.iter().map(|topic| topic.partitions).sum();
         if partitions > PARTITIONS_MAX && self.base.clients.is_empty() {
             let topics = report.client.topics.iter().cloned();
-            application_of(&mut self.base).other_topics = Some(topics.collect());
+            application_of(&mut self.base).results.other_topics = Some(topics.collect());
         }
     }
 
@@ -379,7 +385,7 @@ impl Searcher<'_> {
         points.add_worst_crashes();
         let worst_crashes = points.all.len();
         points.add_call_faults(&report.calls);
-        if application.input.is_some() {
+        if application.input.topic.is_some() {
             points.add_call_faults_in_backlog(&report.calls, report.records);
         }
         points.add_inputs();
@@ -389,9 +395,9 @@ impl Searcher<'_> {
                  replace the reports with --results";
             self.notes.push(note.to_owned());
         }
-        if client.has_reports && (!application.has_real_clock || client.reports_by_http) {
+        if client.has_reports && (!application.process.has_real_clock || client.reports_by_http) {
             points.add_slow_effect();
-        } else if application.has_real_clock && application.output.is_none() {
+        } else if application.process.has_real_clock && application.results.output.is_none() {
             let note = "committing before a slow side effect finishes was not tested: on the real \
                  clock, only reports to REHEARSAL_URL can be delayed";
             self.notes.push(note.to_owned());
@@ -511,7 +517,7 @@ impl Searcher<'_> {
     fn confirm(&mut self, mut trial: Trial) -> Trial {
         if trial.run.verdict == Verdict::Pass
             || !trial.has_shortcuts
-            || self.application.has_real_clock
+            || self.application.process.has_real_clock
         {
             return trial;
         }
@@ -550,8 +556,9 @@ impl Searcher<'_> {
              acknowledged records"
                 .to_owned()
         } else {
-            let once = if application.is_exactly_once { "exactly once" } else { "at least once" };
-            let order = if application.is_in_order { ", in order" } else { "" };
+            let once =
+                if application.results.is_exactly_once { "exactly once" } else { "at least once" };
+            let order = if application.results.is_in_order { ", in order" } else { "" };
             let scope = if points.iter().any(|point| point.outcome == PointOutcome::Skipped) {
                 " at all injection points that were not skipped"
             } else {
@@ -578,8 +585,8 @@ impl Searcher<'_> {
     /// input.
     fn note_limits_of_pass(&mut self, client: &ClientProfile, has_tried_points: bool) {
         let application = &self.application;
-        let had_aborted_input =
-            application.has_transactional_input || application.is_exactly_once && has_tried_points;
+        let had_aborted_input = application.input.is_transactional
+            || application.results.is_exactly_once && has_tried_points;
         if client.reads_committed == Some(false) && !had_aborted_input {
             let note = "the application would also process aborted records. If its real input is \
                  transactional, test it with `transactional-input`";
@@ -589,7 +596,7 @@ impl Searcher<'_> {
             let note = "without acks=all, a leader failure can lose acknowledged records";
             self.notes.push(note.to_owned());
         }
-        if application.is_in_order && client.acks.is_some() && !client.is_idempotent {
+        if application.results.is_in_order && client.acks.is_some() && !client.is_idempotent {
             let note = "without idempotence, ordering only holds while at most one batch per \
                  partition is in flight, which may change under higher load";
             self.notes.push(note.to_owned());
@@ -612,7 +619,7 @@ impl Searcher<'_> {
         let trial = self.run_unless(&point.scenario, is_cancelled)?;
         let mut scenario = point.scenario.clone();
         if trial.outcome(point) == PointOutcome::NotReached
-            && let Some(fault) = &mut application_of(&mut scenario).call_fault
+            && let Some(fault) = &mut application_of(&mut scenario).process.call_fault
             && let Some(site) = trial.report().calls.iter().rfind(|site| site.name == fault.call)
         {
             fault.nth = site.nth;

@@ -50,8 +50,8 @@ pub(super) fn application_of(scenario: &mut Scenario) -> &mut Application {
 
 /// For a fault after which the application is not expected to keep running.
 fn allow_restart(application: &mut Application) {
-    if application.restart == RestartPolicy::No {
-        application.restart = RestartPolicy::OnFailure { max_retries: 0 };
+    if application.process.restart == RestartPolicy::No {
+        application.process.restart = RestartPolicy::OnFailure { max_retries: 0 };
     }
 }
 
@@ -85,8 +85,11 @@ impl<'a> Points<'a> {
         client: &'a ClientProfile,
     ) -> Self {
         let busiest = client.output_requests.iter().max_by_key(|(_, count)| **count);
-        let declared =
-            application.output.as_ref().filter(|topic| client.output_requests.contains_key(*topic));
+        let declared = application
+            .results
+            .output
+            .as_ref()
+            .filter(|topic| client.output_requests.contains_key(*topic));
         let output = declared.or(busiest.map(|(topic, _)| topic));
         Self { base, application, client, output, all: Vec::new() }
     }
@@ -130,13 +133,16 @@ impl<'a> Points<'a> {
             count = self.client.output_requests[topic];
         }
         // The bridge's own FindCoordinator request comes first.
-        let skipped =
-            if api == Api::FindCoordinator && self.application.input.is_some() { 1 } else { 0 };
+        let skipped = if api == Api::FindCoordinator && self.application.input.topic.is_some() {
+            1
+        } else {
+            0
+        };
         request.nth(skipped + third_of_share(count, instances).max(1))
     }
 
     fn request(&self, api: Api) -> Request {
-        self.request_among(api, self.application.instances)
+        self.request_among(api, self.application.process.instances)
     }
 
     /// The API that the application calls continuously while it is working.
@@ -211,7 +217,7 @@ impl<'a> Points<'a> {
                 }
                 let fault = CallFault { call: name.clone(), nth: *nth, action };
                 let point = self.add(fault.to_string(), []);
-                point.call_fault = Some(fault);
+                point.process.call_fault = Some(fault);
                 if matches!(action, KillBefore | KillAfter | Hang) {
                     allow_restart(point);
                 }
@@ -232,8 +238,8 @@ impl<'a> Points<'a> {
                 let fault = CallFault { call: site.name.clone(), nth: site.nth / 2 + 1, action };
                 let what = action.describe(&format!("`{}`", site.name));
                 let point = self.add(format!("during a backlog, {what}"), []);
-                point.call_fault = Some(fault);
-                point.records_per_second = BACKLOG_RATE;
+                point.process.call_fault = Some(fault);
+                point.input.records_per_second = BACKLOG_RATE;
                 allow_restart(point);
             }
         }
@@ -243,8 +249,9 @@ impl<'a> Points<'a> {
     /// error handling.
     pub fn add_errors_for_samples(&mut self) {
         let (Some(topic), Some(ACKS_ALL | 1)) = (self.output, self.client.acks) else { return };
-        let first = third_of_share(self.client.output_requests[topic], self.application.instances);
-        for nth in (first + 1..).take(self.application.samples.len().min(SAMPLES_MAX) - 1) {
+        let first =
+            third_of_share(self.client.output_requests[topic], self.application.process.instances);
+        for nth in (first + 1..).take(self.application.input.samples.len().min(SAMPLES_MAX) - 1) {
             let error = "TOPIC_AUTHORIZATION_FAILED";
             let step = return_error(self.request(Api::Produce).nth(nth), error);
             allow_restart(self.add(format!("return {error} for Produce request {nth}"), [step]));
@@ -253,7 +260,7 @@ impl<'a> Points<'a> {
 
     /// `delivery.timeout.ms` defaults to 2 minutes in the Java client and 5 minutes in librdkafka.
     pub fn add_long_outage(&mut self) {
-        if self.output.is_some() && !self.application.has_real_clock {
+        if self.output.is_some() && !self.application.process.has_real_clock {
             let outage = drop_request(self.request(Api::Produce)).lasting(secs(310));
             self.add("make the output topic unavailable for five minutes", [outage]);
         }
@@ -283,13 +290,13 @@ impl<'a> Points<'a> {
     fn add_backlog(&mut self, title: &str, step: Option<Step>) -> &mut Application {
         let first_fetch = request(Api::Fetch).from(&self.first_instance());
         let point = self.add(title, step.map(|step| step.request(first_fetch).after(secs(1))));
-        point.records = Some(BACKLOG);
-        point.records_per_second = BACKLOG_RATE;
+        point.input.records = Some(BACKLOG);
+        point.input.records_per_second = BACKLOG_RATE;
         point
     }
 
     pub fn add_stalled_backlogs(&mut self, has_rebalances: bool) {
-        if self.application.input.is_none() {
+        if self.application.input.topic.is_none() {
             return;
         }
         let restart = stop(self.first_node()).lasting(secs(2));
@@ -299,26 +306,26 @@ impl<'a> Points<'a> {
         );
         self.add_backlog("kill the application during a backlog", Some(self.kill_program()));
         if has_rebalances {
-            let instances = self.application.instances.max(2);
+            let instances = self.application.process.instances.max(2);
             let title = format!("restart one of {instances} instances during a backlog");
-            self.add_backlog(&title, Some(restart)).instances = instances;
+            self.add_backlog(&title, Some(restart)).process.instances = instances;
         }
     }
 
     pub fn add_inputs(&mut self) {
-        if self.application.input.is_none() {
+        if self.application.input.topic.is_none() {
             return;
         }
         self.add_backlog(&format!("process a backlog of {BACKLOG} records"), None);
-        let mut samples = self.application.samples.iter();
-        if self.application.keys.is_none()
+        let mut samples = self.application.input.samples.iter();
+        if self.application.input.keys.is_none()
             && samples.any(|sample| sample.key.as_ref().is_none_or(|key| key.contains("{key}")))
         {
-            self.add("repeat the input keys", []).keys = Some(KEYS);
+            self.add("repeat the input keys", []).input.keys = Some(KEYS);
             self.all.last_mut().expect("the point was just added").repeats_keys = true;
         }
-        if self.application.is_exactly_once && !self.application.has_transactional_input {
-            self.add("abort transactions in the input topic", []).has_transactional_input = true;
+        if self.application.results.is_exactly_once && !self.application.input.is_transactional {
+            self.add("abort transactions in the input topic", []).input.is_transactional = true;
         }
     }
 
@@ -326,7 +333,7 @@ impl<'a> Points<'a> {
     /// it.
     pub fn add_slow_effect(&mut self) {
         let point = self.add(format!("delay a side effect by {STALL}"), []);
-        point.first_effect_takes = Some(STALL);
+        point.process.first_effect_takes = Some(STALL);
     }
 
     /// Adds rejected batches that later batches can overtake. That requires the partition's next
@@ -349,7 +356,8 @@ impl<'a> Points<'a> {
     /// is therefore injected at several requests, which go to different brokers.
     pub fn add_lost_leader(&mut self) {
         let (Some(acks), Some(topic)) = (self.client.acks, self.output) else { return };
-        let first = third_of_share(self.client.output_requests[topic], self.application.instances);
+        let first =
+            third_of_share(self.client.output_requests[topic], self.application.process.instances);
         let tries = if acks == ACKS_ALL { 1 } else { 6 };
         for nth in first..first + tries {
             let produce = self.request(Api::Produce).nth(nth);
@@ -365,7 +373,7 @@ impl<'a> Points<'a> {
     }
 
     pub fn add_rebalances(&mut self) {
-        let instances = self.application.instances.max(2);
+        let instances = self.application.process.instances.max(2);
         let steady = self.request_among(self.steady_api(), instances);
         let fetch = self.request_among(Api::Fetch, instances);
         let downtime = self.beyond_session();
@@ -382,7 +390,8 @@ impl<'a> Points<'a> {
             ("is killed", self.kill_program().response(steady)),
         ];
         for (what, step) in steps {
-            self.add(format!("one of {instances} instances {what}"), [step]).instances = instances;
+            self.add(format!("one of {instances} instances {what}"), [step]).process.instances =
+                instances;
         }
     }
 
@@ -439,7 +448,7 @@ impl<'a> Points<'a> {
         for (title, step) in steps {
             self.add(title, [step.request(self.request(self.steady_api()))]);
         }
-        if self.application.input.is_some() {
+        if self.application.input.topic.is_some() {
             let early = request(Api::Fetch)
                 .from(&self.first_instance())
                 .nth(self.count(Api::Fetch).div_ceil(100));

@@ -123,7 +123,7 @@ pub fn shrink_on(
     preserve: Preserve,
     on_progress: &mut dyn FnMut(ShrinkProgress) -> ControlFlow<()>,
 ) -> Result<ShrunkScenario, ScenarioError> {
-    if original.application.as_ref().is_some_and(|application| application.has_real_clock) {
+    if original.application.as_ref().is_some_and(|application| application.process.has_real_clock) {
         let message = "runs on the real clock are not reproducible, so they cannot be shrunk";
         return Err(ScenarioError::in_file(&original.source.file, message)
             .with_help("try `clock = \"simulated\"`"));

@@ -167,7 +167,7 @@ pub(super) fn gate(source: &SourceCluster, losses: Vec<String>, how: FailureMode
 /// catch-up, keeps every outage short and loses nothing.
 fn is_safe_in_full(source: &SourceCluster, nodes: &[String], wipes: bool) -> bool {
     let mut base = source.scenario("full", std::path::Path::new("."));
-    base.cluster_section.catch_up_time = Some(Duration::from_secs(20));
+    base.cluster_section.hardware.catch_up_time = Some(Duration::from_secs(20));
     let roll = build::roll_by("runbook", Selector::nodes(nodes)).wipe(wipes).at(secs(30));
     let mut scenario = Builder::from(base).duration(secs(90 + 35 * nodes.len() as u64)).step(roll);
     for topic in source.cluster.user_topics() {

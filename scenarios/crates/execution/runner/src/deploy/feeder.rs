@@ -28,12 +28,12 @@ pub(super) fn config(
         version: None,
     };
     let workload = ProducerWorkload {
-        topic: application.input.clone()?,
-        every: Duration::from_secs(1).divided_by(application.records_per_second),
+        topic: application.input.topic.clone()?,
+        every: Duration::from_secs(1).divided_by(application.input.records_per_second),
         records: 1,
-        bytes: application.samples.iter().map(|sample| sample.value.len() as u32).max()?,
+        bytes: application.input.samples.iter().map(|sample| sample.value.len() as u32).max()?,
         idempotent: Some(true),
-        transactions: if application.has_transactional_input { Some(transactions) } else { None },
+        transactions: if application.input.is_transactional { Some(transactions) } else { None },
         batches: Some(inputs.as_ref().map_or(0, |inputs| inputs.ids.len() as u64)),
         ..ProducerWorkload::default()
     };

@@ -843,7 +843,7 @@ impl Deployment {
                 Node::Application(Box::new(Bridge::new(site.clone(), &start.node, instance)))
             });
             let container = Container {
-                restart_policy: application.restart,
+                restart_policy: application.process.restart,
                 stop_grace_period: APPLICATION_GRACE_PERIOD,
                 pod: None,
             };

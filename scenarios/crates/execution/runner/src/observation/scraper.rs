@@ -337,7 +337,7 @@ impl Scraper {
         let Some(site) = &deployment.application.site else { return };
         let journal = site.journal.borrow();
         let mut scrape = Scrape::new(Default::default(), false);
-        scrape.add(Metric::ApplicationAcknowledged, journal.completed_results);
+        scrape.add(Metric::ApplicationAcknowledged, journal.results.completed);
         if let Some(group) = &journal.client.group {
             let mut committed = 0;
             for (id, _, offset) in deployment.history.kafka.groups.committed_offsets() {
@@ -347,8 +347,8 @@ impl Scraper {
             }
             scrape.add(Metric::ApplicationCommitted, committed);
         }
-        if !journal.fetched_until.is_empty() {
-            let ends = journal.fetched_until.values();
+        if !journal.consumption.fetched_until.is_empty() {
+            let ends = journal.consumption.fetched_until.values();
             scrape.add(Metric::ApplicationConsumed, ends.map(|end| end.0).sum::<i64>());
         }
         self.add_all(ScrapeTarget::Application, scrape.samples);

@@ -26,7 +26,6 @@ use machine::{Duration, Instant, Machine};
 use report::application::ApplicationReport;
 use report::failure_id::FailureReason;
 use report::run::{InconclusiveKind, InconclusiveReason};
-use scenario::application::Application;
 use scenario::application_io::HttpInput;
 use scenario::plan::Plan;
 use world::{Fault, NodeId};
@@ -77,7 +76,7 @@ struct BaselineKey {
 
 impl BaselineKey {
     fn new(site: &RunSetup, input_ids: &[u64]) -> Self {
-        Self { keys: site.application.keys, inputs: Expected::inputs_for(site, input_ids) }
+        Self { keys: site.application.input.keys, inputs: Expected::inputs_for(site, input_ids) }
     }
 }
 
@@ -191,7 +190,7 @@ impl ApplicationRun {
                 let id = self.sequence[self.offered];
                 self.offered += 1;
                 self.site.journal.borrow_mut().add_input(id);
-                if self.site.application.has_transactional_input {
+                if self.site.application.input.is_transactional {
                     self.in_transaction.push(id);
                 } else {
                     self.committed.push(id);
@@ -214,7 +213,8 @@ impl ApplicationRun {
     ) -> Vec<Fault> {
         let world = &deployment.world;
         let now = world.now();
-        let call_fault_end = self.site.journal.borrow().injected.as_ref().map(|fault| fault.until);
+        let call_fault_end =
+            self.site.journal.borrow().calls.injected.as_ref().map(|fault| fault.until);
         let timeline = &TimelineProgress {
             has_pending_steps: timeline.has_pending_steps || call_fault_end > Some(now),
             last_step_at: timeline.last_step_at.max(call_fault_end.map(|end| end.min(now))),
@@ -289,9 +289,9 @@ impl ApplicationRun {
             AppPhase::Working if previous == AppPhase::Starting => {
                 self.initial_partitions = self.input_partitions(deployment);
                 let application = &self.site.application;
-                let rate = application.records_per_second;
+                let rate = application.input.records_per_second;
                 let in_duration = (self.plan.duration.as_millis() * rate / 1_000).min(INPUTS_MAX);
-                let count = application.records.unwrap_or(in_duration);
+                let count = application.input.records.unwrap_or(in_duration);
                 let ids = self.options.inputs.clone().unwrap_or_else(|| self.next_ids(count));
                 self.feed(ids, Duration::from_secs(1).divided_by(rate), deployment)
             }
@@ -326,7 +326,7 @@ impl ApplicationRun {
     /// Replaces the remaining input. `interval` is the time between HTTP requests.
     fn feed(&mut self, ids: Arc<[u64]>, interval: Duration, deployment: &Deployment) -> Vec<Fault> {
         let is_final = self.phase == AppPhase::CatchingUp;
-        if self.site.application.http_input.is_some() {
+        if self.site.application.input.http.is_some() {
             let mut load = self.site.http_load.borrow_mut();
             load.queue = ids.iter().copied().collect();
             load.interval = interval;
@@ -352,27 +352,31 @@ impl ApplicationRun {
         let journal = self.site.journal.borrow();
         let now = deployment.world.now();
         let http_input =
-            application.http_input.as_ref().and_then(|text| text.parse::<HttpInput>().ok());
-        let is_ready = match journal.first_fetches.values().min() {
+            application.input.http.as_ref().and_then(|text| text.parse::<HttpInput>().ok());
+        let is_ready = match journal.consumption.first_fetches.values().min() {
             Some(first) => {
-                journal.first_fetches.len() >= self.input_partitions(deployment)
+                journal.consumption.first_fetches.len() >= self.input_partitions(deployment)
                     || now > *first + ASSIGNMENT_TIMEOUT
             }
-            None if let Some(input) = &http_input => {
-                journal.listening_since.get(&input.port).is_some_and(|at| now > *at + LISTEN_DELAY)
-            }
-            None => application.input.is_none() && !journal.client.output_requests.is_empty(),
+            None if let Some(input) = &http_input => journal
+                .network
+                .listening_since
+                .get(&input.port)
+                .is_some_and(|at| now > *at + LISTEN_DELAY),
+            None => application.input.topic.is_none() && !journal.client.output_requests.is_empty(),
         };
-        let work = match &application.input {
+        let work = match &application.input.topic {
             Some(topic) => format!("read from {topic}"),
             None if let Some(input) = &http_input => {
-                let ports = Vec::from_iter(journal.listening_since.keys());
+                let ports = Vec::from_iter(journal.network.listening_since.keys());
                 format!("listened on port {} (its ports: {ports:?})", input.port)
             }
-            None => format!("written to {}", application.output.as_deref().unwrap_or_default()),
+            None => {
+                format!("written to {}", application.results.output.as_deref().unwrap_or_default())
+            }
         };
         let fault_free_since = timeline.last_step_at.unwrap_or(self.since).max(self.since);
-        let has_timed_out = now > fault_free_since + application.recovers_within;
+        let has_timed_out = now > fault_free_since + application.results.recovers_within;
         let problem = if is_ready && timeline.is_over {
             format!(
                 "had not {work} until {now}, after the scenario had ended; increase the \
@@ -388,7 +392,7 @@ impl ApplicationRun {
             format!("exited with code {code} before it had {work}")
         } else if journal.client.requests.is_empty()
             && http_input.is_none()
-            && now > fault_free_since + CONNECT_TIMEOUT.min(application.recovers_within)
+            && now > fault_free_since + CONNECT_TIMEOUT.min(application.results.recovers_within)
         {
             "never connected. The broker addresses are passed in KAFKA_BOOTSTRAP_SERVERS, and \
              substituted for `{bootstrap}` in the command's arguments"
@@ -400,7 +404,7 @@ impl ApplicationRun {
                 Vec::from_iter(journal.client.topics.iter().map(String::as_str)).join(", ");
             format!(
                 "has not {work} within {}; topics requested: [{topics}]",
-                application.recovers_within
+                application.results.recovers_within
             )
         } else {
             return None;
@@ -411,20 +415,21 @@ impl ApplicationRun {
 
     fn has_worked(&self, timeline: &TimelineProgress, deployment: &Deployment) -> bool {
         let application = &self.site.application;
-        let Some(records) = application.records else { return timeline.is_over };
+        let Some(records) = application.input.records else { return timeline.is_over };
         let has_all_records = match deployment.application.feeder {
             Some(feeder) => self.has_fed(feeder, deployment),
-            None if application.http_input.is_some() => {
+            None if application.input.http.is_some() => {
                 let load = self.site.http_load.borrow();
                 let active_at = load
                     .last_sent_at
                     .max(self.since)
                     .max(timeline.last_step_at.unwrap_or_default());
                 load.queue.is_empty()
-                    || deployment.world.now() > active_at + application.recovers_within
+                    || deployment.world.now() > active_at + application.results.recovers_within
             }
             None => {
-                let time = Duration::from_secs(records).divided_by(application.records_per_second);
+                let time =
+                    Duration::from_secs(records).divided_by(application.input.records_per_second);
                 deployment.world.now() >= self.since + time
             }
         };
@@ -445,10 +450,10 @@ impl ApplicationRun {
         let load = site.http_load.borrow();
         let world = &deployment.world;
         let now = world.now();
-        let mut timeout = application.recovers_within;
+        let mut timeout = application.results.recovers_within;
         if !application.has_input() {
             let instances = &deployment.application.instances;
-            let has_recovered = journal.last_result_at > Some(self.since)
+            let has_recovered = journal.results.last_at > Some(self.since)
                 || instances.iter().all(|node| matches!(world.exit_of(*node), Some((0, _))));
             self.has_stalled = !has_recovered && now > self.since + timeout;
             return has_recovered || self.has_stalled;
@@ -461,7 +466,9 @@ impl ApplicationRun {
             None => load.has_recovered() && load.in_flight == 0,
         };
         let mut last_ids = self.sequence.iter().rev().take(self.initial_partitions);
-        if application.has_real_clock && last_ids.all(|id| journal.is_completed(&id.to_string())) {
+        if application.process.has_real_clock
+            && last_ids.all(|id| journal.is_completed(&id.to_string()))
+        {
             timeout = timeout.min(STRAGGLER_TIMEOUT);
         }
         // Requests that keep failing are not progress, even if they have effects.
@@ -473,13 +480,13 @@ impl ApplicationRun {
             return true;
         }
         // A comparison may run the user's command, so the intervals between them double.
-        let activity = journal.acknowledged.len() + journal.calls.len();
+        let activity = journal.results.acknowledged.len() + journal.calls.records.len();
         let wait = self.compared_at.max(progress_at).duration_since(progress_at);
         if self.options.is_exact
-            || application.is_exactly_once && journal.may_repeat_later()
+            || application.results.is_exactly_once && journal.may_repeat_later()
             || !has_all_input
             || now < progress_at + wait + wait + SETTLE_TIME
-            || activity == self.compared_activity && !application.has_real_clock
+            || activity == self.compared_activity && !application.process.has_real_clock
         {
             return false;
         }
@@ -550,7 +557,7 @@ impl ApplicationRun {
             return Some("the final input records could not be produced".to_owned());
         }
         let load = self.site.http_load.borrow();
-        if application.http_input.is_some() && load.accepted.is_empty() && !self.is_faulted(log) {
+        if application.input.http.is_some() && load.accepted.is_empty() && !self.is_faulted(log) {
             let response = load.last_error.as_deref().unwrap_or("none");
             return Some(format!("{name} accepted no request. Its last response: {response}"));
         }
@@ -582,7 +589,7 @@ impl ApplicationRun {
     }
 
     fn is_faulted(&self, log: &RunLog) -> bool {
-        !log.steps.is_empty() || self.site.journal.borrow().injected.is_some()
+        !log.steps.is_empty() || self.site.journal.borrow().calls.injected.is_some()
     }
 
     fn missing_topics(&self) -> Vec<String> {
@@ -599,19 +606,19 @@ impl ApplicationRun {
     fn baseline_plan(&self, input: &BaselineInput) -> Plan {
         let original = &self.site.application;
         let records = input.ids.len() as u64;
-        let rate = original.records_per_second.min(BASELINE_RATE_MAX);
+        let rate = original.input.records_per_second.min(BASELINE_RATE_MAX);
         let rate = if input.is_varied { (rate * 2).div_ceil(3) } else { rate };
         // Without a group, each instance may be responsible for its own partitions.
         let has_group = self.site.journal.borrow().client.group.is_some();
-        let application = Application {
-            instances: if has_group { 1 } else { original.instances },
-            records: Some(records),
-            records_per_second: rate,
-            has_transactional_input: false,
-            first_effect_takes: None,
-            call_fault: None,
-            ..original.clone()
-        };
+        let mut application = original.clone();
+        if has_group {
+            application.process.instances = 1;
+        }
+        application.process.first_effect_takes = None;
+        application.process.call_fault = None;
+        application.input.records = Some(records);
+        application.input.records_per_second = rate;
+        application.input.is_transactional = false;
         Plan {
             seed: if input.is_varied { self.plan.seed.wrapping_add(1) } else { self.plan.seed },
             duration: Duration::from_secs(records / rate) + BASELINE_SPARE_TIME,
@@ -646,7 +653,7 @@ impl ApplicationRun {
             run_baseline(&plan, &self.cluster, options)
                 .map_err(|why| format!("in a fault-free baseline run, {why}"))
         };
-        let partitions = if site.application.input.is_some() {
+        let partitions = if site.application.input.topic.is_some() {
             self.initial_partitions.max(1)
         } else {
             HTTP_INPUT_PARTITIONS
@@ -684,7 +691,7 @@ impl ApplicationRun {
             blocker: self.blocker,
         };
         let mut output_verdict = verdict::evaluate(&self.site, &ending);
-        if let Some(fault) = &self.site.application.call_fault
+        if let Some(fault) = &self.site.application.process.call_fault
             && output_verdict.report.call_fault.is_none()
         {
             output_verdict.inconclusive.push(format!("the call was never made: {fault}"));
@@ -693,7 +700,7 @@ impl ApplicationRun {
         if let Some((invariant, _)) = output_verdict.violations.first()
             && invariant.name != verdict::RECOVERS.name
         {
-            let call_at = self.site.journal.borrow().injected.as_ref().map(|fault| fault.at);
+            let call_at = self.site.journal.borrow().calls.injected.as_ref().map(|fault| fault.at);
             let call_at = call_at.map(|at| report::time::duration(at.as_micros()));
             output_verdict.report.excerpt_from = call_at.or(log.steps.first().map(|step| step.at));
         }

@@ -55,88 +55,94 @@ impl Application {
     setters! {
         /// The program and its arguments. The broker addresses are passed in
         /// `KAFKA_BOOTSTRAP_SERVERS`.
-        command(words: impl IntoIterator<Item = impl Into<String>>) => 0.command = strings(words);
+        command(words: impl IntoIterator<Item = impl Into<String>>)
+            => 0.process.command = strings(words);
         /// A shell command to execute before each run, for example to empty a database.
-        reset(command: &str) => 0.reset = Some(command.to_owned());
+        reset(command: &str) => 0.process.reset = Some(command.to_owned());
         /// An additional environment variable that is set to the broker addresses.
-        bootstrap_variable(name: &str) => 0.bootstrap_variable = Some(name.to_owned());
+        bootstrap_variable(name: &str) => 0.process.bootstrap_variable = Some(name.to_owned());
         /// The number of instances that run concurrently.
-        instances(count: u32) => 0.instances = count;
+        instances(count: u32) => 0.process.instances = count;
         /// The clock that the application runs on: simulated by default.
-        clock(clock: Clock) => 0.has_real_clock = clock == Clock::Real;
+        clock(clock: Clock) => 0.process.has_real_clock = clock == Clock::Real;
         /// The restart policy, applied when an instance exits.
-        restart(when: Restart) => 0.restart = match when {
+        restart(when: Restart) => 0.process.restart = match when {
             Restart::OnFailure => RestartPolicy::OnFailure { max_retries: 0 },
             Restart::Always => RestartPolicy::Always,
             Restart::Never => RestartPolicy::No,
         };
         /// Overrides the application's `session.timeout.ms` by rewriting its requests.
-        session_timeout(span: impl Into<TimeSpan>) => 0.session_timeout = Some(span.into().0);
+        session_timeout(span: impl Into<TimeSpan>)
+            => 0.process.session_timeout = Some(span.into().0);
         /// For an application without an output topic: how long its first `done` report is delayed,
         /// to simulate a slow side effect.
-        first_effect_takes(span: impl Into<TimeSpan>) => 0.first_effect_takes = Some(span.into().0);
+        first_effect_takes(span: impl Into<TimeSpan>)
+            => 0.process.first_effect_takes = Some(span.into().0);
         /// The input topic, to which the simulator produces numbered records.
-        input(topic: &str) => 0.input = Some(topic.to_owned());
+        input(topic: &str) => 0.input.topic = Some(topic.to_owned());
         /// Sends the samples as HTTP requests instead, such as `POST :8080/orders`.
-        http_input(request: &str) => 0.http_input = Some(request.to_owned());
+        http_input(request: &str) => 0.input.http = Some(request.to_owned());
         /// Templates for the input, used in rotation. `{id}` is replaced by the record's id.
         samples(samples: impl IntoIterator<Item = impl Into<Sample>>)
-            => 0.samples = samples.into_iter().map(Into::into).collect();
+            => 0.input.samples = samples.into_iter().map(Into::into).collect();
         /// The number of distinct input keys. By default, no key repeats.
-        keys(count: u64) => 0.keys = Some(count);
+        keys(count: u64) => 0.input.keys = Some(count);
         /// An `.avsc`, `.proto` or `.json` schema file with which the JSON samples are encoded.
-        schema(file: &str) => 0.schema = Some(file.to_owned());
+        schema(file: &str) => 0.input.schema = Some(file.to_owned());
         /// A schema file for the input keys.
-        key_schema(file: &str) => 0.key_schema = Some(file.to_owned());
+        key_schema(file: &str) => 0.input.key_schema = Some(file.to_owned());
         /// The id of the value schema in your own schema registry.
-        schema_id(id: u32) => 0.schema_id = Some(id);
+        schema_id(id: u32) => 0.input.schema_id = Some(id);
         /// Whether the input is encoded without Schema Registry framing.
-        unframed(is_set: bool) => 0.is_unframed = is_set;
+        unframed(is_set: bool) => 0.input.is_unframed = is_set;
         /// Whether some input records are tombstones.
-        tombstones(is_set: bool) => 0.has_tombstones = is_set;
+        tombstones(is_set: bool) => 0.input.has_tombstones = is_set;
         /// Whether one input record is malformed.
-        malformed(is_set: bool) => 0.has_malformed_record = is_set;
+        malformed(is_set: bool) => 0.input.has_malformed_record = is_set;
         /// Environment variables for all commands, each as `NAME=VALUE`.
-        env(entries: impl IntoIterator<Item = impl Into<String>>) => 0.env = strings(entries);
+        env(entries: impl IntoIterator<Item = impl Into<String>>)
+            => 0.process.env = strings(entries);
         /// The services that the application may reach, such as `postgres://db:5432`.
         dependencies(entries: impl IntoIterator<Item = impl Into<String>>)
-            => 0.dependencies = strings(entries);
+            => 0.process.dependencies = strings(entries);
         /// A fault in one call to a dependency, or in one change to a file.
-        call_fault(fault: CallFault) => 0.call_fault = Some(fault);
+        call_fault(fault: CallFault) => 0.process.call_fault = Some(fault);
         /// Shell commands that print one result per line, such as the rows of a table.
         results(commands: impl IntoIterator<Item = impl Into<String>>)
-            => 0.results = strings(commands);
+            => 0.results.commands = strings(commands);
         /// The outputs and fields that are not verified.
-        ignore(names: impl IntoIterator<Item = impl Into<String>>) => 0.ignore = strings(names);
+        ignore(names: impl IntoIterator<Item = impl Into<String>>)
+            => 0.results.ignore = strings(names);
         /// Whether an input without any result is a failure, even in a fault-free run.
-        one_result_per_input(is_set: bool) => 0.has_one_result_per_input = is_set;
+        one_result_per_input(is_set: bool) => 0.results.has_one_result_per_input = is_set;
         /// The number of input records. The run ends when all records and all steps are complete.
-        records(count: u64) => 0.records = Some(count);
+        records(count: u64) => 0.input.records = Some(count);
         /// The number of input records per second.
-        rate(per_second: u64) => 0.records_per_second = per_second;
+        rate(per_second: u64) => 0.input.records_per_second = per_second;
         /// Whether the input is written in transactions, some of which are aborted.
-        transactional_input(is_set: bool) => 0.has_transactional_input = is_set;
+        transactional_input(is_set: bool) => 0.input.is_transactional = is_set;
         /// The topic to which the application writes its results.
-        output(topic: &str) => 0.output = Some(topic.to_owned());
+        output(topic: &str) => 0.results.output = Some(topic.to_owned());
         /// A dead-letter topic. A record in this topic also counts as a result.
-        dead_letters(topic: &str) => 0.dead_letters = Some(topic.to_owned());
+        dead_letters(topic: &str) => 0.results.dead_letters = Some(topic.to_owned());
         /// The cluster topics to create in addition to the application's own. All others are
         /// omitted.
         other_topics(names: impl IntoIterator<Item = impl Into<String>>)
-            => 0.other_topics = Some(strings(names));
+            => 0.results.other_topics = Some(strings(names));
         /// The part of a result that holds the id of its input record (`match`).
-        matching(location: IdLocation) => 0.id_location = Some(location);
+        matching(location: IdLocation) => 0.results.id_location = Some(location);
         /// The processing guarantee to verify: at least once by default.
-        guarantee(guarantee: Guarantee) => 0.is_exactly_once = guarantee == Guarantee::ExactlyOnce;
+        guarantee(guarantee: Guarantee)
+            => 0.results.is_exactly_once = guarantee == Guarantee::ExactlyOnce;
         /// Whether results must preserve the order of each input partition.
-        in_order(is_set: bool) => 0.is_in_order = is_set;
+        in_order(is_set: bool) => 0.results.is_in_order = is_set;
         /// Whether the application may commit offsets before the corresponding results are
         /// acknowledged.
-        allow_at_risk(is_set: bool) => 0.allows_at_risk = is_set;
+        allow_at_risk(is_set: bool) => 0.results.allows_at_risk = is_set;
         /// For an application without an input topic: the minimum number of records that it must
         /// send before it exits.
-        sends(count: u64) => 0.sends = Some(count);
+        sends(count: u64) => 0.results.sends = Some(count);
         /// How long the application may go without progress after the faults have ended.
-        recovers_within(span: impl Into<TimeSpan>) => 0.recovers_within = span.into().0;
+        recovers_within(span: impl Into<TimeSpan>) => 0.results.recovers_within = span.into().0;
     }
 }

@@ -70,21 +70,22 @@ impl Cluster {
         /// The number of racks over which the brokers are spread.
         racks(count: u8) => section.racks = Some(count);
         /// The bandwidth between two hosts, in bytes per second.
-        link_speed(bytes: u64) => section.link_speed = Some(bytes);
+        link_speed(bytes: u64) => section.hardware.link_speed = Some(bytes);
         /// The bandwidth of each node's network interface, in bytes per second.
-        host_speed(bytes: u64) => section.host_speed = Some(bytes);
+        host_speed(bytes: u64) => section.hardware.host_speed = Some(bytes);
         /// The throughput of each disk, in bytes per second.
-        disk_speed(bytes: u64) => section.disk_speed = Some(bytes);
+        disk_speed(bytes: u64) => section.hardware.disk_speed = Some(bytes);
         /// The DNS TTL: how long a node's name resolves to its old address after the address
         /// changes.
-        dns_cache(span: impl Into<TimeSpan>) => section.dns_cache = Some(span.into().0);
+        dns_cache(span: impl Into<TimeSpan>) => section.hardware.dns_cache = Some(span.into().0);
         /// The time that a restarted broker takes to get back in sync.
-        catch_up_time(span: impl Into<TimeSpan>) => section.catch_up_time = Some(span.into().0);
+        catch_up_time(span: impl Into<TimeSpan>)
+            => section.hardware.catch_up_time = Some(span.into().0);
         /// The size of each broker's disk, in bytes.
-        disk_size(bytes: u64) => section.disk_size = Some(bytes);
+        disk_size(bytes: u64) => section.hardware.disk_size = Some(bytes);
         /// The time that a stopping broker needs to flush and close its logs.
         broker_stop_time(span: impl Into<TimeSpan>)
-            => section.broker_stop_time = Some(span.into().0);
+            => section.hardware.broker_stop_time = Some(span.into().0);
         /// Adds this many brokers, which stay down until a step starts them.
         add_brokers(count: u64) => section.added_brokers = count;
         /// Adds ZooKeeper servers or static controllers that the other nodes do not list. They stay
@@ -92,7 +93,7 @@ impl Cluster {
         add_voters(count: u64) => section.added_voters = Some(count.into());
         /// The time that a server takes for one internal task, such as a role change.
         work_time(range: RangeInclusive<impl Into<TimeSpan>>)
-            => section.work_time = duration_range(range);
+            => section.hardware.work_time = duration_range(range);
         /// Adds this many static KRaft voters for a migration from ZooKeeper. They stay down until
         /// a step starts them.
         migrate_to(controllers: u64)
@@ -109,9 +110,11 @@ impl Cluster {
     /// for this long.
     #[must_use]
     pub fn liveness_probe(mut self, fails_after: impl Into<TimeSpan>) -> Self {
-        let startup_timeout = self.section.liveness_probe.and_then(|probe| probe.startup_timeout);
+        let startup_timeout =
+            self.section.hardware.liveness_probe.and_then(|probe| probe.startup_timeout);
         let fails_after = fails_after.into().0;
-        self.section.liveness_probe = Some(cluster::LivenessProbe { fails_after, startup_timeout });
+        self.section.hardware.liveness_probe =
+            Some(cluster::LivenessProbe { fails_after, startup_timeout });
         self
     }
 
@@ -121,7 +124,7 @@ impl Cluster {
     pub fn startup_timeout(mut self, timeout: impl Into<TimeSpan>) -> Self {
         let timeout = timeout.into().0;
         let probe = cluster::LivenessProbe { fails_after: timeout, startup_timeout: None };
-        self.section.liveness_probe.get_or_insert(probe).startup_timeout = Some(timeout);
+        self.section.hardware.liveness_probe.get_or_insert(probe).startup_timeout = Some(timeout);
         self
     }
 
