@@ -6,7 +6,7 @@ use lessons::playground::{Fork, Playground};
 use machine::Instant;
 use report::recording::{Recording, ServerState};
 use report::run_data;
-use report::traffic::{CountdownKind, Message, MessageKind, Purpose, Traffic};
+use report::traffic::{CountdownKind, MessageKind, Purpose, Traffic, TrafficMessage};
 use runner::{RunObserver, TrafficWindow};
 use tests::seeds_or;
 
@@ -53,7 +53,7 @@ fn recordings() -> Vec<Recording> {
     recordings
 }
 
-fn of_kind(traffic: &Traffic, kind: MessageKind) -> impl Iterator<Item = &Message> {
+fn of_kind(traffic: &Traffic, kind: MessageKind) -> impl Iterator<Item = &TrafficMessage> {
     traffic.messages.iter().filter(move |message| traffic.types[message.message_type].kind == kind)
 }
 

@@ -16,10 +16,10 @@ pub enum Change {
     /// Another value for a setting.
     Setting {
         /// Where the setting is changed.
-        scope: Scope,
+        scope: SettingScope,
         /// The name of the setting: `replica.lag.time.max.ms`.
         name: &'static str,
-        /// The topic, if the scope is [`Scope::Topic`].
+        /// The topic, if the scope is [`SettingScope::Topic`].
         topic: Option<String>,
         /// The value at the start of the original run, or the values that change joined by ` or `.
         from: String,
@@ -95,7 +95,7 @@ pub enum Change {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
-pub enum Scope {
+pub enum SettingScope {
     /// The `server.properties` of all brokers and controllers.
     Broker,
     /// The `zoo.cfg` of all servers.
@@ -144,9 +144,9 @@ impl fmt::Display for Change {
                 write!(f, "{name}={to}")?;
                 match (scope, topic) {
                     (_, Some(topic)) => write!(f, " for topic {topic}")?,
-                    (Scope::Producer, _) => f.write_str(" for producers")?,
-                    (Scope::Consumer, _) => f.write_str(" for consumers")?,
-                    (Scope::ZooKeeperClient, _) => f.write_str(" for ZooKeeper clients")?,
+                    (SettingScope::Producer, _) => f.write_str(" for producers")?,
+                    (SettingScope::Consumer, _) => f.write_str(" for consumers")?,
+                    (SettingScope::ZooKeeperClient, _) => f.write_str(" for ZooKeeper clients")?,
                     _ => {}
                 }
                 write!(f, " instead of {from}")?;

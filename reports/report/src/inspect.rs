@@ -233,11 +233,11 @@ pub struct SettingsGroup {
     pub version: String,
     pub nodes: Vec<String>,
     /// Settings that are set explicitly come first.
-    pub settings: Vec<Setting>,
+    pub settings: Vec<InspectedSetting>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Setting {
+pub struct InspectedSetting {
     pub key: String,
     /// The distinct values. There is only one if all nodes agree.
     pub values: Vec<SettingValue>,

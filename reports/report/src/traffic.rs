@@ -17,7 +17,7 @@ pub struct Traffic {
     pub nodes: Vec<String>,
     pub types: Vec<MessageType>,
     /// The messages, ordered by send time.
-    pub messages: Vec<Message>,
+    pub messages: Vec<TrafficMessage>,
     /// The timeouts, ordered by start time.
     pub countdowns: Vec<Countdown>,
     /// Changes to each node's vote tally as (node, time, tally), in chronological order.
@@ -31,7 +31,7 @@ pub struct Traffic {
     ts(type = "[from: number, to: number, sent: number, flight: number | null, \
         meetsCut: 0 | 1, type: number, number: number | null]")
 )]
-pub struct Message {
+pub struct TrafficMessage {
     pub from: u32,
     pub to: u32,
     pub sent: u64,
@@ -46,7 +46,7 @@ pub struct Message {
 }
 
 /// `[from, to, sent, flight time or null, 1 if the link was partitioned, type, number]`
-impl Serialize for Message {
+impl Serialize for TrafficMessage {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let flight = self.arrived.map(|at| at - self.sent);
         let meets_cut = u8::from(self.meets_cut);
@@ -67,7 +67,7 @@ pub struct MessageType {
     pub error: Option<String>,
 }
 
-/// The meaning of a message and of its [`Message::number`].
+/// The meaning of a message and of its [`TrafficMessage::number`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "kebab-case")]

@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use criterion::{BenchmarkId, Criterion, SamplingMode, criterion_group, criterion_main};
-use operations::{PlanOptions, Request};
+use operations::{PlanOptions, PlanRequest};
 use what_if::{Question, ToleranceAnalyzer, ToleranceOptions, read_source};
 
 #[global_allocator]
@@ -83,13 +83,13 @@ fn plan(criterion: &mut Criterion) {
         on_progress: &|_, _| {},
     };
     for (name, request) in [
-        ("restart", Request::Restart),
-        ("set", Request::Set(vec![("num.io.threads".to_owned(), "16".to_owned())])),
-        ("upgrade", Request::Upgrade("4.4".parse().expect("the version is valid"))),
-        ("replace", Request::Replace("kafka-1".to_owned())),
-        ("add", Request::Add(3)),
-        ("remove", Request::Remove("kafka-1".to_owned())),
-        ("migrate", Request::Migrate { controllers: 3 }),
+        ("restart", PlanRequest::Restart),
+        ("set", PlanRequest::Set(vec![("num.io.threads".to_owned(), "16".to_owned())])),
+        ("upgrade", PlanRequest::Upgrade("4.4".parse().expect("the version is valid"))),
+        ("replace", PlanRequest::Replace("kafka-1".to_owned())),
+        ("add", PlanRequest::Add(3)),
+        ("remove", PlanRequest::Remove("kafka-1".to_owned())),
+        ("migrate", PlanRequest::Migrate { controllers: 3 }),
     ] {
         let file = snapshot(30, 10_000, name != "migrate");
         let source = read_source(&[file], &Default::default()).expect("the snapshot is valid");

@@ -311,7 +311,7 @@ fn unavailable_for(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observation::{Change, Failure, ObservedOutage};
+    use crate::observation::{Failure, ObservedChange, ObservedOutage};
 
     /// A run in which a broker is killed at 10 s. A producer waits until the broker is fenced,
     /// `fenced_after` ms later.
@@ -325,7 +325,7 @@ mod tests {
             unmet: Vec::new(),
             end: 60_000,
             steps: vec![ObservedStep { at: 10_000, id: "down".into(), action: "kill".into() }],
-            changes: vec![Change { at, subject: "kafka-1".into(), fact: Fact::Fenced }],
+            changes: vec![ObservedChange { at, subject: "kafka-1".into(), fact: Fact::Fenced }],
             clients: vec![RecordAccounting { name: "p".into(), outages, ..Default::default() }],
         }
     }
@@ -351,7 +351,7 @@ mod tests {
         let mut loses = run(9_000);
         loses.clients[0].lost = 2;
         let mut returns = run(9_000);
-        returns.changes.push(Change {
+        returns.changes.push(ObservedChange {
             at: 30_000,
             subject: "kafka-1".into(),
             fact: Fact::Registered,

@@ -41,7 +41,7 @@ pub struct Observation {
     pub unmet: Vec<String>,
     pub end: u64,
     pub steps: Vec<ObservedStep>,
-    pub changes: Vec<Change>,
+    pub changes: Vec<ObservedChange>,
     pub clients: Vec<RecordAccounting>,
 }
 
@@ -79,7 +79,7 @@ pub struct ObservedStep {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Change {
+pub struct ObservedChange {
     pub at: u64,
     /// What changed: a partition, a broker, an admin step, `controller`, `ZooKeeper leader`, or the
     /// subject of a [`MigrationFact`].
@@ -262,7 +262,7 @@ pub struct Observer {
     controller_epoch: ControllerEpoch,
     zookeeper_epoch: Epoch,
     migration: MigrationObserver,
-    changes: Vec<Change>,
+    changes: Vec<ObservedChange>,
     errors: BTreeMap<String, BTreeSet<String>>,
 }
 
@@ -326,7 +326,7 @@ impl Observer {
     }
 
     fn add(&mut self, at: u64, subject: String, fact: Fact) {
-        self.changes.push(Change { at, subject, fact });
+        self.changes.push(ObservedChange { at, subject, fact });
     }
 
     fn note_zookeeper_leader(&mut self, at: u64, history: &History) {

@@ -3,8 +3,8 @@
 
 use render::table::{table, table_with_fixed_ends};
 use report::inspect::{
-    Broker, Ensemble, ExitedNode, Finding, IgnoredSetting, Inspection, KRaftController, Modelled,
-    Route, Setting, SettingValue, SettingsGroup, Severity,
+    Broker, Ensemble, ExitedNode, Finding, IgnoredSetting, InspectedSetting, Inspection,
+    KRaftController, Modelled, Route, SettingValue, SettingsGroup, Severity,
 };
 use report::origin::{Location, Origin};
 use report::style::{Paint, Style, escape_control_chars, format_seconds, pad_to, pluralize};
@@ -360,7 +360,7 @@ impl InspectionReport<'_> {
             remarks.push(format!("image {image}"));
         }
         self.heading(&format!("Settings for {}", group.version), &remarks.join(", "));
-        let (shown, hidden): (Vec<&Setting>, Vec<_>) = group
+        let (shown, hidden): (Vec<&InspectedSetting>, Vec<_>) = group
             .settings
             .iter()
             .partition(|setting| shows_all || !setting.is_default || setting.affects_failures);
@@ -395,7 +395,7 @@ impl InspectionReport<'_> {
     /// One row per setting, or one row per value if the nodes differ.
     fn setting_rows(
         &self,
-        setting: &Setting,
+        setting: &InspectedSetting,
         group: &SettingsGroup,
         modelled: String,
     ) -> Vec<[String; 4]> {
@@ -502,7 +502,7 @@ fn or_dash(text: Option<String>) -> String {
 }
 
 /// `yes`, or `partly [1]` with the number of the limitation in the list below the table.
-fn modelled_text<'s>(setting: &'s Setting, limitations: &mut Vec<&'s str>) -> String {
+fn modelled_text<'s>(setting: &'s InspectedSetting, limitations: &mut Vec<&'s str>) -> String {
     let word = match setting.modelled {
         Modelled::Fully => return "yes".to_owned(),
         Modelled::Partly => "partly",

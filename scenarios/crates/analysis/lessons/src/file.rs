@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::playground::ManualAction;
 
 /// A localised text, keyed by language (`en`, `ko`).
-pub(super) type Text = SortedMap<Language, String>;
+pub(super) type LocalisedText = SortedMap<Language, String>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -20,13 +20,13 @@ pub(super) enum Language {
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct LessonFile {
-    pub title: Text,
+    pub title: LocalisedText,
     /// The title of the chapter that starts with this lesson.
-    pub chapter: Option<Text>,
+    pub chapter: Option<LocalisedText>,
     pub minutes: u32,
     pub picture: Option<Picture>,
     /// The key takeaway of the lesson.
-    pub rule: Text,
+    pub rule: LocalisedText,
     pub source: Option<String>,
     pub steps: Vec<LessonStep>,
     pub challenge: Option<Challenge>,
@@ -52,7 +52,7 @@ pub(super) enum Picture {
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, rename_all(deserialize = "kebab-case"))]
 pub(super) struct LessonStep {
-    pub text: Text,
+    pub text: LocalisedText,
     pub variant: Option<String>,
     #[serde(skip_serializing)]
     pub from: Option<String>,
@@ -70,12 +70,12 @@ pub(super) struct LessonStep {
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Prediction {
-    pub question: Text,
+    pub question: LocalisedText,
     #[serde(skip_serializing)]
     pub observe: RunStatement,
     #[serde(skip_serializing)]
     pub expected: bool,
-    pub reason: Text,
+    pub reason: LocalisedText,
 }
 
 /// A statement that is evaluated against a run at a given time.
@@ -95,7 +95,7 @@ pub(super) enum RunStatement {
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Challenge {
-    pub text: Text,
+    pub text: LocalisedText,
     pub variant: Option<String>,
     /// The maximum number of actions that the learner may apply to the cluster.
     #[serde(default)]
@@ -111,14 +111,14 @@ pub(super) struct Challenge {
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Choice {
-    pub text: Text,
+    pub text: LocalisedText,
     pub options: Vec<ChoiceOption>,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ChoiceOption {
-    pub text: Text,
+    pub text: LocalisedText,
     #[serde(skip_serializing)]
     pub variant: Option<String>,
 }
@@ -127,7 +127,7 @@ pub(super) struct ChoiceOption {
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Goal {
-    pub text: Text,
+    pub text: LocalisedText,
     #[serde(skip_serializing)]
     pub observe: RunStatement,
     #[serde(skip_serializing)]
@@ -146,7 +146,7 @@ pub(super) struct Solution {
 }
 
 impl LessonFile {
-    pub fn texts(&self) -> Vec<&Text> {
+    pub fn texts(&self) -> Vec<&LocalisedText> {
         let mut texts = vec![&self.title, &self.rule];
         texts.extend(&self.chapter);
         for step in &self.steps {
@@ -168,6 +168,6 @@ impl LessonFile {
 }
 
 /// The first line of a text in its first language.
-pub(super) fn quoted(text: &Text) -> &str {
+pub(super) fn quoted(text: &LocalisedText) -> &str {
     text.values().next().and_then(|text| text.lines().next()).unwrap_or_default()
 }

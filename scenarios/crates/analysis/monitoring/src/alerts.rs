@@ -20,7 +20,7 @@ use crate::error::AlertError;
 use crate::exporter::{Exporter, Naming, series_id};
 use crate::history::{hide_startup_errors, with_history};
 use crate::promtool::{self, RuleResults};
-use crate::rules::{Rule, Rules};
+use crate::rules::{PrometheusRule, Rules};
 use crate::selectors::SeriesSelector;
 
 /// A rule that needs a longer run than this to fire is not evaluated.
@@ -55,7 +55,7 @@ struct ScrapedRun {
 
 /// Evaluates one set of rules.
 pub struct AlertTester<'a> {
-    rules: &'a [Rule],
+    rules: &'a [PrometheusRule],
     exporter: Exporter,
     scrape_interval: Duration,
     /// For each rule, the reason why it cannot be evaluated in any run.
@@ -80,7 +80,7 @@ impl<'a> AlertTester<'a> {
     }
 
     /// The rule and all recording rules that it depends on, directly or indirectly.
-    fn with_dependencies(&self, index: usize) -> Vec<&'a Rule> {
+    fn with_dependencies(&self, index: usize) -> Vec<&'a PrometheusRule> {
         let mut found = BTreeSet::from([index]);
         let mut open = vec![index];
         while let Some(next) = open.pop() {
@@ -422,7 +422,7 @@ impl<'a> AlertTester<'a> {
 /// The periods in which a rule was firing.
 fn firings_of(
     index: usize,
-    rule: &Rule,
+    rule: &PrometheusRule,
     metrics: &Metrics,
     evaluation: &RuleResults,
 ) -> Vec<Firing> {

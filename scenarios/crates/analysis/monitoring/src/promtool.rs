@@ -14,7 +14,7 @@ use report::metrics::{Metrics, Series};
 use serde_json::{Value, json};
 
 use crate::error::AlertError;
-use crate::rules::Rule;
+use crate::rules::PrometheusRule;
 
 const PROGRAM: &str = "promtool";
 /// The label that identifies a rule or a selector in a result. Alert names need not be unique.
@@ -50,31 +50,32 @@ fn milliseconds(duration: Duration) -> String {
 }
 
 /// A rule file with one group. Recording rules come first, because alerts depend on them.
-fn rule_file(rules: &[(usize, &Rule)]) -> Value {
+fn rule_file(rules: &[(usize, &PrometheusRule)]) -> Value {
     let (alerts, recordings): (Vec<_>, Vec<_>) = rules.iter().partition(|(_, rule)| rule.is_alert);
-    let entries = recordings.into_iter().chain(alerts).map(|(index, rule): (usize, &Rule)| {
-        let mut entry = json!({ "expr": rule.expression, "labels": rule.labels });
-        entry[if rule.is_alert { "alert" } else { "record" }] = json!(rule.name);
-        if rule.is_alert {
-            entry["labels"][INDEX_LABEL] = json!(index.to_string());
-            entry["for"] = json!(milliseconds(rule.pending_time));
-        }
-        if rule.keep_firing_time > Duration::ZERO {
-            entry["keep_firing_for"] = json!(milliseconds(rule.keep_firing_time));
-        }
-        entry
-    });
+    let entries =
+        recordings.into_iter().chain(alerts).map(|(index, rule): (usize, &PrometheusRule)| {
+            let mut entry = json!({ "expr": rule.expression, "labels": rule.labels });
+            entry[if rule.is_alert { "alert" } else { "record" }] = json!(rule.name);
+            if rule.is_alert {
+                entry["labels"][INDEX_LABEL] = json!(index.to_string());
+                entry["for"] = json!(milliseconds(rule.pending_time));
+            }
+            if rule.keep_firing_time > Duration::ZERO {
+                entry["keep_firing_for"] = json!(milliseconds(rule.keep_firing_time));
+            }
+            entry
+        });
     json!({ "groups": [{ "name": "rehearsal", "rules": Vec::from_iter(entries) }] })
 }
 
 /// The output of `promtool` if it rejects the rules.
-fn rejection(rules: &[(usize, &Rule)]) -> Result<Option<String>, AlertError> {
+fn rejection(rules: &[(usize, &PrometheusRule)]) -> Result<Option<String>, AlertError> {
     let (output, text) = run(["check", "rules", "rules.yml"], &[("rules.yml", rule_file(rules))])?;
     if output.status.success() { Ok(None) } else { Ok(Some(text)) }
 }
 
 /// Checks that `promtool` is installed and accepts every rule.
-pub(crate) fn check(rules: &[Rule]) -> Result<(), AlertError> {
+pub(crate) fn check(rules: &[PrometheusRule]) -> Result<(), AlertError> {
     let all = Vec::from_iter(rules.iter().enumerate());
     let Some(text) = rejection(&all)? else { return Ok(()) };
     // Check the rules one by one, so that the error can point into the user's file.
@@ -124,7 +125,7 @@ fn query(alternatives: &str, at: &str) -> Value {
 
 /// Evaluates `rules` after every scrape. `input` holds each series with its name and labels.
 pub(crate) fn evaluate(
-    rules: &[(usize, &Rule)],
+    rules: &[(usize, &PrometheusRule)],
     selectors: &[&str],
     input: &[(String, &Series)],
     metrics: &Metrics,

@@ -18,7 +18,7 @@ const CODE: &str = "F01";
 
 /// An alerting or recording rule.
 #[derive(Debug)]
-pub(crate) struct Rule {
+pub(crate) struct PrometheusRule {
     /// The name of the alert, or of the recorded series.
     pub name: String,
     pub is_alert: bool,
@@ -34,7 +34,7 @@ pub(crate) struct Rule {
     expression_span: Range<usize>,
 }
 
-impl Rule {
+impl PrometheusRule {
     /// Whether this is a recording rule for the metric with this name.
     pub fn records(&self, name: &str) -> bool {
         !self.is_alert && self.name == name
@@ -58,7 +58,7 @@ fn error(
 
 /// The rules of one or more files, in order.
 #[derive(Debug)]
-pub struct Rules(pub(crate) Vec<Rule>);
+pub struct Rules(pub(crate) Vec<PrometheusRule>);
 
 impl Rules {
     /// Reads every YAML document with `groups` or `spec.groups`, also inside a Kubernetes `List`.
@@ -82,7 +82,10 @@ impl Rules {
                 for group in groups {
                     let unsupported_setting = unsupported_setting(group);
                     for node in group.items_of("rules") {
-                        rules.push(Rule { unsupported_setting, ..read_rule(node, &file)? });
+                        rules.push(PrometheusRule {
+                            unsupported_setting,
+                            ..read_rule(node, &file)?
+                        });
                     }
                 }
             }
@@ -126,7 +129,7 @@ fn read_duration(
     })
 }
 
-fn read_rule(node: &YamlNode, file: &(&str, Arc<str>)) -> Result<Rule, ScenarioError> {
+fn read_rule(node: &YamlNode, file: &(&str, Arc<str>)) -> Result<PrometheusRule, ScenarioError> {
     let incomplete =
         |what: &str| error(file.clone(), &node.span, format!("this rule has no {what}"), None);
     let alert = node.get_text("alert");
@@ -137,7 +140,7 @@ fn read_rule(node: &YamlNode, file: &(&str, Arc<str>)) -> Result<Rule, ScenarioE
     let labels = node.entries_of("labels").iter();
     let labels =
         labels.filter_map(|(name, value)| Some((name.text.to_string(), value.text()?.to_owned())));
-    Ok(Rule {
+    Ok(PrometheusRule {
         name: name.to_owned(),
         is_alert: alert.is_some(),
         expression: text.to_owned(),

@@ -9,7 +9,7 @@ use what_if::{LoadModel, MoveEstimate, WhatIfError};
 
 use crate::PlanOptions;
 use crate::findings::Findings;
-use crate::request::Request;
+use crate::request::PlanRequest;
 use crate::states::States;
 use crate::tool::Tool;
 
@@ -47,7 +47,7 @@ fn single_losses(cluster: &Cluster, is_included: impl Fn(&str) -> bool) -> Vec<(
 /// # Errors
 /// A write rate names no topic of the cluster.
 pub fn check(
-    request: &Request,
+    request: &PlanRequest,
     states: &States,
     stopped: &[String],
     options: &PlanOptions<'_>,
@@ -86,7 +86,7 @@ pub fn check(
         );
         return Ok(report);
     }
-    if let Request::Replace(name) = request {
+    if let PlanRequest::Replace(name) = request {
         report.copy = before.estimate_refill(name);
     }
     let restarted = single_losses(cluster, |name| stopped.iter().any(|node| node == name));

@@ -40,7 +40,7 @@ pub enum Failure {
 /// When a failure is injected into a stage that restarts nodes or copies the metadata. In any other
 /// stage, it follows the stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Moment {
+pub enum FailureTiming {
     /// When the first node begins its controlled shutdown.
     Stopping,
     /// This long after a node has stopped, or after the metadata copy has begun.
@@ -49,7 +49,7 @@ pub enum Moment {
     CopyEnded(Duration),
 }
 
-impl Moment {
+impl FailureTiming {
     fn delay(self, step: Step) -> Step {
         match self {
             Self::Down(delay) | Self::CopyEnded(delay) if delay > Duration::ZERO => {
@@ -67,19 +67,22 @@ fn kill_quorum(count: usize, voters: Selector) -> Step {
 
 impl Failure {
     /// The moments to try, in order.
-    pub fn moments(self, stage: &Stage) -> Vec<Moment> {
-        let usual = Moment::Down(Duration::ZERO);
+    pub fn moments(self, stage: &Stage) -> Vec<FailureTiming> {
+        let usual = FailureTiming::Down(Duration::ZERO);
         match self {
             // The copied records take some milliseconds to reach the followers. The search starts
             // with a coarse grid.
             Self::Controller if stage.id == COPY => {
                 let mut delays = Vec::from_iter((0..=60_u64).step_by(2));
                 delays.sort_by_key(|ms| std::cmp::Reverse(ms.trailing_zeros()));
-                delays.into_iter().map(|ms| Moment::CopyEnded(Duration::from_millis(ms))).collect()
+                delays
+                    .into_iter()
+                    .map(|ms| FailureTiming::CopyEnded(Duration::from_millis(ms)))
+                    .collect()
             }
             // After a few seconds, the node has restarted and is catching up.
             Self::Broker | Self::Controller | Self::Disk if !stage.rolled.is_empty() => {
-                vec![usual, Moment::Stopping, Moment::Down(Duration::from_secs(4))]
+                vec![usual, FailureTiming::Stopping, FailureTiming::Down(Duration::from_secs(4))]
             }
             _ => vec![usual],
         }
@@ -117,7 +120,7 @@ impl Failure {
         self,
         runbook: &Runbook<'_>,
         stages: &mut [Stage],
-        at: Moment,
+        at: FailureTiming,
     ) -> (Vec<Step>, String) {
         let cluster = runbook.cluster;
         let stage = stages.last_mut().expect("there is at least one stage");
@@ -129,7 +132,7 @@ impl Failure {
         let has_begun = NumericExpr::Size(Selector::victims(&stage.id)).exceeds(0);
         let moment = if stage.id == COPY {
             Condition::Migration(MigrationPhase::Copying)
-        } else if at == Moment::Stopping {
+        } else if at == FailureTiming::Stopping {
             has_begun.clone()
         } else if let Some(first) = stage.rolled.first() {
             let down = if stage.rolled.contains(&restarted.name) { &restarted.name } else { first };

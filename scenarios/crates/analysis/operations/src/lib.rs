@@ -42,12 +42,12 @@ use runner::RunObserver;
 use scenario::cluster_section::ControllerLayout;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::{Scenario, TargetCluster};
-use what_if::{CapacityInputs, Progress, SourceCluster};
+use what_if::{CapacityInputs, OnRunsFinished, SourceCluster};
 
 pub use error::PlanError;
 pub use outcome::TrialOutcome;
 pub use plan_report::OperationReport;
-pub use request::Request;
+pub use request::PlanRequest;
 pub use tool::Tool;
 
 use findings::Findings;
@@ -78,7 +78,7 @@ pub struct PlanOptions<'a> {
     /// Where the scenarios will be saved.
     pub directory: &'a Path,
     /// Receives the number of finished runs and the total for the current phase.
-    pub on_progress: Progress<'a>,
+    pub on_progress: OnRunsFinished<'a>,
 }
 
 /// Evaluates the operation on the cluster and builds its report.
@@ -87,7 +87,7 @@ pub struct PlanOptions<'a> {
 /// The operation does not apply to the cluster.
 pub fn rehearse(
     source: &SourceCluster,
-    request: &Request,
+    request: &PlanRequest,
     options: &PlanOptions<'_>,
 ) -> Result<OperationReport, PlanError> {
     let mut source = source.clone();
@@ -127,7 +127,7 @@ pub fn rehearse(
     let runbook_tool = match request {
         _ if !request.is_rolling() => implied,
         // cp-ansible's own migration playbook is not simulated.
-        Request::Migrate { .. } if Tool::of(platform) != Tool::Strimzi => Tool::Runbook,
+        PlanRequest::Migrate { .. } if Tool::of(platform) != Tool::Strimzi => Tool::Runbook,
         _ => tool.for_runbook(platform),
     };
     let mut tools = vec![tool];
@@ -164,7 +164,7 @@ fn target_of(source: &SourceCluster) -> TargetCluster {
 /// Returns a scenario without steps, and its whole cluster with the real Kafka versions.
 fn starting_point(
     source: &SourceCluster,
-    request: &Request,
+    request: &PlanRequest,
     options: &PlanOptions<'_>,
 ) -> Result<(Scenario, Cluster), PlanError> {
     let mut base = source.scenario("plan", options.directory);
@@ -180,13 +180,13 @@ fn starting_point(
         || section.kafka_version.is_some()
         || section.kafka_variant.is_some();
     let mut cluster = source.cluster.clone();
-    if let Request::Migrate { controllers } = request
+    if let PlanRequest::Migrate { controllers } = request
         && cluster.all_controllers().next().is_none()
     {
         section.migrate_to = Some((*controllers, ControllerLayout::default()).into());
         cluster = base.build_cluster(source.imported.clone()).expect("it was built before");
     }
-    if let Request::Add(count @ 1..) = request {
+    if let PlanRequest::Add(count @ 1..) = request {
         if !cluster.new_nodes.is_empty() {
             return Err(PlanError::HasUnstartedNodes);
         }

@@ -20,7 +20,7 @@ pub struct Cell {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Row {
+pub struct StepRow {
     pub step: String,
     pub cells: Vec<Cell>,
 }
@@ -41,7 +41,7 @@ pub struct ToolResult {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Gate {
+pub struct GateEvidence {
     pub rule: &'static str,
     /// A run that is worse without the gate.
     pub without: Option<TrialOutcome>,
@@ -62,8 +62,8 @@ pub struct OperationReport {
     /// The tool that the verdict is about, followed by any that it is compared with.
     pub tools: Vec<ToolResult>,
     /// One row per step. Empty if no failures were injected.
-    pub rows: Vec<Row>,
-    pub gates: Vec<Gate>,
+    pub rows: Vec<StepRow>,
+    pub gates: Vec<GateEvidence>,
     pub runbook: Runbook,
 }
 

@@ -5,10 +5,10 @@ use explore::parallel::in_parallel;
 use explore::runbook::{COPY, DUAL_WRITE, FINALIZE, Safeguard, Stage, TO_KRAFT, TO_MIGRATION};
 use machine::Duration;
 
-use crate::failure::{Failure, Moment};
+use crate::failure::{Failure, FailureTiming};
 use crate::outcome::TrialOutcome;
-use crate::plan_report::{Cell, Gate, Row, ToolResult};
-use crate::request::Request;
+use crate::plan_report::{Cell, GateEvidence, StepRow, ToolResult};
+use crate::request::PlanRequest;
 use crate::tool::Tool;
 use crate::trial::{Direction, Trial, Trials, with_end_criteria};
 use crate::{PlanOptions, runbook};
@@ -44,7 +44,7 @@ impl<'a> Planner<'a> {
         let fault_free = Trial {
             stage: 0,
             failure: Failure::None,
-            moment: Moment::Down(Duration::ZERO),
+            moment: FailureTiming::Down(Duration::ZERO),
             direction: Direction::Forward,
             tool,
             safeguards: Safeguard::DOCUMENTED.into(),
@@ -126,7 +126,7 @@ impl<'a> Planner<'a> {
         candidates.copied().rfind(|seconds| self.worst_of_seeds(&taking(seconds)).is_safe())
     }
 
-    pub fn rows(&self) -> Vec<Row> {
+    pub fn rows(&self) -> Vec<StepRow> {
         let columns = Failure::columns(&self.trials.cluster);
         let stages = (0..self.stages.len()).filter(|index| !self.stages[*index].title.is_empty());
         let jobs: Vec<_> = stages
@@ -145,7 +145,7 @@ impl<'a> Planner<'a> {
             }
         });
         let rows = stages.zip(cells.chunks(columns.len()));
-        rows.map(|(stage, cells)| Row {
+        rows.map(|(stage, cells)| StepRow {
             step: self.stages[stage].title.clone(),
             cells: cells.to_vec(),
         })
@@ -173,7 +173,7 @@ impl<'a> Planner<'a> {
         Trial { tool: Tool::Runbook, safeguards: Safeguard::ALL.into(), ..self.fault_free.clone() }
     }
 
-    pub fn gates(&self, request: &Request) -> Vec<Gate> {
+    pub fn gates(&self, request: &PlanRequest) -> Vec<GateEvidence> {
         let guarded = self.with_all_safeguards();
         let last_reversible = self.stages.iter().rfind(|stage| stage.id != FINALIZE);
         let rollback = last_reversible.and_then(|stage| {
@@ -187,7 +187,7 @@ impl<'a> Planner<'a> {
         in_parallel(&used, self.options.on_progress, |safeguard| {
             let name = format!("without-gate-{}", *safeguard as usize + 1);
             let without = self.justify(*safeguard);
-            Gate {
+            GateEvidence {
                 rule: runbook::rule_of(*safeguard, request),
                 without: without.map(|run| named(&name, self.trials.with_safety_criteria(run))),
             }

@@ -8,7 +8,7 @@ use report::finding_code::FindingCode;
 use report::style::{first_names, pluralize};
 
 use crate::findings::Findings;
-use crate::request::{Request, running_version};
+use crate::request::{PlanRequest, running_version};
 use crate::settings;
 use crate::tool::Tool;
 
@@ -40,7 +40,7 @@ pub fn describe_cluster(cluster: &Cluster) -> String {
     parts.join(", ")
 }
 
-pub fn check(request: &Request, cluster: &Cluster, tool: Tool, findings: &mut Findings) {
+pub fn check(request: &PlanRequest, cluster: &Cluster, tool: Tool, findings: &mut Findings) {
     let errors = cluster.errors().map(|error| format!("{} ({})", error.message, error.location));
     findings.blockers.extend(errors);
     let mut problems = health_problems(request, cluster);
@@ -65,14 +65,16 @@ pub fn check(request: &Request, cluster: &Cluster, tool: Tool, findings: &mut Fi
         ));
     }
     match request {
-        Request::Restart if !cluster.is_kraft() && tool != Tool::Msk => {
+        PlanRequest::Restart if !cluster.is_kraft() && tool != Tool::Msk => {
             findings.notes.push("the ZooKeeper servers are not restarted".to_owned());
         }
-        Request::Restart | Request::Replace(_) => {}
-        Request::Set(lines) => settings::review(lines, cluster, findings),
-        Request::Upgrade(to) => review_upgrade(*to, cluster, findings),
-        Request::Remove(_) | Request::Add(_) => review_reassignment(request, cluster, findings),
-        Request::Migrate { .. } => review_migration(cluster, findings),
+        PlanRequest::Restart | PlanRequest::Replace(_) => {}
+        PlanRequest::Set(lines) => settings::review(lines, cluster, findings),
+        PlanRequest::Upgrade(to) => review_upgrade(*to, cluster, findings),
+        PlanRequest::Remove(_) | PlanRequest::Add(_) => {
+            review_reassignment(request, cluster, findings)
+        }
+        PlanRequest::Migrate { .. } => review_migration(cluster, findings),
     }
     if let Some(version) = running_version(cluster).map(Version::without_patch)
         && version.to_string() != cluster.brokers[0].release.name()
@@ -106,7 +108,7 @@ fn broker_id(name: &str, cluster: &Cluster) -> Option<i32> {
 
 /// Finds unhealthy nodes and replicas. A node that is being replaced or removed may be down, as
 /// long as it holds no record that the other brokers lack.
-fn health_problems(request: &Request, cluster: &Cluster) -> Vec<PossibleBlocker> {
+fn health_problems(request: &PlanRequest, cluster: &Cluster) -> Vec<PossibleBlocker> {
     let subject = request.subject();
     let subject_id = subject.and_then(|name| broker_id(name, cluster));
     let is_subject_down = subject.is_some_and(|name| cluster.state.down.contains(name));
@@ -140,7 +142,7 @@ fn health_problems(request: &Request, cluster: &Cluster) -> Vec<PossibleBlocker>
 
 /// Finds nodes that would lose their data, although the runs assume that they keep it. Changing
 /// settings or software recreates the container.
-fn storage_problems(request: &Request, cluster: &Cluster) -> Vec<PossibleBlocker> {
+fn storage_problems(request: &PlanRequest, cluster: &Cluster) -> Vec<PossibleBlocker> {
     if !request.is_rolling() {
         return Vec::new();
     }
@@ -148,7 +150,7 @@ fn storage_problems(request: &Request, cluster: &Cluster) -> Vec<PossibleBlocker
         node.container.and_then(|container| container.pod).is_some_and(|pod| !pod.keeps_data)
     });
     let is_recreated =
-        *request != Request::Restart && cluster.platform.kind == PlatformKind::Compose;
+        *request != PlanRequest::Restart && cluster.platform.kind == PlatformKind::Compose;
     let findings = cluster.findings.iter().filter(|finding| {
         is_recreated
             && matches!(
@@ -166,9 +168,9 @@ fn storage_problems(request: &Request, cluster: &Cluster) -> Vec<PossibleBlocker
 }
 
 /// cp-ansible's restart playbook reads only `restart_strategy`. Its other playbooks read the rest.
-fn inventory_problem(request: &Request, cluster: &Cluster) -> PossibleBlocker {
+fn inventory_problem(request: &PlanRequest, cluster: &Cluster) -> PossibleBlocker {
     let variables = cluster.platform.unsafe_restart_variables.iter();
-    let is_restart = *request == Request::Restart;
+    let is_restart = *request == PlanRequest::Restart;
     (
         "cp-ansible does not restart one node at a time and wait for its replicas until you remove \
          these inventory variables",
@@ -176,9 +178,9 @@ fn inventory_problem(request: &Request, cluster: &Cluster) -> PossibleBlocker {
     )
 }
 
-fn operation_problems(request: &Request, cluster: &Cluster) -> Vec<PossibleBlocker> {
+fn operation_problems(request: &PlanRequest, cluster: &Cluster) -> Vec<PossibleBlocker> {
     match request {
-        Request::Remove(name) => vec![
+        PlanRequest::Remove(name) => vec![
             (
                 "too few brokers would remain for the replication factor of these topics",
                 topics_with(&all_topics(cluster), |topic| {
@@ -199,17 +201,17 @@ fn operation_problems(request: &Request, cluster: &Cluster) -> Vec<PossibleBlock
             ),
             (NEEDS_REASSIGNMENT_API, nodes_older_than(cluster, 2, 4)),
         ],
-        Request::Replace(name) => vec![(
+        PlanRequest::Replace(name) => vec![(
             "a broker with a generated id gets a new one on an empty disk, so first set broker.id \
              to the id in meta.properties",
             nodes_with(cluster, |node| node.name == *name && node.has_generated_id),
         )],
-        Request::Add(_) => vec![(NEEDS_REASSIGNMENT_API, nodes_older_than(cluster, 2, 4))],
-        Request::Upgrade(to) if to.is_at_least(4, 0) => vec![(
+        PlanRequest::Add(_) => vec![(NEEDS_REASSIGNMENT_API, nodes_older_than(cluster, 2, 4))],
+        PlanRequest::Upgrade(to) if to.is_at_least(4, 0) => vec![(
             "upgrading to Kafka 4 requires 3.3 or later, so upgrade these nodes to 3.9 first",
             nodes_older_than(cluster, 3, 3),
         )],
-        Request::Migrate { .. } => {
+        PlanRequest::Migrate { .. } => {
             let pinned = nodes_with(cluster, |node| {
                 node.property(PROTOCOL_VERSION).is_some_and(|line| {
                     ProtocolVersion::parse(&line.value) != ProtocolVersion::parse("3.9")
@@ -250,7 +252,7 @@ fn all_topics(cluster: &Cluster) -> Vec<Topic> {
     all
 }
 
-fn review_reassignment(request: &Request, cluster: &Cluster, findings: &mut Findings) {
+fn review_reassignment(request: &PlanRequest, cluster: &Cluster, findings: &mut Findings) {
     let chooses_zones =
         !matches!(cluster.platform.kind, PlatformKind::Machines | PlatformKind::Compose);
     let mut new_brokers =

@@ -8,7 +8,7 @@ use what_if::matrix::{StopImpact, alternatives};
 
 use crate::document::{self, Block, Text};
 use crate::outcome::TrialOutcome;
-use crate::plan_report::{Cell, Gate, OperationReport, ToolResult};
+use crate::plan_report::{Cell, GateEvidence, OperationReport, ToolResult};
 use crate::runbook::{COPY_FILE, Instruction, REASSIGNMENT_FILE, RunbookStep, SETUP_FILE};
 
 /// The terminal lists this many items of a section, and counts the rest.
@@ -113,7 +113,7 @@ impl ToolResult {
     }
 }
 
-impl Gate {
+impl GateEvidence {
     fn justification(&self) -> String {
         match &self.without {
             Some(run) if run.is_fault_free => {

@@ -10,7 +10,7 @@ use crate::error::PlanError;
 use crate::settings;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Request {
+pub enum PlanRequest {
     Restart,
     /// Sets broker settings on all nodes.
     Set(Vec<(String, String)>),
@@ -33,7 +33,7 @@ pub(crate) fn running_version(cluster: &Cluster) -> Option<Version> {
     versions?.into_iter().min()
 }
 
-impl Request {
+impl PlanRequest {
     /// A noun phrase, such as `the rolling restart`.
     pub(crate) fn describe(&self) -> String {
         match self {

@@ -10,7 +10,7 @@ use report::style::first_names;
 use serde::Serialize;
 use what_if::matrix::{LostTolerance, Move, Reason, StopImpact, ToleranceMatrix};
 use what_if::{
-    FailureMode, Progress, Question, ScaleModel, SourceCluster, ToleranceAnalyzer,
+    FailureMode, OnRunsFinished, Question, ScaleModel, SourceCluster, ToleranceAnalyzer,
     ToleranceOptions, WhatIfError,
 };
 
@@ -106,7 +106,7 @@ impl States {
         stages: &[Stage],
         subject: Option<&str>,
         seed: u64,
-        on_progress: Progress<'_>,
+        on_progress: OnRunsFinished<'_>,
         findings: &mut Findings,
     ) -> Result<(StateReport, ScaleModel), WhatIfError> {
         let acks = self.before.written_acks().unwrap_or_default();

@@ -3,7 +3,7 @@
 use cluster::{DeploymentStrategy, Platform, PlatformKind};
 use serde::{Serialize, Serializer};
 
-use crate::request::Request;
+use crate::request::PlanRequest;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tool {
@@ -97,8 +97,8 @@ impl Tool {
         matches!(self, Self::Runbook | Self::Msk)
     }
 
-    pub(crate) fn restarts_all_at_once(self, request: &Request) -> bool {
-        self == Self::CpAnsible && matches!(request, Request::Set(_) | Request::Upgrade(_))
+    pub(crate) fn restarts_all_at_once(self, request: &PlanRequest) -> bool {
+        self == Self::CpAnsible && matches!(request, PlanRequest::Set(_) | PlanRequest::Upgrade(_))
     }
 
     pub(crate) fn needs_kubernetes(self) -> bool {

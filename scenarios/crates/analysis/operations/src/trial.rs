@@ -20,9 +20,9 @@ use scenario::selector::{NodeState, Selector};
 use scenario::{Scenario, ScenarioError, TargetCluster};
 use what_if::ScaleModel;
 
-use crate::failure::{FAILURE, Failure, HEALED, Moment, weakest_pair};
+use crate::failure::{FAILURE, Failure, FailureTiming, HEALED, weakest_pair};
 use crate::outcome::{OUTAGE_MAX, TrialOutcome, WorstImpact};
-use crate::request::Request;
+use crate::request::PlanRequest;
 use crate::tool::Tool;
 
 /// The ids of the marker steps before the operation and around a rollback.
@@ -55,7 +55,7 @@ pub struct Trial {
     /// An index into the stages.
     pub stage: usize,
     pub failure: Failure,
-    pub moment: Moment,
+    pub moment: FailureTiming,
     pub direction: Direction,
     pub tool: Tool,
     pub safeguards: Vec<Safeguard>,
@@ -86,7 +86,7 @@ pub struct Procedure<'a> {
 
 impl<'a> Procedure<'a> {
     pub fn new(
-        request: &'a Request,
+        request: &'a PlanRequest,
         operation: &'a Operation,
         cluster: &Cluster,
         tool: Tool,

@@ -13,9 +13,9 @@ use serde::Serialize;
 
 use super::experiment::{Experiment, TestTopic, is_state_reproducible};
 use super::measurement::{FinalState, Measurement};
-use super::outages::{self, ClientWork, Operation, OperationOutage, list_topics};
+use super::outages::{self, ClientWork, OperationOutage, TopicOperation, list_topics};
 use super::question::{FailureMode, Question};
-use crate::matrix::{Row, SubjectKind, ToleranceMatrix};
+use crate::matrix::{MatrixRow, SubjectKind, ToleranceMatrix};
 
 /// The shortest delay that is reported for an operation without an outage.
 const NOTICED_WAIT_MS: u64 = 200;
@@ -95,7 +95,7 @@ pub struct CoordinatorEffect {
 }
 
 impl CoordinatorEffect {
-    pub(super) fn of(row: &Row, tolerance: &ToleranceMatrix) -> Self {
+    pub(super) fn of(row: &MatrixRow, tolerance: &ToleranceMatrix) -> Self {
         let subject = &tolerance.subjects[row.subjects[0]];
         let losses = tolerance.columns.iter().flat_map(|column| &column.losses);
         let impacts =
@@ -174,7 +174,7 @@ impl Answer {
 
         let mut unaffected = Vec::new();
         let mut never_started = Vec::new();
-        for operation in Operation::all(experiment) {
+        for operation in TopicOperation::all(experiment) {
             if !operation.had_started(experiment, runs) {
                 never_started.push(operation);
             } else if !outages.iter().any(|outage| outage.affects(operation, experiment)) {
@@ -237,7 +237,7 @@ pub(super) fn assumptions(cluster: &Cluster) -> Vec<String> {
 /// Describes the operations, with one entry per operation type.
 fn describe_operations(
     acks: Acks,
-    operations: &[Operation],
+    operations: &[TopicOperation],
     experiment: &Experiment,
     runs: &[Measurement],
 ) -> Vec<String> {

@@ -60,7 +60,7 @@ pub use outages::{AffectedPartitions, ClientWork, OperationOutage};
 pub use question::{FailureMode, Question, TopicSpec, parse_acks, parse_duration};
 pub use source::{SourceCluster, read_source, source_of_files, source_of_toml};
 pub use tolerance::{
-    Progress, ScaleModel, StandIn, ToleranceAnalyzer, ToleranceOptions, drain_brokers,
+    OnRunsFinished, ScaleModel, StandIn, ToleranceAnalyzer, ToleranceOptions, drain_brokers,
     fill_brokers, needs_tolerance,
 };
 pub use whole_runs::{WholeRun, run_whole, run_worst_cases};

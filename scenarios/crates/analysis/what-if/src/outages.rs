@@ -52,7 +52,7 @@ impl OperationOutage {
         self.begins_ms.0 > IMMEDIATE_MAX.as_millis()
     }
 
-    pub(super) fn affects(&self, operation: Operation, experiment: &Experiment) -> bool {
+    pub(super) fn affects(&self, operation: TopicOperation, experiment: &Experiment) -> bool {
         if self.work != operation.work {
             return false;
         }
@@ -117,13 +117,13 @@ pub fn list_topics(names: &[&str]) -> String {
 
 /// An operation on one topic, or without a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Operation {
+pub struct TopicOperation {
     pub work: ClientWork,
     /// An index into [`Experiment::topics`].
     pub topic: Option<usize>,
 }
 
-impl Operation {
+impl TopicOperation {
     /// All operations that are possible on this cluster.
     pub fn all(experiment: &Experiment) -> Vec<Self> {
         let mut all = Vec::new();
@@ -167,7 +167,7 @@ impl Operation {
 /// One outage in one run.
 struct RunOutage {
     run: usize,
-    operation: Operation,
+    operation: TopicOperation,
     partition: Option<TopicPartition>,
     from: Instant,
     to: Option<Instant>,
@@ -326,7 +326,7 @@ fn waits_for<'r>(
 fn outages_of_run(experiment: &Experiment, runs: &[Measurement], index: usize) -> Vec<RunOutage> {
     let run = &runs[index];
     let mut all = Vec::new();
-    let mut add = |operation: Operation, partition, wait: &MeasuredWait, error| {
+    let mut add = |operation: TopicOperation, partition, wait: &MeasuredWait, error| {
         let MeasuredWait { from, to, .. } = *wait;
         let (step, since) = step_before(experiment, run, from);
         let is_late = from.duration_since(since) > IMMEDIATE_MAX && !experiment.is_restart();
@@ -334,7 +334,7 @@ fn outages_of_run(experiment: &Experiment, runs: &[Measurement], index: usize) -
         let run = index;
         all.push(RunOutage { run, operation, partition, from, to, error, kind });
     };
-    for operation in Operation::all(experiment) {
+    for operation in TopicOperation::all(experiment) {
         if !operation.had_started(experiment, runs) {
             continue;
         }

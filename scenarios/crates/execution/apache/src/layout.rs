@@ -90,7 +90,7 @@ pub enum NodeProgram {
 }
 
 #[derive(Clone, Debug)]
-pub struct Node {
+pub struct NodeLayout {
     pub name: String,
     /// The node number, starting at 1.
     pub number: u8,
@@ -99,7 +99,7 @@ pub struct Node {
     first_port: u16,
 }
 
-impl Node {
+impl NodeLayout {
     /// A generated host name, because node names in user files may not be valid host names.
     pub fn host(&self) -> String {
         format!("node-{}", self.number)
@@ -169,7 +169,7 @@ pub struct SecureListener {
 }
 
 impl SecureListener {
-    fn add_to(&self, settings: &mut BTreeMap<String, String>, node: &Node) {
+    fn add_to(&self, settings: &mut BTreeMap<String, String>, node: &NodeLayout) {
         let listeners = settings.entry("listeners".to_owned()).or_default();
         *listeners += &format!(",SECURE://{}", node.secure_address());
         let protocols = settings.entry("listener.security.protocol.map".to_owned()).or_default();
@@ -181,7 +181,7 @@ impl SecureListener {
 }
 
 pub struct Layout {
-    pub nodes: Vec<Node>,
+    pub nodes: Vec<NodeLayout>,
     /// The cluster id used to format storage.
     pub cluster_id: String,
     /// Keeps other clusters on this machine from using the block of ports that follows this
@@ -211,7 +211,7 @@ impl Layout {
         let base = reservation.local_addr()?.port();
         let mut nodes = Vec::new();
         for (number, (name, role)) in (1_u8..).zip(roles) {
-            nodes.push(Node {
+            nodes.push(NodeLayout {
                 dir: dir.join(name.replace(|symbol: char| !symbol.is_alphanumeric(), "-")),
                 first_port: base + u16::from(number) * PORTS_PER_NODE,
                 name,
@@ -224,20 +224,20 @@ impl Layout {
 
     /// # Panics
     /// If there is no such node.
-    pub fn node(&self, name: &str) -> &Node {
+    pub fn node(&self, name: &str) -> &NodeLayout {
         let node = self.nodes.iter().find(|node| node.name == name);
         node.unwrap_or_else(|| panic!("the cluster has no node `{name}`"))
     }
 
-    pub fn servers(&self) -> impl Iterator<Item = &Node> {
+    pub fn servers(&self) -> impl Iterator<Item = &NodeLayout> {
         self.nodes.iter().filter(|node| node.is_server())
     }
 
-    fn zookeepers(&self) -> impl Iterator<Item = (usize, &Node)> {
+    fn zookeepers(&self) -> impl Iterator<Item = (usize, &NodeLayout)> {
         (1..).zip(self.nodes.iter().filter(|node| matches!(node.role, NodeProgram::ZooKeeper(_))))
     }
 
-    fn controllers(&self) -> impl Iterator<Item = (i32, &Node)> {
+    fn controllers(&self) -> impl Iterator<Item = (i32, &NodeLayout)> {
         self.nodes.iter().filter_map(|node| {
             let controller = node.kafka().filter(|kafka| kafka.is_controller())?;
             Some((controller.id()?, node))
@@ -257,7 +257,7 @@ impl Layout {
     }
 
     /// The content of the hosts file that a JVM uses to resolve all names (`jdk.net.hosts.file`).
-    pub fn hosts(&self, of: &Node, has_relays: bool) -> String {
+    pub fn hosts(&self, of: &NodeLayout, has_relays: bool) -> String {
         #[cfg(unix)]
         let machine = nix::unistd::gethostname().unwrap_or_default();
         #[cfg(not(unix))]
@@ -271,7 +271,7 @@ impl Layout {
     }
 
     /// The content of `zoo.cfg` or `server.properties`.
-    pub fn settings(&self, node: &Node, secure: Option<&SecureListener>) -> String {
+    pub fn settings(&self, node: &NodeLayout, secure: Option<&SecureListener>) -> String {
         let mut settings = match &node.role {
             NodeProgram::ZooKeeper(server) => self.zookeeper_settings(node, server),
             NodeProgram::Kafka(kafka) => self.kafka_settings(node, kafka),
@@ -286,11 +286,15 @@ impl Layout {
     }
 
     /// The content of the `myid` file.
-    pub fn myid(&self, node: &Node) -> Option<usize> {
+    pub fn myid(&self, node: &NodeLayout) -> Option<usize> {
         self.zookeepers().find(|(_, server)| server.number == node.number).map(|(id, _)| id)
     }
 
-    fn zookeeper_settings(&self, node: &Node, server: &ZooKeeper) -> BTreeMap<String, String> {
+    fn zookeeper_settings(
+        &self,
+        node: &NodeLayout,
+        server: &ZooKeeper,
+    ) -> BTreeMap<String, String> {
         let kept =
             server.properties.iter().filter(|property| ZOOKEEPER_KEYS.contains(&&*property.key));
         let mut settings: BTreeMap<_, _> =
@@ -308,7 +312,7 @@ impl Layout {
         settings
     }
 
-    fn kafka_settings(&self, node: &Node, kafka: &Broker) -> BTreeMap<String, String> {
+    fn kafka_settings(&self, node: &NodeLayout, kafka: &Broker) -> BTreeMap<String, String> {
         // Shrink the log cleaner's buffer, which defaults to 128 MB per broker.
         let mut settings =
             BTreeMap::from([("log.cleaner.dedupe.buffer.size".to_owned(), "4194304".to_owned())]);
@@ -362,7 +366,7 @@ impl Layout {
 
     /// The arguments for `kafka-storage`, or `None` in ZooKeeper mode. If `is_replaced` is set, the
     /// disk is formatted without initial voters, as the Kafka documentation specifies.
-    pub fn format_arguments(&self, node: &Node, is_replaced: bool) -> Option<Vec<String>> {
+    pub fn format_arguments(&self, node: &NodeLayout, is_replaced: bool) -> Option<Vec<String>> {
         let kafka = node.kafka().filter(|kafka| kafka.is_kraft())?;
         let file = node.settings_file().display().to_string();
         // Passed as a single argument, because an id may start with a dash.

@@ -15,7 +15,7 @@ use process::os::{self, Signal};
 
 use crate::distribution::Distribution;
 use crate::error::LaunchError;
-use crate::layout::{Layout, Node, NodeProgram, SecureListener, TOOLS};
+use crate::layout::{Layout, NodeLayout, NodeProgram, SecureListener, TOOLS};
 use crate::observe::log_line::LastError;
 use crate::process::{Process, ProcessOutput};
 use crate::relay::{LinkState, Relays};
@@ -339,7 +339,7 @@ impl RealCluster {
         Ok(())
     }
 
-    fn format(&mut self, node: &Node, is_replaced: bool) -> Result<(), LaunchError> {
+    fn format(&mut self, node: &NodeLayout, is_replaced: bool) -> Result<(), LaunchError> {
         fs::create_dir(node.data_dir())?;
         if let Some(id) = self.layout.myid(node) {
             fs::write(node.data_dir().join("myid"), id.to_string())?;
@@ -446,7 +446,7 @@ impl RealCluster {
     }
 }
 
-fn open_log(node: &Node) -> std::io::Result<File> {
+fn open_log(node: &NodeLayout) -> std::io::Result<File> {
     File::options().create(true).append(true).open(node.log_file())
 }
 
@@ -465,7 +465,7 @@ fn parse_driver_state(line: &str) -> Option<DriverState> {
 }
 
 /// The cluster id that a broker obtained from ZooKeeper.
-fn stored_cluster_id(node: &Node) -> Option<String> {
+fn stored_cluster_id(node: &NodeLayout) -> Option<String> {
     let text = fs::read_to_string(node.data_dir().join("meta.properties")).ok()?;
     text.lines().find_map(|line| line.strip_prefix("cluster.id=")).map(str::to_owned)
 }

@@ -17,7 +17,7 @@ use process::{
     CachedProcess, Clock, Effect, FileFault, FileObserver, FileOperation, Launch, Ports,
     ProcessInput, Socket,
 };
-use scenario::application_io::{CallAction, Dependency, HttpInput, Protocol, Server};
+use scenario::application_io::{CallAction, Dependency, DependencyServer, HttpInput, Protocol};
 
 use crate::call::{CallKind, CallSummary};
 use crate::dependencies::DependencyConnection;
@@ -408,7 +408,7 @@ impl Bridge {
                 if port_index.is_none() {
                     setup.journal.borrow_mut().network.redirected.insert(address.clone());
                 }
-                let server = Server::Stub(String::new());
+                let server = DependencyServer::Stub(String::new());
                 let registry = Dependency { protocol: Protocol::Registry, address, server };
                 self.connect_to_dependency(socket, registry, &sent);
             }

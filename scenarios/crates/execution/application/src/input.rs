@@ -5,7 +5,7 @@ use std::sync::Arc;
 use kafka_client::Samples;
 use kafka_wire::record_batch::BatchBuilder;
 use scenario::application::Application;
-use scenario::application_io::{Dependency, Protocol, Sample, Server};
+use scenario::application_io::{Dependency, DependencyServer, Protocol, Sample};
 use scenario::application_secrets::expand_variables;
 
 use crate::ids;
@@ -57,7 +57,7 @@ fn check_schema_ids(application: &Application) -> Result<(), &'static str> {
     let has_own_registry = entries.flat_map(|entry| entry.parse()).any(|dependency| {
         matches!(
             dependency,
-            Dependency { protocol: Protocol::Registry, server: Server::Real(_), .. }
+            Dependency { protocol: Protocol::Registry, server: DependencyServer::Real(_), .. }
         )
     });
     if !has_own_registry || application.input.is_unframed {

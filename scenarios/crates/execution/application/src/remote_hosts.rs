@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use scenario::application::Application;
-use scenario::application_io::{Dependency, Server};
+use scenario::application_io::{Dependency, DependencyServer};
 use scenario::application_secrets::expand_variables;
 
 /// A host that is not this machine, and that the user has not allowed.
@@ -44,7 +44,7 @@ pub(crate) fn check_host(address: &str, application: &Application) -> Result<(),
 /// The first host that is neither local nor in [`Application::allowed_hosts`].
 pub fn check_dependencies(application: &Application) -> Result<(), RemoteHost> {
     for entry in application.process.dependencies.iter().flat_map(|entry| expand_variables(entry)) {
-        if let Ok(Dependency { server: Server::Real(address), .. }) = entry.parse() {
+        if let Ok(Dependency { server: DependencyServer::Real(address), .. }) = entry.parse() {
             check_host(&address, application)?;
         }
     }

@@ -55,7 +55,7 @@ const CONTROLLER_ID_STEP: i32 = 100;
 /// The cluster id is fixed, so that a restarted cluster accepts its existing data directory.
 const CLUSTER_ID: &str = "cmVoZWFyc2FsLWtyYWZ0IQ";
 
-pub struct Node {
+pub struct LocalNode {
     pub name: String,
     /// The client address. For a broker, this is its first listener.
     pub address: SocketAddr,
@@ -67,7 +67,7 @@ pub enum NodeConfig {
     Kafka(Box<KafkaConfig>),
 }
 
-impl Node {
+impl LocalNode {
     pub fn kafka_config(&self) -> Option<&KafkaConfig> {
         if let NodeConfig::Kafka(config) = &self.config { Some(config) } else { None }
     }
@@ -89,8 +89,8 @@ impl Node {
 
 pub struct Nodes {
     /// KRaft controllers or ZooKeeper servers.
-    pub servers: Vec<Node>,
-    pub brokers: Vec<Node>,
+    pub servers: Vec<LocalNode>,
+    pub brokers: Vec<LocalNode>,
     /// The comma-separated client addresses of the KRaft controllers or ZooKeeper servers.
     pub connect: String,
     /// The `bootstrap.servers` value for each listener.
@@ -188,7 +188,7 @@ impl NodeBuilder<'_> {
         (0..count).map(|_| self.next_address(host)).collect()
     }
 
-    fn zookeepers(&mut self, host: Ipv4Addr) -> Result<Vec<Node>, String> {
+    fn zookeepers(&mut self, host: Ipv4Addr) -> Result<Vec<LocalNode>, String> {
         let addresses = self.next_addresses(host, self.settings.servers.into())?;
         let names: Vec<_> = (1..=addresses.len()).map(|number| format!("zk-{number}")).collect();
         let connect = address_list("127.0.0.1", addresses.iter().copied());
@@ -204,13 +204,13 @@ impl NodeBuilder<'_> {
                 self.live.reserve_port(&name, port).map_err(no_free_port)?;
             }
             let config = NodeConfig::ZooKeeper(zookeeper_config(&names, index, address)?.into());
-            nodes.push(Node { name, address, config });
+            nodes.push(LocalNode { name, address, config });
         }
         Ok(nodes)
     }
 
     /// A static quorum of dedicated controllers.
-    fn controllers(&mut self) -> Result<Vec<Node>, String> {
+    fn controllers(&mut self) -> Result<Vec<LocalNode>, String> {
         let count = self.settings.servers;
         let addresses = self.next_addresses(Ipv4Addr::LOCALHOST, count.into())?;
         let mut first_id = FIRST_CONTROLLER_ID;
@@ -235,7 +235,11 @@ impl NodeBuilder<'_> {
             ]);
             let config =
                 NodeConfig::Kafka(self.kafka_config(&self.settings.controller, assigned)?.into());
-            nodes.push(Node { name: format!("controller-{number}"), address: *address, config });
+            nodes.push(LocalNode {
+                name: format!("controller-{number}"),
+                address: *address,
+                config,
+            });
         }
         Ok(nodes)
     }
@@ -256,7 +260,7 @@ impl NodeBuilder<'_> {
         &mut self,
         listeners: &[Listener],
         security: &Security,
-    ) -> Result<Vec<Node>, String> {
+    ) -> Result<Vec<LocalNode>, String> {
         assert!(!listeners.is_empty(), "there is a default advertised host");
         let protocol = security.protocol();
         let sasl = security.sasl_provider(self.settings.kafka_variant.version);
@@ -282,7 +286,7 @@ impl NodeBuilder<'_> {
             let config = KafkaConfig { sasl: sasl.clone(), ..self.kafka_config(given, assigned)? };
             let config = NodeConfig::Kafka(config.into());
             let address = listeners[0].addresses[index];
-            nodes.push(Node { name: format!("kafka-{id}"), address, config });
+            nodes.push(LocalNode { name: format!("kafka-{id}"), address, config });
         }
         Ok(nodes)
     }

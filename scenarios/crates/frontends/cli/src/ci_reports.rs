@@ -6,7 +6,7 @@ use clap::{Args, ValueHint};
 use render::sweep::SweepSummary;
 
 use crate::error::OutputError;
-use crate::output::{Destination, Kind, Outputs};
+use crate::output::{Kind, OutputTarget, Outputs};
 
 #[derive(Args, Clone, Debug)]
 pub struct JUnitArgs {
@@ -17,7 +17,7 @@ pub struct JUnitArgs {
 
 impl JUnitArgs {
     /// Validates the output path and truncates any previous report; see [`CiReportArgs::open`].
-    pub fn open(&self, outputs: &mut Outputs) -> Result<Option<Destination>, OutputError> {
+    pub fn open(&self, outputs: &mut Outputs) -> Result<Option<OutputTarget>, OutputError> {
         let junit = outputs.optional(self.junit.as_deref(), Kind::JUnit)?;
         if let Some(junit) = &junit {
             junit.clear()?;
@@ -49,8 +49,8 @@ impl CiReportArgs {
 }
 
 pub struct CiReports {
-    junit: Option<Destination>,
-    pub markdown: Option<Destination>,
+    junit: Option<OutputTarget>,
+    pub markdown: Option<OutputTarget>,
 }
 
 impl CiReports {

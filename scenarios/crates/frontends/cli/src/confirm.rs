@@ -8,7 +8,7 @@ use clap_complete::engine::ArgValueCompleter;
 use cluster::Version;
 use cluster::shell::quote;
 use differential::comparison::Agreement;
-use differential::executor::{self, Progress};
+use differential::executor::{self, ExecutionPhase};
 use differential::observation::Observation;
 use differential::recording::RealRecording;
 use differential::reproducible::{self, Unreproducible};
@@ -265,9 +265,11 @@ fn record(
     let java = distribution.java_version().to_owned();
     let mut on_progress = |now| {
         progress.set_message(match now {
-            Progress::Starting => format!("starting real Kafka {version}"),
-            Progress::Running(at) => format!("running: {} s of {}", at.as_secs(), plan.duration),
-            Progress::ReadingBack => "reading back all records".to_owned(),
+            ExecutionPhase::Starting => format!("starting real Kafka {version}"),
+            ExecutionPhase::Running(at) => {
+                format!("running: {} s of {}", at.as_secs(), plan.duration)
+            }
+            ExecutionPhase::ReadingBack => "reading back all records".to_owned(),
         });
     };
     let executed =

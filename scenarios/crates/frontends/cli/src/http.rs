@@ -32,7 +32,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// A request with a valid token.
 #[derive(Clone)]
-pub struct Request {
+pub struct AuthorizedRequest {
     /// The HTTP method, such as `GET` or `POST`.
     pub method: String,
     /// The path after `/TOKEN/`, without the query string.
@@ -62,7 +62,7 @@ impl Response {
     }
 }
 
-type Handler = Arc<dyn Fn(&Request) -> Response + Send + Sync>;
+type Handler = Arc<dyn Fn(&AuthorizedRequest) -> Response + Send + Sync>;
 
 pub struct HttpServer {
     listener: std::net::TcpListener,
@@ -101,7 +101,7 @@ impl HttpServer {
     /// handled on a separate thread, so `handler` may block.
     pub fn spawn(
         self,
-        handler: impl Fn(&Request) -> Response + Send + Sync + 'static,
+        handler: impl Fn(&AuthorizedRequest) -> Response + Send + Sync + 'static,
     ) -> JoinHandle<io::Result<Infallible>> {
         thread::spawn(move || runtime()?.block_on(self.accept(Arc::new(handler))))
     }
@@ -150,8 +150,11 @@ async fn handle(
     let Ok(body) = Limited::new(body, BODY_BYTES_MAX).collect().await else {
         return Response::error(413, "the request body is incomplete or larger than 1 MiB");
     };
-    let request =
-        Request { method: head.method.to_string(), path: path.to_owned(), body: body.to_bytes() };
+    let request = AuthorizedRequest {
+        method: head.method.to_string(),
+        path: path.to_owned(),
+        body: body.to_bytes(),
+    };
     let response = tokio::task::spawn_blocking(move || handler(&request)).await;
     response.unwrap_or_else(|_| Response::error(500, "rehearsal panicked; see its terminal output"))
 }

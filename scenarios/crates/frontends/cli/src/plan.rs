@@ -8,7 +8,7 @@ use clap::{Args, Subcommand, ValueHint};
 use cluster::Version;
 use machine::Duration;
 use operations::runbook::{COPY_FILE, REASSIGNMENT_FILE, SETUP_FILE};
-use operations::{OperationReport, PlanOptions, Request, Tool};
+use operations::{OperationReport, PlanOptions, PlanRequest, Tool};
 use render::sweep::junit_of_analysis;
 use report::style::Style;
 
@@ -178,14 +178,16 @@ fn tool_parser() -> impl TypedValueParser<Value = Tool> {
 
 pub fn plan(args: &PlanArgs) -> Exit {
     let (request, common) = match &args.operation {
-        OperationArgs::Restart(common) => (Request::Restart, common),
-        OperationArgs::Set { config, common } => (Request::Set(config.clone()), common),
-        OperationArgs::Upgrade { to, common } => (Request::Upgrade(*to), common),
-        OperationArgs::Replace(args) => (Request::Replace(args.node.clone()), &args.common),
-        OperationArgs::Remove { args, .. } => (Request::Remove(args.node.clone()), &args.common),
-        OperationArgs::Add { count, common, .. } => (Request::Add(*count), common),
+        OperationArgs::Restart(common) => (PlanRequest::Restart, common),
+        OperationArgs::Set { config, common } => (PlanRequest::Set(config.clone()), common),
+        OperationArgs::Upgrade { to, common } => (PlanRequest::Upgrade(*to), common),
+        OperationArgs::Replace(args) => (PlanRequest::Replace(args.node.clone()), &args.common),
+        OperationArgs::Remove { args, .. } => {
+            (PlanRequest::Remove(args.node.clone()), &args.common)
+        }
+        OperationArgs::Add { count, common, .. } => (PlanRequest::Add(*count), common),
         OperationArgs::Migrate { controllers, common } => {
-            (Request::Migrate { controllers: *controllers }, common)
+            (PlanRequest::Migrate { controllers: *controllers }, common)
         }
     };
     let throttle = match &args.operation {
@@ -198,7 +200,7 @@ pub fn plan(args: &PlanArgs) -> Exit {
 }
 
 fn rehearse(
-    request: &Request,
+    request: &PlanRequest,
     throttle: Option<u64>,
     args: &CommonArgs,
     is_json: bool,

@@ -25,7 +25,7 @@ use crate::json::ObjectType;
 use crate::library::is_toml;
 use crate::load::{self, HostArgs, ImportArgs};
 use crate::options::{DenyArgs, JobsArgs, KafkaVersionArgs};
-use crate::output::{Destination, Kind, OutputArgs, Outputs};
+use crate::output::{Kind, OutputArgs, OutputTarget, Outputs};
 use crate::terminal::{self, Exit};
 use crate::{progress, signals};
 
@@ -448,8 +448,8 @@ fn check_program_exists(scenario: &Scenario) -> Result<(), CommandError> {
 struct TestFiles {
     outputs: Outputs,
     reports: CiReports,
-    save: Option<Destination>,
-    html: Option<Destination>,
+    save: Option<OutputTarget>,
+    html: Option<OutputTarget>,
 }
 
 impl TestFiles {
@@ -466,7 +466,7 @@ impl TestFiles {
 
     /// Returns `NAME.failure.toml`, or `NAME.failure-2.toml` and so on if that file must not be
     /// overwritten.
-    fn default_failure_file(&mut self, name: &str) -> Result<Destination, OutputError> {
+    fn default_failure_file(&mut self, name: &str) -> Result<OutputTarget, OutputError> {
         let directory = Path::new("");
         let first =
             self.outputs.file_in(directory, &format!("{name}.failure.toml"), Kind::Scenario);
@@ -553,7 +553,7 @@ fn write_files(
     if let Some(save) = &files.save {
         save.write(&found.scenario)?;
     }
-    if let Some(path) = files.save.as_ref().and_then(Destination::file) {
+    if let Some(path) = files.save.as_ref().and_then(OutputTarget::file) {
         let file = quote(&path.to_string_lossy());
         let mut words = vec![format!("rehearsal run {file} --allow-commands")];
         words.extend(args.hosts.words());

@@ -15,7 +15,7 @@ use web::{Backend, Contents};
 
 use crate::diagnostics::exit_of;
 use crate::error::CommandError;
-use crate::http::{HttpServer, Request, Response};
+use crate::http::{AuthorizedRequest, HttpServer, Response};
 use crate::library;
 use crate::load::{LoadedScenario, TargetArgs};
 use crate::terminal::{self, Exit};
@@ -108,7 +108,7 @@ impl ServerArgs {
         let contents = Contents { lessons, library: library::sources(), simulator: None };
         let page = backend.page(&contents)?;
         let cancellations = AtomicU64::new(0);
-        let handler = move |request: &Request| match (&*request.method, &*request.path) {
+        let handler = move |request: &AuthorizedRequest| match (&*request.method, &*request.path) {
             ("GET", "") => Response::ok("text/html; charset=utf-8", page.clone()),
             ("POST", "ask") => respond(&backend, &request.body, &cancellations),
             ("POST", "cancel") => Response::json(&cancellations.fetch_add(1, Ordering::Relaxed)),

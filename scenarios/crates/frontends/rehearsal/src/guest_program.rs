@@ -147,13 +147,13 @@ struct Madsim(GuestRuntime);
 
 impl GuestExecutor for Madsim {
     fn run(&mut self, run: &mut GuestRun<'_>) {
-        self.0.run(&mut Driver(run));
+        self.0.run(&mut GuestRunDriver(run));
     }
 }
 
-struct Driver<'d, 'r>(&'d mut GuestRun<'r>);
+struct GuestRunDriver<'d, 'r>(&'d mut GuestRun<'r>);
 
-impl GuestDriver for Driver<'_, '_> {
+impl GuestDriver for GuestRunDriver<'_, '_> {
     type Node = Node;
 
     fn world(&mut self) -> &mut World<Node> {

@@ -77,7 +77,7 @@ pub mod results {
     pub use render::search::{PointOutcome, Search, TriedPoint};
     #[doc(inline)]
     pub use report::application::{ApplicationReport, CallSite, ClientProfile, OutputLine};
-    pub use report::change::{Change, Scope};
+    pub use report::change::{Change, SettingScope};
     #[doc(inline)]
     pub use report::diagnosis::{
         Amount, Cause, CausingStep, Diagnosis, Effect, Experiment, Harm, ObservedEvent, Subject,

@@ -33,13 +33,13 @@ const NODES_MAX: usize = 250;
 const MICROS_PER_MINUTE: f64 = 60e6;
 
 /// A callback that receives the completed fraction of the work, from 0 to 1.
-pub type Progress<'a> = &'a (dyn Fn(f64) + Sync);
+pub type OnProgress<'a> = &'a (dyn Fn(f64) + Sync);
 
 /// A request from the UI, mirrored by the types in `backend.tsx`. Seeds are strings because they
 /// can exceed JavaScript's safe integer range.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-enum Request {
+enum UiRequest {
     Run {
         subject: PageSubject,
         seed: Option<String>,
@@ -153,12 +153,12 @@ impl Backend {
 
     /// Handles a JSON request and returns a JSON response. Errors are returned as `{"error":
     /// MESSAGE}`.
-    pub fn handle(&self, request: &[u8], progress: Progress<'_>) -> String {
+    pub fn handle(&self, request: &[u8], progress: OnProgress<'_>) -> String {
         self.try_handle(request, progress)
             .unwrap_or_else(|error| json!({ "error": error.render() }).to_string())
     }
 
-    fn try_handle(&self, request: &[u8], progress: Progress<'_>) -> Result<String, RequestError> {
+    fn try_handle(&self, request: &[u8], progress: OnProgress<'_>) -> Result<String, RequestError> {
         let request = serde_json::from_slice(request).map_err(RequestError::Malformed)?;
         let response = self.respond(request, progress)?.to_string();
         if response.len() > RESPONSE_BYTES_MAX {
@@ -167,27 +167,27 @@ impl Backend {
         Ok(response)
     }
 
-    fn respond(&self, request: Request, progress: Progress<'_>) -> Result<Value, RequestError> {
+    fn respond(&self, request: UiRequest, progress: OnProgress<'_>) -> Result<Value, RequestError> {
         let default_seed = self.seed.unwrap_or(1);
         match request {
-            Request::Run { subject, seed, fork, traffic_from } => {
+            UiRequest::Run { subject, seed, fork, traffic_from } => {
                 let seed =
                     seed.map(|text| text.parse().map_err(|_| RequestError::InvalidSeed(text)));
                 let traffic = TrafficWindow::complete(Instant::from_micros(traffic_from));
                 self.run(subject, seed.transpose()?, &fork, traffic, progress)
             }
-            Request::Lesson(source) => Ok(json!(Lesson::parse(&source)?)),
-            Request::Scenes { lesson, variant } => {
+            UiRequest::Lesson(source) => Ok(json!(Lesson::parse(&source)?)),
+            UiRequest::Scenes { lesson, variant } => {
                 let lesson = Lesson::parse(&lesson)?;
                 let (run, scenes) = lesson.scenes(variant.as_ref(), default_seed)?;
                 let scenario = lesson.variant(&variant)?.scenario.to_toml();
                 Ok(json!({ "report": page_data(&run)?, "scenes": scenes, "scenario": scenario }))
             }
-            Request::Mark { lesson, options, fork } => {
+            UiRequest::Mark { lesson, options, fork } => {
                 Ok(json!(Lesson::parse(&lesson)?.grade(&options, &fork, default_seed)?))
             }
-            Request::WhatIf(files) => Ok(json!({ "page": what_if_page(&files, progress)? })),
-            Request::Mask(files) => match &files[..] {
+            UiRequest::WhatIf(files) => Ok(json!({ "page": what_if_page(&files, progress)? })),
+            UiRequest::Mask(files) => match &files[..] {
                 [Source { name, text }] if name.ends_with(".toml") => {
                     let Playground { scenario, cluster, .. } = Playground::of_scenario(text, name)?;
                     let text = record::without_secrets(&scenario, &cluster).to_toml();
@@ -195,13 +195,13 @@ impl Backend {
                 }
                 _ => essentials(&files).map(|files| json!(files)).ok_or(RequestError::TooLarge),
             },
-            Request::Picture(source) => {
+            UiRequest::Picture(source) => {
                 let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
                 let playground = Playground::of_scenario(&source, "library")?;
                 let (run, _) = playground.run(&Fork::default(), 1, &mut observer)?;
                 Ok(json!({ "picture": page_data(&run)?.picture(), "fingerprint": run.fingerprint }))
             }
-            Request::Site(contents) => Ok(json!({ "page": self.page(&contents)? })),
+            UiRequest::Site(contents) => Ok(json!({ "page": self.page(&contents)? })),
         }
     }
 
@@ -211,7 +211,7 @@ impl Backend {
         seed: Option<u64>,
         fork: &Fork,
         traffic: TrafficWindow,
-        progress: Progress<'_>,
+        progress: OnProgress<'_>,
     ) -> Result<Value, RequestError> {
         let is_served = matches!(subject, PageSubject::Served);
         let playground = self.playground(subject)?;
@@ -263,7 +263,7 @@ impl Backend {
     }
 }
 
-fn what_if_page(files: &[Source], progress: Progress<'_>) -> Result<String, WhatIfError> {
+fn what_if_page(files: &[Source], progress: OnProgress<'_>) -> Result<String, WhatIfError> {
     let source = what_if::source_of_files(files)?;
     let names: Vec<_> = files.iter().map(|file| &*file.name).collect();
     let question = Question {

@@ -16,7 +16,7 @@ mod startup_failure;
 mod values;
 
 pub use model::{
-    Broker, CLUSTER_ID, ClientSettings, Cluster, ClusterState, Container, DOCKER_HOST, Hardware,
+    Broker, CLUSTER_ID, CapturedState, ClientSettings, Cluster, Container, DOCKER_HOST, Hardware,
     Host, ImportOptions, LivenessProbe, MIN_IN_SYNC, MYID, Network, PartitionState, Pod, Property,
     PublishedPort, RestartPolicy, StartTime, Topic, UNCLEAN_ELECTION, Volume, ZooKeeper,
     is_node_specific_key,

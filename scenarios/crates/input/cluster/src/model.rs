@@ -50,7 +50,7 @@ pub struct Cluster {
     pub kafka_clusters: Vec<Vec<String>>,
     /// Zones that are known from a source other than `broker.rack`, keyed by node name.
     pub zones: SortedMap<String, String>,
-    pub state: ClusterState,
+    pub state: CapturedState,
     /// Nodes that stay down until a scenario step starts them.
     pub new_nodes: SortedSet<String>,
     pub clients: ClientSettings,
@@ -422,7 +422,7 @@ impl Cluster {
 
 /// How a running cluster differed from a healthy one when its state was captured.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ClusterState {
+pub struct CapturedState {
     /// The nodes that were down.
     pub down: SortedSet<String>,
     /// The active controller. In a simulation, the election outcome is random instead.

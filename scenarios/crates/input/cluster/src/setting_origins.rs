@@ -4,7 +4,7 @@
 use broker::config::{broker_key_default, broker_keys_of, has_broker_key, is_listed_key};
 use kafka_wire::release::KafkaRelease;
 use machine::SortedSet;
-use report::inspect::{IgnoredSetting, Modelled, Setting, SettingValue, SettingsGroup};
+use report::inspect::{IgnoredSetting, InspectedSetting, Modelled, SettingValue, SettingsGroup};
 use report::origin::Origin;
 use zookeeper::config::{ConfigWarningKind, QuorumPeerConfig, ZooCfgSyntax};
 use zookeeper::release::ZooKeeperRelease;
@@ -235,7 +235,7 @@ fn is_number_or_bool(text: &str) -> bool {
     text.parse::<i64>().is_ok() || text.parse::<bool>().is_ok()
 }
 
-fn mask_values(setting: &mut Setting) {
+fn mask_values(setting: &mut InspectedSetting) {
     for value in setting.values.iter_mut().filter_map(|entry| entry.value.as_mut()) {
         MASK.clone_into(value);
     }
@@ -255,7 +255,7 @@ pub fn ignored_settings(cluster: &Cluster) -> Vec<IgnoredSetting> {
 }
 
 /// Describes one key on all nodes.
-fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> Setting {
+fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> InspectedSetting {
     let software = nodes[0].software;
     let key = software.key(name);
     let default = match key {
@@ -286,7 +286,7 @@ fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> Setting {
         is_image && key.is_some_and(|(_, usual)| usual.is_value(line.value.trim()))
     });
     let is_member = name == MYID || name.starts_with("server.");
-    Setting {
+    InspectedSetting {
         key: name.to_owned(),
         values,
         is_set: !lines.is_empty(),
@@ -299,7 +299,7 @@ fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> Setting {
 
 /// Describes the lines that a later line on the same node overrides. They are listed as a separate
 /// setting.
-fn overridden_lines(nodes: &[NodeSettings<'_>], name: &str) -> Option<Setting> {
+fn overridden_lines(nodes: &[NodeSettings<'_>], name: &str) -> Option<InspectedSetting> {
     let mut values = Vec::new();
     for node in nodes {
         for line in node.lines(name).skip(1) {
@@ -309,7 +309,7 @@ fn overridden_lines(nodes: &[NodeSettings<'_>], name: &str) -> Option<Setting> {
     if values.is_empty() {
         return None;
     }
-    Some(Setting {
+    Some(InspectedSetting {
         key: name.to_owned(),
         values,
         is_set: true,

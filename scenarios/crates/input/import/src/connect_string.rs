@@ -6,7 +6,7 @@ use report::inspect::Severity::Error;
 use report::origin::Location;
 
 use super::importer::Importer;
-use super::name_resolution::{Destination, NameResolver, is_loopback};
+use super::name_resolution::{ConnectionTarget, NameResolver, is_loopback};
 
 /// A connect string found in the files.
 pub(super) struct ImportedConnectString {
@@ -136,7 +136,7 @@ pub(super) fn check_connect_string(
 
 pub(super) fn endpoint_at<'e>(
     endpoints: &'e [ZooKeeperEndpoint],
-    place: Option<Destination<'_>>,
+    place: Option<ConnectionTarget<'_>>,
 ) -> Option<&'e ZooKeeperEndpoint> {
     let place = place?;
     endpoints.iter().find(|endpoint| endpoint.host == place.host && endpoint.has_port(place.port))

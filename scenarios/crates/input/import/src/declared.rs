@@ -37,7 +37,7 @@ const CONTROLLER_ID_BASE: i32 = 100;
 pub(super) const GENERATED_ID: i32 = -1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Role {
+pub(super) enum DeclaredRole {
     Broker,
     Controller,
     /// Both broker and controller.
@@ -45,7 +45,7 @@ pub(super) enum Role {
     ZooKeeper,
 }
 
-impl Role {
+impl DeclaredRole {
     /// Reads the entries of `process.roles`.
     pub fn of<'r>(roles: impl Iterator<Item = &'r str>) -> Option<Self> {
         let roles: Vec<&str> = roles.map(str::trim).collect();
@@ -75,7 +75,7 @@ impl Role {
 pub(super) struct DeclaredNode {
     pub name: String,
     pub id: i32,
-    pub role: Role,
+    pub role: DeclaredRole,
     /// The `server.properties` or `zoo.cfg` settings. Later entries override earlier ones.
     pub settings: Vec<Property>,
     pub zone: Option<String>,
@@ -85,7 +85,7 @@ pub(super) struct DeclaredNode {
 }
 
 impl DeclaredNode {
-    pub fn new(name: String, id: i32, role: Role, location: &Location) -> Self {
+    pub fn new(name: String, id: i32, role: DeclaredRole, location: &Location) -> Self {
         let location = location.clone();
         Self {
             name,
@@ -170,10 +170,10 @@ impl DeclaredCluster {
 
     /// Adds ZooKeeper servers (`zk-1`, …) or dedicated controllers. Controllers copy the settings
     /// of the first broker.
-    pub fn add_quorum(&mut self, role: Role, count: usize) -> &mut [DeclaredNode] {
+    pub fn add_quorum(&mut self, role: DeclaredRole, count: usize) -> &mut [DeclaredNode] {
         let before = self.nodes.len();
         let mut settings = Vec::new();
-        if role != Role::ZooKeeper
+        if role != DeclaredRole::ZooKeeper
             && let Some(first) = self.nodes.first()
         {
             settings
@@ -182,7 +182,7 @@ impl DeclaredCluster {
         let highest = self.nodes.iter().map(|node| node.id).max().unwrap_or_default();
         for number in (1..).take(count) {
             let (name, id) = match role {
-                Role::ZooKeeper => (format!("zk-{number}"), number),
+                DeclaredRole::ZooKeeper => (format!("zk-{number}"), number),
                 _ => (
                     format!("controller-{number}"),
                     highest.max(CONTROLLER_ID_BASE).saturating_add(number),
@@ -194,12 +194,12 @@ impl DeclaredCluster {
         &mut self.nodes[before..]
     }
 
-    fn with_role(&self, has_role: fn(Role) -> bool) -> impl Iterator<Item = &DeclaredNode> {
+    fn with_role(&self, has_role: fn(DeclaredRole) -> bool) -> impl Iterator<Item = &DeclaredNode> {
         self.nodes.iter().filter(move |node| has_role(node.role))
     }
 
     fn zookeepers(&self) -> impl Iterator<Item = &DeclaredNode> {
-        self.with_role(|role| role == Role::ZooKeeper)
+        self.with_role(|role| role == DeclaredRole::ZooKeeper)
     }
 
     /// Generates the nodes' addresses, then runs the same checks as for any other input.
@@ -233,7 +233,7 @@ impl DeclaredCluster {
             let name = node.name.clone();
             let network = Network { name: "lan".to_owned(), aliases: vec![name.clone()] };
             nodes.hosts.push(Host { name, networks: vec![network], machine: None });
-            if node.role == Role::ZooKeeper {
+            if node.role == DeclaredRole::ZooKeeper {
                 nodes.zookeepers.push(self.zookeeper(node));
                 continue;
             }
@@ -273,15 +273,15 @@ impl DeclaredCluster {
             return broker.set(Property::new("broker.id.generation.enable", "false", origin));
         }
         let (roles, listeners) = match node.role {
-            Role::Combined => ("broker,controller", format!("{for_clients},{for_voters}")),
-            Role::Controller => ("controller", for_voters),
+            DeclaredRole::Combined => ("broker,controller", format!("{for_clients},{for_voters}")),
+            DeclaredRole::Controller => ("controller", for_voters),
             _ => ("broker", for_clients),
         };
         set("node.id", &node.id.to_string());
         set("process.roles", roles);
         set("listeners", &listeners);
         set("controller.listener.names", "CONTROLLER");
-        let voters = self.with_role(Role::is_controller);
+        let voters = self.with_role(DeclaredRole::is_controller);
         if self.has_dynamic_voters {
             let addresses: Vec<_> = voters.map(|voter| format!("{}:9093", voter.name)).collect();
             set("controller.quorum.bootstrap.servers", &addresses.join(","));

@@ -17,7 +17,7 @@ pub(super) struct Image {
     pub repository: String,
     pub tag: String,
     pub vendor: Vendor,
-    pub server: Server,
+    pub server: ImageSoftware,
     /// Whether the image comes from a registry other than Docker Hub.
     is_mirrored: bool,
 }
@@ -38,7 +38,7 @@ pub(super) enum Vendor {
 
 /// The servers in an image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Server {
+pub(super) enum ImageSoftware {
     ZooKeeper,
     Kafka,
     /// ZooKeeper and a broker in one container.
@@ -46,30 +46,30 @@ pub(super) enum Server {
     Other,
 }
 
-const KNOWN_IMAGES: [(&str, Vendor, Server); 18] = [
-    ("apache/kafka", Vendor::Official, Server::Kafka),
-    ("apache/kafka-native", Vendor::Official, Server::Kafka),
-    ("bitnami/kafka", Vendor::Bitnami, Server::Kafka),
-    ("bitnami/zookeeper", Vendor::Bitnami, Server::ZooKeeper),
-    ("bitnamilegacy/kafka", Vendor::Bitnami, Server::Kafka),
-    ("bitnamilegacy/zookeeper", Vendor::Bitnami, Server::ZooKeeper),
-    ("confluentinc/confluent-local", Vendor::Confluent, Server::Kafka),
-    ("confluentinc/cp-enterprise-kafka", Vendor::Confluent, Server::Kafka),
-    ("confluentinc/cp-kafka", Vendor::Confluent, Server::Kafka),
-    ("confluentinc/cp-server", Vendor::Confluent, Server::Kafka),
-    ("confluentinc/cp-zookeeper", Vendor::Confluent, Server::ZooKeeper),
-    ("debezium/kafka", Vendor::Debezium, Server::Kafka),
-    ("debezium/zookeeper", Vendor::Debezium, Server::ZooKeeper),
-    ("landoop/fast-data-dev", Vendor::Lenses, Server::Both),
-    ("lensesio/fast-data-dev", Vendor::Lenses, Server::Both),
-    ("library/zookeeper", Vendor::Official, Server::ZooKeeper),
-    ("wurstmeister/kafka", Vendor::Wurstmeister, Server::Kafka),
-    ("wurstmeister/zookeeper", Vendor::Wurstmeister, Server::ZooKeeper),
+const KNOWN_IMAGES: [(&str, Vendor, ImageSoftware); 18] = [
+    ("apache/kafka", Vendor::Official, ImageSoftware::Kafka),
+    ("apache/kafka-native", Vendor::Official, ImageSoftware::Kafka),
+    ("bitnami/kafka", Vendor::Bitnami, ImageSoftware::Kafka),
+    ("bitnami/zookeeper", Vendor::Bitnami, ImageSoftware::ZooKeeper),
+    ("bitnamilegacy/kafka", Vendor::Bitnami, ImageSoftware::Kafka),
+    ("bitnamilegacy/zookeeper", Vendor::Bitnami, ImageSoftware::ZooKeeper),
+    ("confluentinc/confluent-local", Vendor::Confluent, ImageSoftware::Kafka),
+    ("confluentinc/cp-enterprise-kafka", Vendor::Confluent, ImageSoftware::Kafka),
+    ("confluentinc/cp-kafka", Vendor::Confluent, ImageSoftware::Kafka),
+    ("confluentinc/cp-server", Vendor::Confluent, ImageSoftware::Kafka),
+    ("confluentinc/cp-zookeeper", Vendor::Confluent, ImageSoftware::ZooKeeper),
+    ("debezium/kafka", Vendor::Debezium, ImageSoftware::Kafka),
+    ("debezium/zookeeper", Vendor::Debezium, ImageSoftware::ZooKeeper),
+    ("landoop/fast-data-dev", Vendor::Lenses, ImageSoftware::Both),
+    ("lensesio/fast-data-dev", Vendor::Lenses, ImageSoftware::Both),
+    ("library/zookeeper", Vendor::Official, ImageSoftware::ZooKeeper),
+    ("wurstmeister/kafka", Vendor::Wurstmeister, ImageSoftware::Kafka),
+    ("wurstmeister/zookeeper", Vendor::Wurstmeister, ImageSoftware::ZooKeeper),
 ];
 
 /// Identifies a known image, even if it is pulled from a private registry, proxy or mirror
 /// (`registry.corp/proxy/confluentinc/cp-kafka`).
-fn known_image(path: &str, is_mirrored: bool) -> Option<(&'static str, Vendor, Server)> {
+fn known_image(path: &str, is_mirrored: bool) -> Option<(&'static str, Vendor, ImageSoftware)> {
     let exact = KNOWN_IMAGES
         .into_iter()
         .find(|(repository, ..)| path == *repository || path.ends_with(&format!("/{repository}")));
@@ -112,11 +112,11 @@ impl Image {
         let is_mirrored = !registry.ends_with("docker.io");
         let (repository, vendor, server) = known_image(path, is_mirrored).unwrap_or_else(|| {
             let server = if path.ends_with("zookeeper") {
-                Server::ZooKeeper
+                ImageSoftware::ZooKeeper
             } else if path.ends_with("kafka") {
-                Server::Kafka
+                ImageSoftware::Kafka
             } else {
-                Server::Other
+                ImageSoftware::Other
             };
             (path, Vendor::Unknown, server)
         });
@@ -231,7 +231,7 @@ impl Image {
             (Vendor::Unknown, [major, minor, rest @ ..]) if tag != self.tag => {
                 DetectedVersion::exact(*major, *minor, rest.first().copied().unwrap_or_default())
             }
-            (Vendor::Unknown, _) if self.server != Server::Kafka => {
+            (Vendor::Unknown, _) if self.server != ImageSoftware::Kafka => {
                 DetectedVersion::assumed(2, 8, 1)
             }
             (_, [major, minor, patch, ..]) => DetectedVersion::exact(*major, *minor, *patch),

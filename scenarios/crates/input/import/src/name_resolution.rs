@@ -12,7 +12,7 @@ pub(super) struct NameResolver<'h> {
 
 /// The destination of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Destination<'h> {
+pub(super) struct ConnectionTarget<'h> {
     pub host: &'h str,
     pub port: u16,
     /// Whether the connection arrives on the loopback interface.
@@ -67,15 +67,24 @@ impl<'h> NameResolver<'h> {
     }
 
     /// The destination of an address, as seen from a container.
-    pub fn destination_from(&self, from: &str, name: &str, port: u16) -> Option<Destination<'h>> {
+    pub fn destination_from(
+        &self,
+        from: &str,
+        name: &str,
+        port: u16,
+    ) -> Option<ConnectionTarget<'h>> {
         let host = self.resolve_from(from, name)?;
-        Some(self.follow_port_mapping(Destination { host, port, is_loopback: is_loopback(name) }))
+        Some(self.follow_port_mapping(ConnectionTarget {
+            host,
+            port,
+            is_loopback: is_loopback(name),
+        }))
     }
 
     /// The destination of an address on any network.
-    pub fn destination_anywhere(&self, name: &str, port: u16) -> Option<Destination<'h>> {
+    pub fn destination_anywhere(&self, name: &str, port: u16) -> Option<ConnectionTarget<'h>> {
         let host = self.resolve_anywhere(name)?;
-        Some(self.follow_port_mapping(Destination { host, port, is_loopback: false }))
+        Some(self.follow_port_mapping(ConnectionTarget { host, port, is_loopback: false }))
     }
 
     /// The host that publishes the ports of this container.
@@ -86,7 +95,11 @@ impl<'h> NameResolver<'h> {
 
     /// The destination of an address, as seen from a client on the Docker host that can also
     /// resolve container names.
-    pub fn destination_from_docker_host(&self, name: &str, port: u16) -> Option<Destination<'h>> {
+    pub fn destination_from_docker_host(
+        &self,
+        name: &str,
+        port: u16,
+    ) -> Option<ConnectionTarget<'h>> {
         if is_loopback(name) {
             self.published_destination(DOCKER_HOST, port)
         } else {
@@ -95,17 +108,17 @@ impl<'h> NameResolver<'h> {
     }
 
     /// The destination of a published port.
-    pub fn published_destination(&self, by: &str, port: u16) -> Option<Destination<'h>> {
+    pub fn published_destination(&self, by: &str, port: u16) -> Option<ConnectionTarget<'h>> {
         let published = self
             .published
             .iter()
             .find(|mapping| mapping.host_port == port && mapping.published_by == by)?;
         let host = &published.host;
         let port = published.container_port;
-        Some(Destination { host, port, is_loopback: published.is_loopback })
+        Some(ConnectionTarget { host, port, is_loopback: published.is_loopback })
     }
 
-    fn follow_port_mapping(&self, place: Destination<'h>) -> Destination<'h> {
+    fn follow_port_mapping(&self, place: ConnectionTarget<'h>) -> ConnectionTarget<'h> {
         let forwarded = self.published_destination(place.host, place.port);
         forwarded.filter(|to| to.host != place.host).unwrap_or(place)
     }

@@ -3,13 +3,15 @@
 
 use std::rc::Rc;
 
-use cluster::{Cluster, ClusterState, PartitionState, Property, Volume, did_you_mean};
+use cluster::{CapturedState, Cluster, PartitionState, Property, Volume, did_you_mean};
 use machine::{SortedMap, SortedSet};
 use report::finding_code::FindingCode;
 use report::origin::Location;
 
 use super::Source;
-use super::declared::{DeclaredCluster, DeclaredNode, Role, read_ids, read_number, read_settings};
+use super::declared::{
+    DeclaredCluster, DeclaredNode, DeclaredRole, read_ids, read_number, read_settings,
+};
 use super::image::DetectedVersion;
 use super::importer::{Importer, join_names, sanitize_name};
 use super::topics::{TopicDraft, add_topic_draft};
@@ -52,11 +54,11 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
     declared.has_dynamic_voters =
         feature_level(&root, "kraft.version").is_some_and(|level| level != 0);
     let common = read_settings(importer, root.at("settings"));
-    let mut state = ClusterState::default();
+    let mut state = CapturedState::default();
     for (key, role) in [
-        ("brokers", Role::Broker),
-        ("controllers", Role::Controller),
-        ("zookeepers", Role::ZooKeeper),
+        ("brokers", DeclaredRole::Broker),
+        ("controllers", DeclaredRole::Controller),
+        ("zookeepers", DeclaredRole::ZooKeeper),
     ] {
         for entry in root.items_of(key) {
             let node = add_node(importer, &mut declared, entry, role, &common)?;
@@ -200,7 +202,7 @@ fn add_node(
     importer: &mut Importer<'_>,
     cluster: &mut DeclaredCluster,
     entry: &YamlNode,
-    role: Role,
+    role: DeclaredRole,
     common: &[Property],
 ) -> Option<String> {
     let Some(id) = read_number(importer, entry, "id") else {
@@ -214,19 +216,19 @@ fn add_node(
         return None;
     };
     let location: Location = importer.location(&entry.span);
-    if role == Role::Controller
+    if role == DeclaredRole::Controller
         && let Some(broker) = cluster.nodes.iter_mut().find(|node| node.id == id)
     {
-        broker.role = Role::Combined;
+        broker.role = DeclaredRole::Combined;
         return Some(broker.name.clone());
     }
     let prefix = match role {
-        Role::ZooKeeper => "zk",
-        Role::Controller => "controller",
+        DeclaredRole::ZooKeeper => "zk",
+        DeclaredRole::Controller => "controller",
         _ => "kafka",
     };
     let mut node = DeclaredNode::new(format!("{prefix}-{id}"), id, role, &location);
-    if role != Role::ZooKeeper {
+    if role != DeclaredRole::ZooKeeper {
         node.settings = [common.to_vec(), read_settings(importer, entry.at("settings"))].concat();
     }
     node.zone = entry.text_at("zone").map(str::to_owned);

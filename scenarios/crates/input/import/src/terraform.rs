@@ -12,7 +12,7 @@ use hcl_edit::template::Element;
 use report::finding_code::FindingCode;
 use report::origin::{Location, Origin};
 
-use super::declared::{DeclaredCluster, DeclaredNode, NODES_MAX, Role, SNAPSHOT_HELP};
+use super::declared::{DeclaredCluster, DeclaredNode, DeclaredRole, NODES_MAX, SNAPSHOT_HELP};
 use super::image::DetectedVersion;
 use super::importer::{Importer, join_path, normalize_path};
 use super::topics::{TopicDraft, add_topic_draft};
@@ -42,14 +42,14 @@ const MODULES: [(&str, Inputs); 2] = [
 ];
 
 #[derive(Clone, Debug)]
-enum Value {
+enum TerraformValue {
     Text(String),
     /// Only the length of a list matters.
     List(usize),
-    Map(Vec<(String, Option<Value>)>),
+    Map(Vec<(String, Option<TerraformValue>)>),
 }
 
-impl Value {
+impl TerraformValue {
     fn text(self) -> Option<String> {
         if let Self::Text(text) = self { Some(text) } else { None }
     }
@@ -59,7 +59,7 @@ impl Value {
     }
 }
 
-struct File {
+struct TerraformFile {
     name: String,
     base: usize,
     body: Body,
@@ -69,7 +69,7 @@ struct File {
 #[derive(Clone, Copy)]
 struct Placed<'m> {
     block: &'m Block,
-    file: &'m File,
+    file: &'m TerraformFile,
 }
 
 impl<'m> Placed<'m> {
@@ -94,7 +94,7 @@ impl<'m> Placed<'m> {
 }
 
 /// The files of one Terraform module.
-struct Module(Vec<File>);
+struct Module(Vec<TerraformFile>);
 
 pub(super) fn import_terraform(
     importer: &mut Importer<'_>,
@@ -105,26 +105,27 @@ pub(super) fn import_terraform(
     let group = cluster.child("broker_node_group_info").unwrap_or(cluster);
     let value = |block: Placed<'_>, key| module.evaluate(importer, block.get(key)?, 0);
     let zones = match value(group, inputs.map_or("client_subnets", |inputs| inputs.subnets)) {
-        Some(Value::List(count @ 1..)) => Some(count.min(3)),
+        Some(TerraformValue::List(count @ 1..)) => Some(count.min(3)),
         _ => None,
     };
     let brokers = match (cluster.get("number_of_broker_nodes"), cluster.get("broker_per_zone")) {
-        (Some(_), _) => value(cluster, "number_of_broker_nodes").and_then(Value::number),
+        (Some(_), _) => value(cluster, "number_of_broker_nodes").and_then(TerraformValue::number),
         (None, Some(_)) => {
-            let each = value(cluster, "broker_per_zone").and_then(Value::number);
+            let each = value(cluster, "broker_per_zone").and_then(TerraformValue::number);
             each.zip(zones).map(|(each, zones)| each.saturating_mul(zones))
         }
         (None, None) => zones,
     };
-    let version = value(cluster, "kafka_version").and_then(Value::text);
+    let version = value(cluster, "kafka_version").and_then(TerraformValue::text);
     let instance = value(group, "instance_type").or(value(group, "broker_node_instance_type"));
     let is_express =
-        instance.and_then(Value::text).is_some_and(|name| name.starts_with("express."));
-    let is_tiered =
-        value(cluster, "storage_mode").and_then(Value::text).is_some_and(|mode| mode == "TIERED");
+        instance.and_then(TerraformValue::text).is_some_and(|name| name.starts_with("express."));
+    let is_tiered = value(cluster, "storage_mode")
+        .and_then(TerraformValue::text)
+        .is_some_and(|mode| mode == "TIERED");
     let storage = group.child("storage_info").and_then(|info| info.child("ebs_storage_info"));
     let gibibytes = storage.and_then(|storage| value(storage, "volume_size"));
-    let gibibytes = gibibytes.or(value(group, "ebs_volume_size")).and_then(Value::number);
+    let gibibytes = gibibytes.or(value(group, "ebs_volume_size")).and_then(TerraformValue::number);
     // With tiered storage, the disks hold only a part of the data.
     let disk_size =
         gibibytes.filter(|_| !is_tiered).map(|size| (size as u64).saturating_mul(1 << 30));
@@ -150,7 +151,8 @@ pub(super) fn import_terraform(
     declared.platform.kind = PlatformKind::Msk;
     let zone = |index: usize| Some(format!("zone-{}", index + 1));
     for (id, index) in (1..).zip(0..brokers) {
-        let mut node = DeclaredNode::new(format!("kafka-{id}"), id, Role::Broker, &location);
+        let mut node =
+            DeclaredNode::new(format!("kafka-{id}"), id, DeclaredRole::Broker, &location);
         node.settings.clone_from(&settings);
         node.zone = zone(index % zones);
         node.volume = disk_size.map(cluster::Volume::dedicated);
@@ -160,9 +162,9 @@ pub(super) fn import_terraform(
     let is_kraft =
         numbers.is_at_least(4, 0) || version.is_some_and(|version| version.ends_with("kraft"));
     let (role, noun) = if is_kraft {
-        (Role::Controller, "controllers")
+        (DeclaredRole::Controller, "controllers")
     } else {
-        (Role::ZooKeeper, "ZooKeeper servers")
+        (DeclaredRole::ZooKeeper, "ZooKeeper servers")
     };
     for (index, voter) in declared.add_quorum(role, 3).iter_mut().enumerate() {
         voter.zone = zone(index);
@@ -228,7 +230,7 @@ impl Module {
         for Source { name, text } in sources {
             let base = importer.add_file(&name, &text);
             match text.parse::<Body>() {
-                Ok(body) => files.push(File { name, base, body }),
+                Ok(body) => files.push(TerraformFile { name, base, body }),
                 Err(error) => {
                     let at = base + text.floor_char_boundary(error.location().offset());
                     let message = format!("not valid HCL: {}", error.message());
@@ -319,13 +321,13 @@ impl Module {
         };
         let Some(expression) = block.get(key) else { return Some(Vec::new()) };
         let pairs: Option<Vec<(String, String)>> = match self.evaluate(importer, expression, 0) {
-            Some(Value::Text(text)) => Some(
+            Some(TerraformValue::Text(text)) => Some(
                 properties::parse(&text)
                     .into_iter()
                     .map(|entry| (entry.key, entry.value))
                     .collect(),
             ),
-            Some(Value::Map(entries)) => {
+            Some(TerraformValue::Map(entries)) => {
                 entries.into_iter().map(|(key, value)| Some((key, value?.text()?))).collect()
             }
             _ => None,
@@ -369,7 +371,7 @@ impl Module {
         draft.partitions = Some(value(partitions_key)?.text()?.parse().ok()?);
         draft.factor = Some(value("replication_factor")?.text()?.parse().ok()?);
         if block.get(config_key).is_some() {
-            let Value::Map(entries) = value(config_key)? else { return None };
+            let TerraformValue::Map(entries) = value(config_key)? else { return None };
             for (key, value) in entries {
                 draft.config.insert(key, value?.text()?);
             }
@@ -384,7 +386,7 @@ impl Module {
         importer: &Importer<'_>,
         expression: &Expression,
         depth: usize,
-    ) -> Option<Value> {
+    ) -> Option<TerraformValue> {
         // Every value is made of the text of the expressions, variables and files that it uses.
         let length = expression.span().map_or(0, |span| span.len());
         if depth > DEPTH_MAX || !importer.expansion.admit(length) {
@@ -397,10 +399,10 @@ impl Module {
             Element::Directive(_) => None,
         };
         Some(match expression {
-            Expression::Bool(flag) => Value::Text(flag.value().to_string()),
-            Expression::Number(number) => Value::Text(number.value().to_string()),
-            Expression::String(text) => Value::Text(text.value().clone()),
-            Expression::Array(items) => Value::List(items.len()),
+            Expression::Bool(flag) => TerraformValue::Text(flag.value().to_string()),
+            Expression::Number(number) => TerraformValue::Text(number.value().to_string()),
+            Expression::String(text) => TerraformValue::Text(text.value().clone()),
+            Expression::Array(items) => TerraformValue::List(items.len()),
             Expression::Object(entries) => {
                 let entries = entries.iter().map(|(key, value)| {
                     let key = match key {
@@ -409,13 +411,13 @@ impl Module {
                     };
                     Some((key, evaluate(value.expr())))
                 });
-                Value::Map(entries.collect::<Option<_>>()?)
+                TerraformValue::Map(entries.collect::<Option<_>>()?)
             }
             Expression::StringTemplate(parts) => {
-                Value::Text(parts.iter().map(element).collect::<Option<_>>()?)
+                TerraformValue::Text(parts.iter().map(element).collect::<Option<_>>()?)
             }
             Expression::HeredocTemplate(heredoc) => {
-                Value::Text(heredoc.template.iter().map(element).collect::<Option<_>>()?)
+                TerraformValue::Text(heredoc.template.iter().map(element).collect::<Option<_>>()?)
             }
             Expression::Parenthesis(inner) => evaluate(inner.inner())?,
             Expression::Conditional(choice) => match &*evaluate(&choice.cond_expr)?.text()? {
@@ -425,13 +427,15 @@ impl Module {
             Expression::FuncCall(call) => {
                 let argument = |index| evaluate(call.args.get(index)?);
                 match (call.name.name.as_str(), argument(0)) {
-                    ("slice", _) => {
-                        Value::List(argument(2)?.number()?.checked_sub(argument(1)?.number()?)?)
-                    }
+                    ("slice", _) => TerraformValue::List(
+                        argument(2)?.number()?.checked_sub(argument(1)?.number()?)?,
+                    ),
                     ("jsonencode", Some(value)) => value,
-                    ("length", Some(Value::List(length))) => Value::Text(length.to_string()),
-                    ("file", Some(Value::Text(path))) => {
-                        Value::Text(importer.read(&join_path(&self.0[0].name, &path))?)
+                    ("length", Some(TerraformValue::List(length))) => {
+                        TerraformValue::Text(length.to_string())
+                    }
+                    ("file", Some(TerraformValue::Text(path))) => {
+                        TerraformValue::Text(importer.read(&join_path(&self.0[0].name, &path))?)
                     }
                     _ => return None,
                 }
@@ -453,12 +457,12 @@ impl Module {
         root: &str,
         operators: &[&TraversalOperator],
         depth: usize,
-    ) -> Option<Value> {
+    ) -> Option<TerraformValue> {
         let [TraversalOperator::GetAttr(name), rest @ ..] = operators else { return None };
         let name = name.as_str();
         let evaluate = |inner: &Expression| self.evaluate(importer, inner, depth);
         let mut value = match (root, rest) {
-            ("path", []) => Value::Text(".".to_owned()),
+            ("path", []) => TerraformValue::Text(".".to_owned()),
             ("local", _) => evaluate(self.blocks("locals").find_map(|block| block.get(name))?)?,
             ("var", _) => {
                 let given =
@@ -470,19 +474,20 @@ impl Module {
                         .get("default")
                 };
                 match given {
-                    Some(text) => Value::Text(text),
+                    Some(text) => TerraformValue::Text(text),
                     None => evaluate(assigned.map(|attribute| &attribute.value).or_else(default)?)?,
                 }
             }
             (kind, [TraversalOperator::FullSplat(_) | TraversalOperator::AttrSplat(_), ..]) => {
-                return Some(Value::List(
+                return Some(TerraformValue::List(
                     evaluate(self.resource(kind, name)?.get("count")?)?.number()?,
                 ));
             }
             _ => return None,
         };
         for operator in rest {
-            let (TraversalOperator::GetAttr(key), Value::Map(entries)) = (operator, value) else {
+            let (TraversalOperator::GetAttr(key), TerraformValue::Map(entries)) = (operator, value)
+            else {
                 return None;
             };
             value = entries.into_iter().find(|(known, _)| known == key.as_str())?.1?;

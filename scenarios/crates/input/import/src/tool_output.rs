@@ -8,7 +8,9 @@ use report::finding_code::FindingCode;
 use report::origin::Location;
 
 use super::Source;
-use super::declared::{ASSUMED_QUORUM_SIZE, DeclaredCluster, DeclaredNode, Role, is_generated_key};
+use super::declared::{
+    ASSUMED_QUORUM_SIZE, DeclaredCluster, DeclaredNode, DeclaredRole, is_generated_key,
+};
 use super::image::DetectedVersion;
 use super::imported::ListedController;
 use super::importer::Importer;
@@ -198,18 +200,18 @@ impl ToolOutput {
         let ids: SortedSet<i32> = brokers.iter().chain(&voters).copied().collect();
         for id in ids {
             let (prefix, role) = match (brokers.contains(&id), voters.contains(&id)) {
-                (true, true) => ("kafka", Role::Combined),
-                (true, false) => ("kafka", Role::Broker),
-                (false, _) => ("controller", Role::Controller),
+                (true, true) => ("kafka", DeclaredRole::Combined),
+                (true, false) => ("kafka", DeclaredRole::Broker),
+                (false, _) => ("controller", DeclaredRole::Controller),
             };
             let node = DeclaredNode::new(format!("{prefix}-{id}"), id, role, location);
             declared.nodes.push(DeclaredNode { settings: self.settings_of(id), ..node });
         }
         if voters.is_empty() {
             let (role, noun) = if is_kraft {
-                (Role::Controller, "dedicated controllers")
+                (DeclaredRole::Controller, "dedicated controllers")
             } else {
-                (Role::ZooKeeper, "ZooKeeper servers")
+                (DeclaredRole::ZooKeeper, "ZooKeeper servers")
             };
             let count = servers.unwrap_or(ASSUMED_QUORUM_SIZE);
             declared.add_quorum(role, count);

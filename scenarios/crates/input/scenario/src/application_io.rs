@@ -75,12 +75,12 @@ pub struct Dependency {
     pub protocol: Protocol,
     /// The `host:port` or Unix socket path to which the application connects.
     pub address: String,
-    pub server: Server,
+    pub server: DependencyServer,
 }
 
 /// What responds to the calls of a dependency.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Server {
+pub enum DependencyServer {
     /// A real server at this `host:port`.
     Real(String),
     /// The simulator, with this response body or as the embedded schema registry.
@@ -117,8 +117,9 @@ impl Dependency {
         let (address, server) = rest.split_once('=').unwrap_or((rest, rest));
         let server = match server.strip_prefix("stub:").or((server == "stub").then_some("{}")) {
             Some(_) if matches!(protocol, Protocol::Postgres | Protocol::Tcp) => return None,
-            Some(body) => Server::Stub(body.to_owned()),
-            None => split(server).map(|(host, port)| Server::Real(format!("{host}:{port}")))?,
+            Some(body) => DependencyServer::Stub(body.to_owned()),
+            None => split(server)
+                .map(|(host, port)| DependencyServer::Real(format!("{host}:{port}")))?,
         };
         if address.starts_with('/') {
             return Some(Self { protocol, address: address.to_owned(), server });
@@ -199,12 +200,12 @@ mod tests {
 
     #[test]
     fn a_dependency_has_an_address_and_a_server() {
-        let real = |address: &str| Server::Real(address.to_owned());
+        let real = |address: &str| DependencyServer::Real(address.to_owned());
         for (text, address, server) in [
             ("postgres://DB", "db:5432", real("db:5432")),
             ("tcp://127.0.0.1:6379", "localhost:6379", real("127.0.0.1:6379")),
             ("postgres:///run/.s.PGSQL.5432=db:1", "/run/.s.PGSQL.5432", real("db:1")),
-            ("http://pay=stub:a=b", "pay:80", Server::Stub("a=b".to_owned())),
+            ("http://pay=stub:a=b", "pay:80", DependencyServer::Stub("a=b".to_owned())),
         ] {
             let found: Dependency = text.parse().expect("the syntax is valid");
             assert_eq!((found.address.as_str(), found.server), (address, server));

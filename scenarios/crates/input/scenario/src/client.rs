@@ -11,7 +11,7 @@ use machine::Duration;
 use serde::{Deserialize, Serialize};
 pub use zookeeper::workload::GivesUp;
 
-use crate::client_properties::{ClientProperties, Property, PropertyValues};
+use crate::client_properties::{ClientProperties, ClientProperty, PropertyValues};
 use crate::file_context::Located;
 use crate::limits;
 use crate::selector::Selector;
@@ -183,7 +183,7 @@ pub struct ConsumerWorkload {
 }
 
 /// The producer properties that the model simulates, in the order in which they are saved.
-pub const PRODUCER_PROPERTIES: &[Property] = &[
+pub const PRODUCER_PROPERTIES: &[ClientProperty] = &[
     RETRIES,
     RETRY_BACKOFF,
     LINGER,
@@ -196,7 +196,7 @@ pub const PRODUCER_PROPERTIES: &[Property] = &[
     METADATA_MAX_AGE,
 ];
 /// The consumer properties that the model simulates, in the order in which they are saved.
-pub const CONSUMER_PROPERTIES: &[Property] = &[
+pub const CONSUMER_PROPERTIES: &[ClientProperty] = &[
     GROUP_SESSION_TIMEOUT,
     HEARTBEAT_INTERVAL,
     COMMIT_INTERVAL,
@@ -207,97 +207,97 @@ pub const CONSUMER_PROPERTIES: &[Property] = &[
     FETCH_MAX_WAIT,
 ];
 
-pub const RETRIES: Property = Property {
+pub const RETRIES: ClientProperty = ClientProperty {
     name: "retries",
     key: "retries",
     values: PropertyValues::Number(0..=i32::MAX as u64),
     description: "how often a batch is retried (default: unlimited)",
 };
-pub const RETRY_BACKOFF: Property = Property {
+pub const RETRY_BACKOFF: ClientProperty = ClientProperty {
     name: "retry.backoff.ms",
     key: "retry-backoff",
     values: PropertyValues::Time,
     description: "the wait before a retry (default: 100ms)",
 };
-pub const LINGER: Property = Property {
+pub const LINGER: ClientProperty = ClientProperty {
     name: "linger.ms",
     key: "linger",
     values: PropertyValues::Time,
     description: "the wait for more records (default: 5ms, or 0s before Kafka 4.0)",
 };
-pub const DELIVERY_TIMEOUT: Property = Property {
+pub const DELIVERY_TIMEOUT: ClientProperty = ClientProperty {
     name: "delivery.timeout.ms",
     key: "delivery-timeout",
     values: PropertyValues::Time,
     description: "a batch fails after this time (default: 2m)",
 };
-pub const REQUEST_TIMEOUT: Property = Property {
+pub const REQUEST_TIMEOUT: ClientProperty = ClientProperty {
     name: "request.timeout.ms",
     key: "request-timeout",
     values: PropertyValues::Time,
     description: "the wait for a response (default: 30s)",
 };
-pub const IN_FLIGHT: Property = Property {
+pub const IN_FLIGHT: ClientProperty = ClientProperty {
     name: "max.in.flight.requests.per.connection",
     key: "in-flight",
     values: PropertyValues::Number(limits::IN_FLIGHT),
     description: "the limit on requests without a response (default: 5)",
 };
-pub const BATCH_SIZE: Property = Property {
+pub const BATCH_SIZE: ClientProperty = ClientProperty {
     name: "batch.size",
     key: "batch-size",
     values: PropertyValues::Number(limits::BYTES),
     description: "the size of a batch in bytes (default: 16384)",
 };
-pub const BUFFER_MEMORY: Property = Property {
+pub const BUFFER_MEMORY: ClientProperty = ClientProperty {
     name: "buffer.memory",
     key: "buffer-memory",
     values: PropertyValues::Number(limits::POSITIVE),
     description: "`send` blocks while this many bytes are buffered (default: 32 MiB)",
 };
-pub const MAX_BLOCK: Property = Property {
+pub const MAX_BLOCK: ClientProperty = ClientProperty {
     name: "max.block.ms",
     key: "max-block",
     values: PropertyValues::Time,
     description: "a record is dropped if `send` blocks for this long. Not for an `output`",
 };
-pub const METADATA_MAX_AGE: Property = Property {
+pub const METADATA_MAX_AGE: ClientProperty = ClientProperty {
     name: "metadata.max.age.ms",
     key: "metadata-max-age",
     values: PropertyValues::PositiveTime,
     description: "metadata is refreshed after this time (default: 5m)",
 };
-pub const GROUP_SESSION_TIMEOUT: Property = Property {
+pub const GROUP_SESSION_TIMEOUT: ClientProperty = ClientProperty {
     name: "session.timeout.ms",
     key: "session-timeout",
     values: PropertyValues::Time,
     description: "when a silent member is removed (default: 45s, or 10s before Kafka 3.0)",
 };
-pub const HEARTBEAT_INTERVAL: Property = Property {
+pub const HEARTBEAT_INTERVAL: ClientProperty = ClientProperty {
     name: "heartbeat.interval.ms",
     key: "heartbeat-interval",
     values: PropertyValues::PositiveTime,
     description: "the time between two heartbeats (default: 3s)",
 };
-pub const COMMIT_INTERVAL: Property = Property {
+pub const COMMIT_INTERVAL: ClientProperty = ClientProperty {
     name: "auto.commit.interval.ms",
     key: "commit-interval",
     values: PropertyValues::PositiveTime,
     description: "the time between two commits (default: 5s)",
 };
-pub const FETCH_MAX_WAIT: Property = Property {
+pub const FETCH_MAX_WAIT: ClientProperty = ClientProperty {
     name: "fetch.max.wait.ms",
     key: "fetch-max-wait",
     values: PropertyValues::PositiveTime,
     description: "how long a broker holds a fetch that has no records (default: 500ms)",
 };
-pub const MAX_POLL_RECORDS: Property = Property {
+pub const MAX_POLL_RECORDS: ClientProperty = ClientProperty {
     name: "max.poll.records",
     key: "max-poll-records",
     values: PropertyValues::Number(1..=i32::MAX as u64),
     description: "the most records that one poll returns (default: 500)",
 };
-pub const MAX_POLL_INTERVAL: Property = Property {
+pub const MAX_POLL_INTERVAL: ClientProperty = ClientProperty {
     name: "max.poll.interval.ms",
     key: "max-poll-interval",
     values: PropertyValues::PositiveTime,

@@ -9,14 +9,14 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::client::{CONSUMER_PROPERTIES, PRODUCER_PROPERTIES};
-use crate::client_properties::{ClientProperties, Property};
+use crate::client_properties::{ClientProperties, ClientProperty};
 use crate::file_context::{FileContext, Located, Span};
 use crate::limits;
 use crate::table_reader::{TableReader, settings};
 
 /// The property names of producers, or of consumers.
 pub(crate) struct PropertyNames {
-    simulated: &'static [Property],
+    simulated: &'static [ClientProperty],
     /// The properties that define the workload and have a field in it, each with its key.
     of_workload: &'static [(&'static str, &'static str)],
     /// The further properties that the Java client receives, besides [`JAVA_COMMON`].

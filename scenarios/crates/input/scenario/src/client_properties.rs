@@ -1,8 +1,8 @@
 //! The Kafka properties of a producer or consumer, under the Java client's names.
 //!
-//! A [`Property`] declares one that the model simulates. Its key in the scenario language, its
-//! validation, its schema, its reference entry and its shrinking all follow from that declaration.
-//! Any other property is kept as written, for the real Java client.
+//! A [`ClientProperty`] declares one that the model simulates. Its key in the scenario language,
+//! its validation, its schema, its reference entry and its shrinking all follow from that
+//! declaration. Any other property is kept as written, for the real Java client.
 
 use std::ops::RangeInclusive;
 
@@ -14,7 +14,7 @@ use crate::table_writer::{Table, Value};
 
 /// A client property that the model simulates. The declarations are in [`crate::client`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Property {
+pub struct ClientProperty {
     /// The Java client's name, such as `linger.ms`.
     pub name: &'static str,
     /// The shorthand in a `produce` or `consume` table, such as `linger`.
@@ -23,7 +23,7 @@ pub struct Property {
     pub description: &'static str,
 }
 
-/// The values that a [`Property`] can have.
+/// The values that a [`ClientProperty`] can have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PropertyValues {
     /// Any duration. Kafka takes it in milliseconds.
@@ -42,7 +42,7 @@ impl ClientProperties {
         self.0.is_empty()
     }
 
-    pub fn has(&self, property: &Property) -> bool {
+    pub fn has(&self, property: &ClientProperty) -> bool {
         self.0.contains_key(property.name)
     }
 
@@ -52,7 +52,7 @@ impl ClientProperties {
     }
 
     /// The names and values of the properties that are not in `simulated`.
-    pub fn other_than(&self, simulated: &[Property]) -> impl Iterator<Item = (&str, &str)> {
+    pub fn other_than(&self, simulated: &[ClientProperty]) -> impl Iterator<Item = (&str, &str)> {
         self.iter().filter(|(name, _)| simulated.iter().all(|property| property.name != *name))
     }
 
@@ -64,7 +64,7 @@ impl ClientProperties {
         self.0.remove(name);
     }
 
-    pub fn set_time(&mut self, property: &Property, time: Duration) {
+    pub fn set_time(&mut self, property: &ClientProperty, time: Duration) {
         match time.as_micros() % 1_000 {
             0 => self.set(property.name, time.as_millis()),
             micros => self.set(property.name, format!("{}.{micros:03}", time.as_millis())),
@@ -72,12 +72,12 @@ impl ClientProperties {
     }
 
     /// Returns `None` if the property is not set, or has a value that validation rejects.
-    pub fn number<T: std::str::FromStr>(&self, property: &Property) -> Option<T> {
+    pub fn number<T: std::str::FromStr>(&self, property: &ClientProperty) -> Option<T> {
         self.0.get(property.name)?.parse().ok()
     }
 
     /// Returns `None` if the property is not set, or has a value that validation rejects.
-    pub fn time(&self, property: &Property) -> Option<Duration> {
+    pub fn time(&self, property: &ClientProperty) -> Option<Duration> {
         let text = self.0.get(property.name)?;
         let (millis, fraction) = text.split_once('.').unwrap_or((text, ""));
         if millis.is_empty() || fraction.len() > 3 {
@@ -87,7 +87,7 @@ impl ClientProperties {
     }
 
     /// The names and values for the Java client, which takes only whole milliseconds.
-    pub(crate) fn for_java(&self, simulated: &[Property]) -> SortedMap<String, String> {
+    pub(crate) fn for_java(&self, simulated: &[ClientProperty]) -> SortedMap<String, String> {
         let mut rounded = self.clone();
         for property in simulated {
             if let Some(time) = self.time(property) {
@@ -98,7 +98,7 @@ impl ClientProperties {
     }
 
     /// Adds the properties that a table sets with their keys.
-    pub(crate) fn read(&mut self, simulated: &[Property], fields: &mut TableReader<'_>) {
+    pub(crate) fn read(&mut self, simulated: &[ClientProperty], fields: &mut TableReader<'_>) {
         for property in simulated {
             let description = format!("{}: {}", property.name, property.description);
             if let PropertyValues::Number(range) = &property.values {
@@ -113,7 +113,7 @@ impl ClientProperties {
         }
     }
 
-    pub(crate) fn write(&self, simulated: &[Property], table: &mut Table) {
+    pub(crate) fn write(&self, simulated: &[ClientProperty], table: &mut Table) {
         for property in simulated {
             match property.values {
                 PropertyValues::Number(_) => {
@@ -130,9 +130,9 @@ impl ClientProperties {
     }
 
     /// Reports the simulated properties that have an invalid value.
-    pub(crate) fn check(&self, simulated: &[Property], fields: &TableReader<'_>) {
+    pub(crate) fn check(&self, simulated: &[ClientProperty], fields: &TableReader<'_>) {
         for property in simulated.iter().filter(|property| self.has(property)) {
-            let Property { name, key, values, .. } = property;
+            let ClientProperty { name, key, values, .. } = property;
             match (values, self.number::<u64>(property), self.time(property)) {
                 (PropertyValues::Number(range), Some(number), _) => {
                     fields.check_range(key, Some(number), range.clone())

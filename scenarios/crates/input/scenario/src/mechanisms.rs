@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
 use crate::file_context::{FileContext, Located};
-use crate::table_reader::{TableReader, Value, entries, list, look_up, text};
+use crate::table_reader::{SpannedValue, TableReader, entries, list, look_up, text};
 
 /// The keyword for a serde name: `diff-nolog` for `DIFF_NOLOG`.
 fn scenario_word(name: &str) -> String {
@@ -227,7 +227,7 @@ pub fn deviations<M: Serialize + DeserializeOwned + Default>(
 }
 
 fn read_word(
-    value: Value<'_>,
+    value: SpannedValue<'_>,
     key: &Located<&str>,
     words: &[&str],
     cx: &FileContext,

@@ -16,7 +16,7 @@ use crate::lexer::{Lexer, Parse, parse_text};
 use crate::time;
 
 /// A TOML value with its location.
-pub type Value<'a> = &'a Spanned<DeValue<'a>>;
+pub type SpannedValue<'a> = &'a Spanned<DeValue<'a>>;
 
 type Key = &'static str;
 
@@ -129,7 +129,7 @@ impl<'a> TableReader<'a> {
 
     /// Reads a table and reports all keys that `read` does not request.
     pub fn read<T>(
-        value: Value<'a>,
+        value: SpannedValue<'a>,
         name: &str,
         cx: &'a FileContext,
         read: impl FnOnce(&mut Self) -> Option<T>,
@@ -168,7 +168,7 @@ impl<'a> TableReader<'a> {
         key: Key,
         description: &str,
         schema: impl FnOnce() -> Json,
-    ) -> Option<Value<'a>> {
+    ) -> Option<SpannedValue<'a>> {
         self.keys.push(key);
         if let Some(table) = &mut self.schema {
             let mut schema = schema();
@@ -436,7 +436,7 @@ impl<'a> TableReader<'a> {
         key: Key,
         description: &str,
         items: impl FnOnce() -> Json,
-        read: impl Fn(Value<'a>) -> Option<T>,
+        read: impl Fn(SpannedValue<'a>) -> Option<T>,
     ) -> Vec<Option<T>> {
         let value = self.value(key, description, || array(items()));
         let values = value.map(|value| list(value, &format!("`{key}`"), self.cx));
@@ -487,7 +487,7 @@ impl<'a> TableReader<'a> {
 }
 
 /// Returns a string with the location of its content. Reports any other type.
-pub fn text(value: Value<'_>, what: &str, cx: &FileContext) -> Option<Located<String>> {
+pub fn text(value: SpannedValue<'_>, what: &str, cx: &FileContext) -> Option<Located<String>> {
     let Some(text) = value.get_ref().as_str() else {
         report_wrong_type(cx, value, what, "a quoted string");
         return None;
@@ -502,7 +502,7 @@ pub fn text(value: Value<'_>, what: &str, cx: &FileContext) -> Option<Located<St
 }
 
 /// Returns a non-negative integer. Reports any other type.
-pub fn number(value: Value<'_>, what: &str, cx: &FileContext) -> Option<u64> {
+pub fn number(value: SpannedValue<'_>, what: &str, cx: &FileContext) -> Option<u64> {
     let found = integer(value).and_then(|number| u64::try_from(number).ok());
     if found.is_none() {
         report_wrong_type(cx, value, what, "a non-negative integer");
@@ -511,12 +511,17 @@ pub fn number(value: Value<'_>, what: &str, cx: &FileContext) -> Option<u64> {
 }
 
 /// Like [`number`], for an id or index that is an `int32` in the Kafka protocol.
-pub fn int32(value: Value<'_>, what: &str, cx: &FileContext) -> Option<i32> {
+pub fn int32(value: SpannedValue<'_>, what: &str, cx: &FileContext) -> Option<i32> {
     narrow(number(value, what, cx)?, value, what, cx)
 }
 
 /// Converts a number to `T`, and reports an error if it does not fit.
-fn narrow<T: TryFrom<u64>>(number: u64, at: Value<'_>, what: &str, cx: &FileContext) -> Option<T> {
+fn narrow<T: TryFrom<u64>>(
+    number: u64,
+    at: SpannedValue<'_>,
+    what: &str,
+    cx: &FileContext,
+) -> Option<T> {
     let narrowed = T::try_from(number).ok();
     if narrowed.is_none() {
         let help = format!("use a value that fits in {} bits", 8 * size_of::<T>());
@@ -526,13 +531,13 @@ fn narrow<T: TryFrom<u64>>(number: u64, at: Value<'_>, what: &str, cx: &FileCont
 }
 
 /// Returns the integer, if the value is one.
-pub fn integer(value: Value<'_>) -> Option<i128> {
+pub fn integer(value: SpannedValue<'_>) -> Option<i128> {
     let DeValue::Integer(digits) = value.get_ref() else { return None };
     i128::from_str_radix(digits.as_str(), digits.radix()).ok()
 }
 
 /// Returns the elements of an array. Reports any other type.
-pub fn list<'a>(value: Value<'a>, what: &str, cx: &FileContext) -> Vec<Value<'a>> {
+pub fn list<'a>(value: SpannedValue<'a>, what: &str, cx: &FileContext) -> Vec<SpannedValue<'a>> {
     match value.get_ref() {
         DeValue::Array(elements) => elements.iter().collect(),
         _ => {
@@ -544,10 +549,10 @@ pub fn list<'a>(value: Value<'a>, what: &str, cx: &FileContext) -> Vec<Value<'a>
 
 /// Returns the entries of a table whose keys are names. Reports any other type.
 pub fn entries<'a>(
-    value: Value<'a>,
+    value: SpannedValue<'a>,
     what: &str,
     cx: &FileContext,
-) -> Vec<(Located<&'a str>, Value<'a>)> {
+) -> Vec<(Located<&'a str>, SpannedValue<'a>)> {
     let DeValue::Table(table) = value.get_ref() else {
         report_wrong_type(cx, value, what, "a table `{ … }`");
         return Vec::new();
@@ -559,7 +564,7 @@ pub fn entries<'a>(
     entries
 }
 
-fn report_wrong_type(cx: &FileContext, value: Value<'_>, what: &str, wanted: &str) {
+fn report_wrong_type(cx: &FileContext, value: SpannedValue<'_>, what: &str, wanted: &str) {
     let found = match value.get_ref() {
         DeValue::String(_) => "a string",
         DeValue::Integer(digits) if digits.as_str().starts_with('-') => "a negative number",
@@ -578,11 +583,11 @@ fn report_wrong_type(cx: &FileContext, value: Value<'_>, what: &str, wanted: &st
 /// joined again. `check` reports unknown names and invalid values. `no` and `yes` are the words for
 /// `false` and `true`.
 pub fn settings(
-    value: Value<'_>,
+    value: SpannedValue<'_>,
     name: &str,
     cx: &FileContext,
     [no, yes]: [&str; 2],
-    check: &dyn Fn(&Located<String>, Value<'_>),
+    check: &dyn Fn(&Located<String>, SpannedValue<'_>),
 ) -> SortedMap<String, Located<String>> {
     let mut settings = SortedMap::new();
     let mut open = vec![(String::new(), value)];

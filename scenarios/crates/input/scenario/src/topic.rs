@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use crate::file_context::{FileContext, Located, Span};
 use crate::limits;
-use crate::table_reader::{self, TableReader, Value};
+use crate::table_reader::{self, SpannedValue, TableReader};
 use crate::table_writer::{self, Table};
 
 /// The minimum ISR size for acks=all.
@@ -223,7 +223,7 @@ impl SettingsOf {
     /// Reads a table of settings, and reports names that Kafka does not define.
     pub fn read(
         self,
-        value: Value<'_>,
+        value: SpannedValue<'_>,
         what: &str,
         cx: &FileContext,
     ) -> SortedMap<String, Located<String>> {

@@ -20,7 +20,7 @@ pub struct Verb {
     /// What the step does, in Markdown.
     pub description: &'static str,
     targets: Targets,
-    keys: Keys,
+    keys: VerbKeys,
 }
 
 /// The keys that select the nodes of a step.
@@ -36,7 +36,7 @@ enum Targets {
 }
 
 /// The further keys of a step.
-enum Keys {
+enum VerbKeys {
     /// The verb alone determines the action.
     None(ActionKind),
     Own {
@@ -69,76 +69,76 @@ pub static VERBS: &[Verb] = &[
         name: "kill",
         description: "Kills processes (SIGKILL).",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Kill),
+        keys: VerbKeys::None(ActionKind::Kill),
     },
     Verb {
         name: "stop",
         description: "Shuts processes down (SIGTERM). A container is killed after its \
              `stop_grace_period`.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Stop),
+        keys: VerbKeys::None(ActionKind::Stop),
     },
     Verb {
         name: "start",
         description: "Starts processes that are down, with their disks unchanged. A process that \
              is still stopping is started as soon as it exits.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Start),
+        keys: VerbKeys::None(ActionKind::Start),
     },
     Verb {
         name: "restart",
         description: "Stops all targets at the same time (SIGTERM), and starts each as soon as \
              it exits. To restart one node at a time, use `roll`.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Restart),
+        keys: VerbKeys::None(ActionKind::Restart),
     },
     Verb {
         name: "power-on",
         description: "Powers machines on again, and starts their processes.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Start),
+        keys: VerbKeys::None(ActionKind::Start),
     },
     Verb {
         name: "pause",
         description: "Suspends processes, like a long GC pause.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Pause),
+        keys: VerbKeys::None(ActionKind::Pause),
     },
     Verb {
         name: "resume",
         description: "Resumes paused processes.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Resume),
+        keys: VerbKeys::None(ActionKind::Resume),
     },
     Verb {
         name: "power-loss",
         description: "Powers machines off, which loses all unsynced data.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::PowerLoss),
+        keys: VerbKeys::None(ActionKind::PowerLoss),
     },
     Verb {
         name: "wipe",
         description: "Kills processes and erases their disks.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Wipe),
+        keys: VerbKeys::None(ActionKind::Wipe),
     },
     Verb {
         name: "isolate",
         description: "Disconnects nodes from all other nodes.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Isolate),
+        keys: VerbKeys::None(ActionKind::Isolate),
     },
     Verb {
         name: "reconnect",
         description: "Reconnects isolated nodes.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Reconnect),
+        keys: VerbKeys::None(ActionKind::Reconnect),
     },
     Verb {
         name: "partition",
         description: "Drops all traffic between two sides.",
         targets: Targets::Link,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 let description = "Only drop packets that travel from `from` to `to`";
                 Some(ActionKind::Partition { one_way: fields.flag("one-way", description) })
@@ -155,7 +155,7 @@ pub static VERBS: &[Verb] = &[
         description: "Ends the network partition between two sides. Without sides, ends all \
              network partitions and isolations.",
         targets: Targets::OptionalLink,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 Some(if fields.has("from") { ActionKind::Heal } else { ActionKind::HealAll })
             },
@@ -166,7 +166,7 @@ pub static VERBS: &[Verb] = &[
         name: "latency",
         description: "Delays the packets between two sides.",
         targets: Targets::Link,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| Some(ActionKind::Latency { bounds: Some(read_latency_bounds(fields)?) }),
             write: |kind, table| {
                 let ActionKind::Latency { bounds: Some(bounds) } = kind else { return false };
@@ -179,7 +179,7 @@ pub static VERBS: &[Verb] = &[
         name: "packet-loss",
         description: "Drops some packets between two sides. TCP retransmits them.",
         targets: Targets::Link,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| Some(ActionKind::PacketLoss { per_million: read_loss(fields)? }),
             write: |kind, table| {
                 let ActionKind::PacketLoss { per_million } = kind else { return false };
@@ -196,7 +196,7 @@ pub static VERBS: &[Verb] = &[
         name: "corrupt-packet",
         description: "Flips one bit in a packet.",
         targets: Targets::Link,
-        keys: Keys::None(ActionKind::CorruptPacket),
+        keys: VerbKeys::None(ActionKind::CorruptPacket),
     },
     Verb {
         name: "block-port",
@@ -204,7 +204,7 @@ pub static VERBS: &[Verb] = &[
              one port on `to`. It lasts until its `for` time ends; `heal` does not end \
              it.",
         targets: Targets::Link,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 fields.require("port", "add the port, such as `port = 3888`");
                 let port = fields.number("port", "The TCP port on the `to` side", limits::PORT)?;
@@ -226,7 +226,7 @@ pub static VERBS: &[Verb] = &[
              keepalive is not simulated. It lasts until its `for` time ends; `heal` \
              does not end it.",
         targets: Targets::Link,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 fields.require("idle", "add the idle timeout, such as `idle = \"60s\"`");
                 let idle =
@@ -247,13 +247,13 @@ pub static VERBS: &[Verb] = &[
         description: "Makes the names of `to` unresolvable for `from`. Open connections are \
              unaffected. It lasts until its `for` time ends; `heal` does not end it.",
         targets: Targets::Link,
-        keys: Keys::None(ActionKind::Filter { filter: Filter::Name, is_on: true }),
+        keys: VerbKeys::None(ActionKind::Filter { filter: Filter::Name, is_on: true }),
     },
     Verb {
         name: "slow-fsync",
         description: "Sets the fsync latency.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 let bounds = Some(read_latency_bounds(fields)?);
                 Some(ActionKind::Disk(DiskAction::SyncLatency { bounds }))
@@ -274,7 +274,7 @@ pub static VERBS: &[Verb] = &[
              cache, until `repair-disk`. Writes include fsyncs. The node still sends \
              heartbeats.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| read_slow_disk(fields).map(ActionKind::Disk),
             write: |kind, table| {
                 let ActionKind::Disk(DiskAction::Slow { reads, writes, latency }) = kind else {
@@ -292,19 +292,19 @@ pub static VERBS: &[Verb] = &[
         name: "stall-disk",
         description: "Blocks all disk operations.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Disk(DiskAction::Stall)),
+        keys: VerbKeys::None(ActionKind::Disk(DiskAction::Stall)),
     },
     Verb {
         name: "resume-disk",
         description: "Unblocks stalled disks.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Disk(DiskAction::Resume)),
+        keys: VerbKeys::None(ActionKind::Disk(DiskAction::Resume)),
     },
     Verb {
         name: "full-disk",
         description: "Fills disks.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 let description = "The number of bytes left free (default: 0)";
                 let free = fields.number("free-bytes", description, 0..=u64::MAX).unwrap_or(0);
@@ -321,13 +321,13 @@ pub static VERBS: &[Verb] = &[
         name: "free-disk-space",
         description: "Frees the space that `full-disk` took.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Disk(DiskAction::Freed)),
+        keys: VerbKeys::None(ActionKind::Disk(DiskAction::Freed)),
     },
     Verb {
         name: "resize-disk",
         description: "Changes the size of disks, as a volume expansion does.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 fields.require("size", "add the new size, such as `size = \"2TB\"`");
                 let size = topic::read_size(fields, "size", "The new size, such as `2TB`");
@@ -345,7 +345,7 @@ pub static VERBS: &[Verb] = &[
         name: "fail-disk",
         description: "Makes writes or fsyncs fail.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 let description = "The disk operations that fail (default: `writes`)";
                 let failure = fields.word("operations", description, &DISK_FAILURES);
@@ -366,13 +366,13 @@ pub static VERBS: &[Verb] = &[
         name: "repair-disk",
         description: "Repairs failing and slow disks.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Disk(DiskAction::Repair)),
+        keys: VerbKeys::None(ActionKind::Disk(DiskAction::Repair)),
     },
     Verb {
         name: "bit-rot",
         description: "Flips one bit in a file.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 let description = "A substring of the path of the file to corrupt";
                 let path = fields.required_text("path", description).unwrap_or_default().value;
@@ -389,25 +389,25 @@ pub static VERBS: &[Verb] = &[
         name: "lying-fsync",
         description: "Makes a later power loss also lose synced data.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Disk(DiskAction::LyingSync { on: true })),
+        keys: VerbKeys::None(ActionKind::Disk(DiskAction::LyingSync { on: true })),
     },
     Verb {
         name: "lose-renames",
         description: "Makes a later power loss undo renames that were not synced.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Disk(DiskAction::LoseRenames { on: true })),
+        keys: VerbKeys::None(ActionKind::Disk(DiskAction::LoseRenames { on: true })),
     },
     Verb {
         name: "torn-tail",
         description: "Makes a later power loss leave half of the last write.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::Disk(DiskAction::TornTail { on: true })),
+        keys: VerbKeys::None(ActionKind::Disk(DiskAction::TornTail { on: true })),
     },
     Verb {
         name: "clock-jump",
         description: "Moves the wall clock.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 let description =
                     "The size of the jump, as a signed duration such as `+40s` or `-40s`";
@@ -427,7 +427,7 @@ pub static VERBS: &[Verb] = &[
         name: "clock-drift",
         description: "Makes clocks run fast or slow.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| Some(ActionKind::ClockDrift { ppm: read_clock_drift(fields)? }),
             write: |kind, table| {
                 let ActionKind::ClockDrift { ppm } = kind else { return false };
@@ -441,7 +441,7 @@ pub static VERBS: &[Verb] = &[
         description: "Adds processing time for each input, such as a message, that a node \
              handles.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 let description = "The processing time added for every input that the node handles";
                 let per_input = fields.duration("per-input", description).unwrap_or_default().value;
@@ -465,7 +465,7 @@ pub static VERBS: &[Verb] = &[
         description: "Changes how fast producers send. With `for`, their declared rate returns \
              afterwards.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 if !fields.has("interval") {
                     fields.require("rate", "add the new rate, such as `rate = \"500/s\"`");
@@ -491,7 +491,7 @@ pub static VERBS: &[Verb] = &[
         description: "Starts more consumers with the settings of a group's first member. They \
              are numbered after the existing ones. Use `stop` to remove members.",
         targets: Targets::None,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 let description = "The number of members to add (default: 1)";
                 let count = fields.number("members", description, limits::MEMBERS).unwrap_or(1);
@@ -511,120 +511,120 @@ pub static VERBS: &[Verb] = &[
         name: "create-topic",
         description: "Runs `kafka-topics --create`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: false },
+        keys: VerbKeys::Admin { needs_kraft: false },
     },
     Verb {
         name: "delete-topic",
         description: "Runs `kafka-topics --delete`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: false },
+        keys: VerbKeys::Admin { needs_kraft: false },
     },
     Verb {
         name: "describe-topic",
         description: "Runs `kafka-topics --describe`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: false },
+        keys: VerbKeys::Admin { needs_kraft: false },
     },
     Verb {
         name: "add-partitions",
         description: "Runs `kafka-topics --alter --partitions`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: false },
+        keys: VerbKeys::Admin { needs_kraft: false },
     },
     Verb {
         name: "reassign-partitions",
         description: "Runs `kafka-reassign-partitions`. If a target broker is down, this needs \
              `admin-client`. Not available on Kafka 2.3.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: false },
+        keys: VerbKeys::Admin { needs_kraft: false },
     },
     Verb {
         name: "alter-config",
         description: "Runs `kafka-configs --alter` for a topic, for the one broker in `nodes`, \
              or for the default of all brokers.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: false },
+        keys: VerbKeys::Admin { needs_kraft: false },
     },
     Verb {
         name: "elect-leaders",
         description: "Runs `kafka-leader-election`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: false },
+        keys: VerbKeys::Admin { needs_kraft: false },
     },
     Verb {
         name: "list-topics",
         description: "Runs `kafka-topics --list`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: false },
+        keys: VerbKeys::Admin { needs_kraft: false },
     },
     Verb {
         name: "delete-group",
         description: "Runs `kafka-consumer-groups --delete`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: false },
+        keys: VerbKeys::Admin { needs_kraft: false },
     },
     Verb {
         name: "read-back",
         description: "Reads all topics, configs, logs and group offsets for the black-box \
              checks. Every run also ends with a read-back.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: false },
+        keys: VerbKeys::Admin { needs_kraft: false },
     },
     Verb {
         name: "describe-quorum",
         description: "Runs `kafka-metadata-quorum describe --status`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: true },
+        keys: VerbKeys::Admin { needs_kraft: true },
     },
     Verb {
         name: "add-voter",
         description: "Runs `kafka-metadata-quorum add-controller`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: true },
+        keys: VerbKeys::Admin { needs_kraft: true },
     },
     Verb {
         name: "remove-voter",
         description: "Runs `kafka-metadata-quorum remove-controller`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: true },
+        keys: VerbKeys::Admin { needs_kraft: true },
     },
     Verb {
         name: "upgrade-features",
         description: "Runs `kafka-features upgrade --metadata`, or `--release-version` if `all` \
              is set.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: true },
+        keys: VerbKeys::Admin { needs_kraft: true },
     },
     Verb {
         name: "unregister-broker",
         description: "Runs `kafka-cluster unregister`.",
         targets: Targets::None,
-        keys: Keys::Admin { needs_kraft: true },
+        keys: VerbKeys::Admin { needs_kraft: true },
     },
     Verb {
         name: "force-standalone",
         description: "Kills one controller, makes it the only voter and starts it: the last \
              resort after losing a majority.",
         targets: Targets::Nodes,
-        keys: Keys::None(ActionKind::ForceStandalone),
+        keys: VerbKeys::None(ActionKind::ForceStandalone),
     },
     Verb {
         name: "drop-request",
         description: "Resets the connection before the broker receives the request.",
         targets: Targets::None,
-        keys: Keys::Request,
+        keys: VerbKeys::Request,
     },
     Verb {
         name: "drop-response",
         description: "Resets the connection after the broker executes the request.",
         targets: Targets::None,
-        keys: Keys::Request,
+        keys: VerbKeys::Request,
     },
     Verb {
         name: "delay-response",
         description: "Delays the response, and the responses queued behind it.",
         targets: Targets::None,
-        keys: Keys::Request,
+        keys: VerbKeys::Request,
     },
     Verb {
         name: "return-error",
@@ -632,13 +632,13 @@ pub static VERBS: &[Verb] = &[
              that API. `REQUEST_TIMED_OUT` and `NOT_ENOUGH_REPLICAS_AFTER_APPEND` are \
              returned after the append.",
         targets: Targets::None,
-        keys: Keys::Request,
+        keys: VerbKeys::Request,
     },
     Verb {
         name: "roll",
         description: "Restarts one node at a time, as an operator or a tool would.",
         targets: Targets::Nodes,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| Some(ActionKind::Roll(roll::read(fields).into())),
             write: |kind, table| {
                 let ActionKind::Roll(roll) = kind else { return false };
@@ -651,7 +651,7 @@ pub static VERBS: &[Verb] = &[
         name: "delete-znode",
         description: "Deletes a znode, as the rollback of a migration does.",
         targets: Targets::None,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 Some(ActionKind::ZooKeeperShell(ShellCommand::Delete { path: read_znode(fields)? }))
             },
@@ -668,7 +668,7 @@ pub static VERBS: &[Verb] = &[
         name: "set-znode",
         description: "Sets the data of a znode.",
         targets: Targets::None,
-        keys: Keys::Own {
+        keys: VerbKeys::Own {
             read: |fields| {
                 let path = read_znode(fields);
                 let data = fields.required_text("data", "The new data of the znode")?.value;
@@ -688,13 +688,13 @@ pub static VERBS: &[Verb] = &[
         name: "raise-controller-epoch",
         description: "Raises `/controller_epoch` above the KRaft epoch.",
         targets: Targets::None,
-        keys: Keys::None(ActionKind::ZooKeeperShell(ShellCommand::RaiseControllerEpoch)),
+        keys: VerbKeys::None(ActionKind::ZooKeeperShell(ShellCommand::RaiseControllerEpoch)),
     },
     Verb {
         name: "nothing",
         description: "Only names a point in time, such as when a condition becomes true.",
         targets: Targets::None,
-        keys: Keys::None(ActionKind::Nothing),
+        keys: VerbKeys::None(ActionKind::Nothing),
     },
 ];
 
@@ -707,10 +707,10 @@ impl Verb {
 
     fn expresses(&self, kind: &ActionKind) -> bool {
         match (&self.keys, kind) {
-            (Keys::None(declared), _) => declared == kind,
-            (Keys::Own { write, .. }, _) => write(kind, &mut Table::default()),
-            (Keys::Admin { .. }, ActionKind::Admin(admin)) => admin.command.verb() == self.name,
-            (Keys::Request, ActionKind::Request { fault, .. }) => {
+            (VerbKeys::None(declared), _) => declared == kind,
+            (VerbKeys::Own { write, .. }, _) => write(kind, &mut Table::default()),
+            (VerbKeys::Admin { .. }, ActionKind::Admin(admin)) => admin.command.verb() == self.name,
+            (VerbKeys::Request, ActionKind::Request { fault, .. }) => {
                 request::verb_of(*fault) == self.name
             }
             _ => false,
@@ -720,7 +720,7 @@ impl Verb {
     fn needs_kraft(&self) -> bool {
         matches!(
             self.keys,
-            Keys::Admin { needs_kraft: true } | Keys::None(ActionKind::ForceStandalone)
+            VerbKeys::Admin { needs_kraft: true } | VerbKeys::None(ActionKind::ForceStandalone)
         )
     }
 }
@@ -730,13 +730,13 @@ impl ActionKind {
     pub fn of_simple_verb(name: &str) -> Option<Self> {
         let verb = VERBS.iter().find(|verb| verb.name == name && verb.targets == Targets::Nodes)?;
         match &verb.keys {
-            Keys::None(kind) => Some(kind.clone()),
-            Keys::Own { read, .. } => {
+            VerbKeys::None(kind) => Some(kind.clone()),
+            VerbKeys::Own { read, .. } => {
                 let cx = FileContext::new("", "");
                 let kind = read(&mut TableReader::new(&cx, &DeTable::new(), NOWHERE, name));
                 cx.finish(kind).ok()
             }
-            Keys::Admin { .. } | Keys::Request => None,
+            VerbKeys::Admin { .. } | VerbKeys::Request => None,
         }
     }
 
@@ -767,14 +767,14 @@ pub(crate) fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Act
     fields.name = format!("this `{}` step", verb.name);
     let (mut targets, peers) = read_targets(verb.targets, fields);
     let kind = match &verb.keys {
-        Keys::None(kind) => kind.clone(),
-        Keys::Own { read, .. } => read(fields)?,
-        Keys::Admin { .. } => {
+        VerbKeys::None(kind) => kind.clone(),
+        VerbKeys::Own { read, .. } => read(fields)?,
+        VerbKeys::Admin { .. } => {
             let admin = admin::read(verb.name, fields)?;
             targets = read_admin_target(&admin.command, fields)?;
             ActionKind::Admin(Box::new(admin))
         }
-        Keys::Request => {
+        VerbKeys::Request => {
             let (fault, lasts) = request::read_fault(verb.name, api, fields)?;
             ActionKind::Request { fault, lasts }
         }
@@ -802,7 +802,7 @@ pub(crate) fn write(action: &Action, table: &mut Table) {
         table.set("nodes", Value::text(&action.targets));
     }
     match (&verb.keys, &action.kind) {
-        (Keys::Own { write, .. }, kind) => assert!(write(kind, table)),
+        (VerbKeys::Own { write, .. }, kind) => assert!(write(kind, table)),
         (_, ActionKind::Admin(admin)) => admin::write(admin, table),
         (_, ActionKind::Request { fault, lasts }) => request::write_fault(*fault, *lasts, table),
         _ => {}

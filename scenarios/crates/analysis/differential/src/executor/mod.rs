@@ -57,7 +57,7 @@ const CATCH_UP_TIME: Duration = Duration::from_secs(5);
 /// The exit code of a JVM after SIGTERM.
 const TERMINATED: i32 = 143;
 
-pub enum Progress {
+pub enum ExecutionPhase {
     Starting,
     /// The scenario is running. Holds the elapsed time.
     Running(Duration),
@@ -81,9 +81,9 @@ pub fn execute(
     cluster: &Cluster,
     mut distribution: Distribution,
     sandbox: Sandbox,
-    on_progress: &mut dyn FnMut(Progress),
+    on_progress: &mut dyn FnMut(ExecutionPhase),
 ) -> Result<ExecutedRun, LaunchError> {
-    on_progress(Progress::Starting);
+    on_progress(ExecutionPhase::Starting);
     distribution.add_class("Clients", clients::SOURCE, &sandbox)?;
     let options = LaunchOptions {
         secure_listener: None,
@@ -118,7 +118,7 @@ pub fn execute(
         started_at: Instant::now(),
     };
     executor.run_to_end(on_progress)?;
-    on_progress(Progress::ReadingBack);
+    on_progress(ExecutionPhase::ReadingBack);
     let unread = executor.read_back()?;
     let load = executor.load;
     let run = executor.finish();
@@ -181,7 +181,10 @@ struct Executor<'a> {
 }
 
 impl Executor<'_> {
-    fn run_to_end(&mut self, on_progress: &mut dyn FnMut(Progress)) -> Result<(), LaunchError> {
+    fn run_to_end(
+        &mut self,
+        on_progress: &mut dyn FnMut(ExecutionPhase),
+    ) -> Result<(), LaunchError> {
         // Collect the events from server startup, before any step runs.
         self.poll_servers();
         let mut poll_at = Instant::now();
@@ -198,7 +201,7 @@ impl Executor<'_> {
                 self.poll_own_tools();
                 poll_at = Instant::now() + POLL_INTERVAL;
                 self.load = self.load.max(load_per_core());
-                on_progress(Progress::Running(self.started_at.elapsed()));
+                on_progress(ExecutionPhase::Running(self.started_at.elapsed()));
             }
             if due.elapsed() > LATENESS_MAX {
                 self.inconclusive_reasons

@@ -12,7 +12,7 @@ use scenario::selector::Selector;
 use scenario::{Scenario, ScenarioError, ScenarioNames};
 
 use super::faults::{FaultGenerator, GeneratedFault, Timeline};
-use super::property::Property;
+use super::property::RunRequirements;
 use super::{FAULT_TIME, FIRST_FAULT_AT, stream};
 
 /// The ways in which a machine or a zone ordinarily fails.
@@ -66,7 +66,7 @@ impl FaultBudget {
     pub fn new(
         base: &Scenario,
         section: &ChaosSection,
-        property: &Property,
+        property: &RunRequirements,
         names: &ScenarioNames,
         cluster: &Cluster,
     ) -> Result<Option<Self>, ScenarioError> {

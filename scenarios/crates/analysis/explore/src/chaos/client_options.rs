@@ -8,7 +8,7 @@ use machine::{Duration, Rng};
 use scenario::client::{
     self, Acks, ClientEntry, ClientWorkload, ConsumerWorkload, KnownServers, ProducerWorkload,
 };
-use scenario::client_properties::{ClientProperties, Property};
+use scenario::client_properties::{ClientProperties, ClientProperty};
 use scenario::selector::Selector;
 
 use super::stream;
@@ -129,7 +129,7 @@ fn vary_consumer(consumer: &mut ConsumerWorkload, rng: &mut Rng) {
 /// Sometimes sets a property to a number in `range`, in the property's own unit.
 fn vary_number(
     properties: &mut ClientProperties,
-    property: &Property,
+    property: &ClientProperty,
     range: RangeInclusive<u64>,
     rng: &mut Rng,
 ) {
@@ -141,7 +141,7 @@ fn vary_number(
 /// Sometimes sets a property to a whole number of seconds in `range`.
 fn vary_seconds(
     properties: &mut ClientProperties,
-    property: &Property,
+    property: &ClientProperty,
     range: RangeInclusive<u64>,
     rng: &mut Rng,
 ) {

@@ -47,7 +47,7 @@ use crate::runbook::{FINISHED, Operation};
 use budget::FaultBudget;
 use faults::{COORDINATOR_FAULTS, FaultGenerator, MAINTENANCE_FAULTS, Timeline};
 pub use known_rates::runs_max;
-use property::Property;
+use property::RunRequirements;
 use workload::default_scenario;
 
 /// The earliest time of a fault. Clients have started by then.
@@ -99,7 +99,7 @@ impl ChaosSource {
             ..SweepScope::default()
         };
         let Self::Scenario(base, cluster) = self else { return Ok(scope) };
-        let property = Property::of(base, cluster);
+        let property = RunRequirements::of(base, cluster);
         let section = base.chaos.clone().unwrap_or_default();
         let names = ScenarioNames::new(base, cluster);
         if let Some(budget) = FaultBudget::new(base, &section, &property, &names, cluster)? {
@@ -197,7 +197,7 @@ fn generate(
         let help = "use names, patterns, hosts, zones, `brokers` or `controllers` in `nodes`";
         return Err(ScenarioError::in_file("[chaos]", message).with_help(help));
     }
-    let property = Property::of(base, cluster);
+    let property = RunRequirements::of(base, cluster);
     let budget = FaultBudget::new(base, &section, &property, &written_names, cluster)?;
     if let Some(budget) = &budget {
         section.faults.clone_from(&budget.faults);

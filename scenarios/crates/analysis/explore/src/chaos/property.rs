@@ -11,7 +11,7 @@ use scenario::time::{TimePoint, Window};
 
 /// What every run with random faults must satisfy, in addition to the invariants.
 #[derive(Clone, Debug)]
-pub(super) struct Property {
+pub(super) struct RunRequirements {
     expect: Expectations,
     /// The scenario's own `duration`.
     duration: Duration,
@@ -22,7 +22,7 @@ pub(super) struct Property {
     pub not_applicable: Vec<String>,
 }
 
-impl Property {
+impl RunRequirements {
     pub fn of(scenario: &Scenario, cluster: &Cluster) -> Self {
         let written = &scenario.expect;
         let mut bare = Scenario { expect: written.clone(), ..scenario.without_timeline() };

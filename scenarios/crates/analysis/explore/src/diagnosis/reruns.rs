@@ -22,13 +22,13 @@ const RERUNS: RangeInclusive<u64> = 12..=80;
 /// The budget with an application or Apache's code, where each re-run takes seconds.
 const SLOW_RERUNS: u64 = 7;
 
-type Edit = dyn Fn(&mut Plan, &mut Cluster) + Sync;
+type RerunEdit = dyn Fn(&mut Plan, &mut Cluster) + Sync;
 
 /// A change that can be tried.
 pub(super) struct Candidate {
     pub change: Change,
     pub trade_off: &'static str,
-    edit: Box<Edit>,
+    edit: Box<RerunEdit>,
 }
 
 impl Candidate {

@@ -10,14 +10,14 @@ use scenario::client::{self, Acks, GIVES_UP, ProducerWorkload};
 use scenario::plan::Plan;
 
 use super::settings::NewValue::{Computed, DividedBy, Exactly, Times};
-use super::settings::{Alternative, Place, Requirement, Setting, Unit};
+use super::settings::{Alternative, Place, Requirement, TunableSetting, Unit};
 use super::signs::Sign::*;
 
 const SWITCH: Unit = Unit::Words(&["false", "true"]);
 
-pub(super) static SETTINGS: &[Setting] = &[
+pub(super) static SETTINGS: &[TunableSetting] = &[
     // Brokers and controllers
-    Setting {
+    TunableSetting {
         name: "broker.session.timeout.ms",
         place: Place::Broker,
         unit: Unit::Timeout,
@@ -36,7 +36,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "zookeeper.session.timeout.ms",
         place: Place::Broker,
         unit: Unit::Timeout,
@@ -55,7 +55,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "zookeeper.connection.timeout.ms",
         place: Place::BrokerOr("zookeeper.session.timeout.ms"),
         unit: Unit::Number,
@@ -67,7 +67,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a broker with a wrong ZooKeeper address fails later",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "initial.broker.registration.timeout.ms",
         place: Place::Broker,
         unit: Unit::Number,
@@ -79,7 +79,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a broker with a wrong controller address fails later",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "controller.quorum.fetch.timeout.ms",
         place: Place::Broker,
         unit: Unit::Timeout,
@@ -98,7 +98,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "replica.lag.time.max.ms",
         place: Place::Broker,
         unit: Unit::Timeout,
@@ -117,7 +117,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "controller.socket.timeout.ms",
         place: Place::Broker,
         unit: Unit::Timeout,
@@ -129,7 +129,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "the controller gives up sooner on a slow broker",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "controlled.shutdown.enable",
         place: Place::Broker,
         unit: SWITCH,
@@ -141,7 +141,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a broker takes longer to stop",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "offsets.topic.replication.factor",
         place: Place::Broker,
         unit: Unit::Number,
@@ -153,7 +153,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "it applies only when the topic is created, and needs that many brokers",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "transaction.state.log.replication.factor",
         place: Place::Broker,
         unit: Unit::Number,
@@ -165,7 +165,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "it applies only when the topic is created, and needs that many brokers",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "transaction.state.log.min.isr",
         place: Place::Broker,
         unit: Unit::Number,
@@ -177,7 +177,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "transaction state can be lost after fewer failures",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "offsets.retention.minutes",
         place: Place::Broker,
         unit: Unit::Number,
@@ -189,7 +189,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "the coordinator keeps unused offsets for longer",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "group.consumer.session.timeout.ms",
         place: Place::BrokerAbove("group.consumer.min.session.timeout.ms"),
         unit: Unit::Timeout,
@@ -201,7 +201,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "its minimum must be lowered too; a shorter pause causes a rebalance",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "group.consumer.heartbeat.interval.ms",
         place: Place::BrokerAbove("group.consumer.min.heartbeat.interval.ms"),
         unit: Unit::Timeout,
@@ -213,7 +213,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "its minimum must be lowered too; members send more heartbeats",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "log.retention.bytes",
         place: Place::Broker,
         unit: Unit::ByteLimit,
@@ -225,7 +225,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "older records are deleted, even if no consumer has read them",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "replica.fetch.backoff.ms",
         place: Place::Broker,
         unit: Unit::Number,
@@ -237,7 +237,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a follower retries a failing fetch more often",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "controller.quorum.election.timeout.ms",
         place: Place::Broker,
         unit: Unit::Timeout,
@@ -249,7 +249,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "an election with a split vote is repeated later",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "default.replication.factor",
         place: Place::Broker,
         unit: Unit::Number,
@@ -261,7 +261,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "it applies only when a topic is created, and needs that many brokers",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "unclean.leader.election.interval.ms",
         place: Place::Broker,
         unit: Unit::Timeout,
@@ -274,7 +274,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         }],
     },
     // Topics
-    Setting {
+    TunableSetting {
         name: "min.insync.replicas",
         place: Place::Topic,
         unit: Unit::Number,
@@ -293,7 +293,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "unclean.leader.election.enable",
         place: Place::Topic,
         unit: SWITCH,
@@ -312,7 +312,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "flush.messages",
         place: Place::Topic,
         unit: Unit::Number,
@@ -324,7 +324,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "every write waits for an fsync",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "retention.ms",
         place: Place::Topic,
         unit: Unit::Number,
@@ -336,7 +336,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "the topic needs more disk space",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "retention.bytes",
         place: Place::Topic,
         unit: Unit::ByteLimit,
@@ -348,7 +348,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "the topic needs more disk space",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "max.message.bytes",
         place: Place::Topic,
         unit: Unit::Number,
@@ -361,7 +361,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         }],
     },
     // ZooKeeper servers
-    Setting {
+    TunableSetting {
         name: "syncLimit",
         place: Place::ZooKeeper(None),
         unit: Unit::Number,
@@ -380,7 +380,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "initLimit",
         place: Place::ZooKeeper(None),
         unit: Unit::Number,
@@ -392,7 +392,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a failed synchronisation is retried later",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "tickTime",
         place: Place::ZooKeeper(Some(3_000)),
         unit: Unit::Timeout,
@@ -411,7 +411,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "maxSessionTimeout",
         place: Place::ZooKeeperTicks(20),
         unit: Unit::Timeout,
@@ -423,7 +423,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a dead client keeps its ephemeral znodes for longer",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "forceSync",
         place: Place::ZooKeeper(Some(1)),
         unit: Unit::Words(&["no", "yes"]),
@@ -436,7 +436,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         }],
     },
     // Clients
-    Setting {
+    TunableSetting {
         name: "gives-up",
         place: Place::Lock,
         unit: Unit::Words(&[GIVES_UP[0].0, GIVES_UP[1].0, GIVES_UP[2].0]),
@@ -448,7 +448,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "the holder also stops working when ZooKeeper itself is unavailable",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "sessionTimeout",
         place: Place::ZooKeeperSession,
         unit: Unit::Timeout,
@@ -467,7 +467,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "acks",
         place: Place::Producer(
             |config| Some(if config.acks < 0 { 2 } else { config.acks as u64 }),
@@ -482,7 +482,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "writes wait for the followers, and stall while one is unresponsive",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "enable.idempotence",
         place: Place::Producer(|config| Some(config.idempotent.into()), enable_idempotence),
         unit: SWITCH,
@@ -494,7 +494,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "it needs acks=all, retries, and at most five requests in flight",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "request.timeout.ms",
         place: Place::Producer(
             |config| Some(config.request_timeout.as_millis()),
@@ -509,7 +509,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a slow request is retried, which duplicates it without idempotence",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "metadata.max.age.ms",
         place: Place::Producer(
             |config| Some(config.metadata_age_max.as_millis()),
@@ -524,7 +524,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "clients request metadata more often",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "transaction.timeout.ms",
         place: Place::Producer(
             |config| Some(config.transactions.as_ref()?.timeout.as_millis()),
@@ -546,7 +546,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "request.timeout.ms",
         place: Place::Consumer(
             |config| Some(config.request_timeout.as_millis()),
@@ -561,7 +561,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a slow fetch is repeated",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "metadata.max.age.ms",
         place: Place::Consumer(
             |config| Some(config.metadata_age_max.as_millis()),
@@ -576,7 +576,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "clients request metadata more often",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "session.timeout.ms",
         place: Place::Consumer(
             |config| Some(classic_group(config)?.session_timeout.as_millis()),
@@ -598,7 +598,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             },
         ],
     },
-    Setting {
+    TunableSetting {
         name: "heartbeat.interval.ms",
         place: Place::Consumer(
             |config| Some(classic_group(config)?.heartbeat_interval.as_millis()),
@@ -613,7 +613,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "members send more heartbeats",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "max.poll.interval.ms",
         place: Place::Consumer(
             |config| Some(config.group.as_ref()?.poll_interval_max.as_millis()),
@@ -628,7 +628,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a stuck application keeps its partitions for longer",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "max.poll.records",
         place: Place::Consumer(poll_records_of_slow_consumer, |work, value| {
             work.properties.set(client::MAX_POLL_RECORDS.name, value)
@@ -642,7 +642,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "the application polls more often",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "auto.commit.interval.ms",
         place: Place::Consumer(
             |config| Some(config.group.as_ref()?.auto_commit?.as_millis()),
@@ -657,7 +657,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "the coordinator handles more commits",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "auto.offset.reset",
         place: Place::Consumer(
             |config| Some(config.from_beginning.into()),
@@ -672,7 +672,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a consumer without a valid offset reads the whole log again",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "client.rack",
         place: Place::Consumer(
             |config| Some(config.rack.is_some().into()),
@@ -688,7 +688,7 @@ pub(super) static SETTINGS: &[Setting] = &[
         }],
     },
     // The platform
-    Setting {
+    TunableSetting {
         name: "throttle",
         place: Place::Platform(lowest_throttle, raise_throttles),
         unit: Unit::Number,
@@ -700,7 +700,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "replication takes more bandwidth from clients",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "dns-cache",
         place: Place::Platform(dns_cache, |_, cluster, value| {
             cluster.hardware.dns_cache = Duration::from_millis(value)
@@ -714,7 +714,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "every connection needs a DNS lookup",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "disk-size",
         place: Place::Platform(
             |_, cluster| disk_sizes(cluster).max(),
@@ -729,7 +729,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "the disks still fill up if retention does not limit the data",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "host-speed",
         place: Place::Platform(
             |_, cluster| cluster.hardware.host_speed,
@@ -744,7 +744,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "it needs larger machines; more brokers also spread the traffic",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "grace-period",
         place: Place::Platform(grace_period, set_grace_period),
         unit: Unit::Duration,
@@ -756,7 +756,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a broker that hangs while stopping delays the restart",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "liveness-probe.fails-after",
         place: Place::Platform(
             |_, cluster| Some(cluster.hardware.liveness_probe?.fails_after.as_millis()),
@@ -771,7 +771,7 @@ pub(super) static SETTINGS: &[Setting] = &[
             trade_off: "a broker that really hangs is restarted later",
         }],
     },
-    Setting {
+    TunableSetting {
         name: "liveness-probe.startup-timeout",
         place: Place::Platform(startup_timeout, set_startup_timeout),
         unit: Unit::Duration,

@@ -7,7 +7,7 @@ use cluster::{Broker, Cluster, Origin, Property, Topic};
 use kafka_client::{ConsumerConfig, GroupProtocol, ProducerConfig};
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, SortedSet};
-use report::change::{Change, Scope};
+use report::change::{Change, SettingScope};
 use report::diagnosis::{Diagnosis, Subject};
 use report::run::Run;
 use report::style::format_bytes;
@@ -19,7 +19,7 @@ use super::reruns::Candidate;
 use super::signs::{Sign, Signs};
 
 /// A row of the table. Every value is a number, whose meaning [`Unit`] gives.
-pub(super) struct Setting {
+pub(super) struct TunableSetting {
     pub name: &'static str,
     pub place: Place,
     pub unit: Unit,
@@ -106,7 +106,7 @@ struct CurrentValues {
 }
 
 pub(super) fn candidates(
-    table: &'static [Setting],
+    table: &'static [TunableSetting],
     diagnosis: &Diagnosis,
     signs: &Signs,
     run: &Run,
@@ -143,7 +143,7 @@ pub(super) fn candidates(
 
 /// For each broker setting outside the table that the cluster sets: going back to its default. The
 /// settings that give a node its identity, its peers or its partitions stay.
-pub(super) fn defaults(table: &[Setting], cluster: &Cluster) -> Vec<Candidate> {
+pub(super) fn defaults(table: &[TunableSetting], cluster: &Cluster) -> Vec<Candidate> {
     let mut lines: SortedMap<&str, &Property> = SortedMap::new();
     for node in cluster.kafka_nodes() {
         for line in &node.properties {
@@ -200,7 +200,7 @@ pub(super) fn changed_property(key: &str, value: &str) -> Property {
     Property::new(key, value, Origin::Derived("experiment".to_owned()))
 }
 
-impl Setting {
+impl TunableSetting {
     fn read(&self, topic: Option<&Topic>, plan: &Plan, cluster: &Cluster) -> CurrentValues {
         let release = cluster.brokers.first().map_or(KafkaRelease::LATEST, |node| node.release);
         let mut current = CurrentValues::default();
@@ -289,16 +289,16 @@ impl Setting {
         topic: Option<&Topic>,
     ) -> Candidate {
         let scope = match self.place {
-            Place::Broker | Place::BrokerOr(_) | Place::BrokerAbove(_) => Scope::Broker,
-            Place::Topic => Scope::Topic,
-            Place::ZooKeeper(_) | Place::ZooKeeperTicks(_) => Scope::ZooKeeper,
-            Place::Producer(..) => Scope::Producer,
-            Place::Consumer(..) => Scope::Consumer,
-            Place::ZooKeeperSession | Place::Lock => Scope::ZooKeeperClient,
-            Place::Platform(..) => Scope::Platform,
+            Place::Broker | Place::BrokerOr(_) | Place::BrokerAbove(_) => SettingScope::Broker,
+            Place::Topic => SettingScope::Topic,
+            Place::ZooKeeper(_) | Place::ZooKeeperTicks(_) => SettingScope::ZooKeeper,
+            Place::Producer(..) => SettingScope::Producer,
+            Place::Consumer(..) => SettingScope::Consumer,
+            Place::ZooKeeperSession | Place::Lock => SettingScope::ZooKeeperClient,
+            Place::Platform(..) => SettingScope::Platform,
         };
         let topic = match topic {
-            Some(topic) if scope == Scope::Topic => Some(topic.name.to_string()),
+            Some(topic) if scope == SettingScope::Topic => Some(topic.name.to_string()),
             _ => None,
         };
         let changed = current.values.iter().filter(|old| **old != value);

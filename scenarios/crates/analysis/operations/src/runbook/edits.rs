@@ -8,17 +8,17 @@ use report::style::first_names;
 use serde_json::{Value, json};
 
 use super::{Instruction, Writer};
-use crate::request::Request;
+use crate::request::PlanRequest;
 use crate::tool::Tool;
 
 /// The settings that one step removes from and adds to a node's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Edit {
+pub struct ConfigEdit {
     removed: Vec<(String, String)>,
     added: Vec<(String, String)>,
 }
 
-impl Edit {
+impl ConfigEdit {
     /// `is_written` tells whether a line of `before` is in the user's files, as opposed to being a
     /// default of the platform or the image.
     pub fn between(
@@ -109,7 +109,7 @@ fn confluent_release(version: Version) -> String {
 
 impl Writer<'_> {
     /// Describes the edits of several nodes, combining those that are identical.
-    pub(super) fn describe_edits(&self, edits: &[(Broker, Edit)]) -> Vec<Instruction> {
+    pub(super) fn describe_edits(&self, edits: &[(Broker, ConfigEdit)]) -> Vec<Instruction> {
         let mut instructions = Vec::new();
         for same in edits.chunk_by(|(node, edit), (next, other)| {
             edit == other && self.variable_prefix(node) == self.variable_prefix(next)
@@ -128,7 +128,7 @@ impl Writer<'_> {
     }
 
     fn uses_placeholders(&self) -> bool {
-        matches!(self.request, Request::Migrate { .. })
+        matches!(self.request, PlanRequest::Migrate { .. })
             && self.cluster.platform.has_generated_addresses
             && self.tool != Tool::Strimzi
     }
@@ -156,7 +156,7 @@ impl Writer<'_> {
         &self,
         node: &Broker,
         names: &str,
-        edit: &Edit,
+        edit: &ConfigEdit,
     ) -> [Instruction; 2] {
         let (place, diff) = match (self.platform(), self.variable_prefix(node)) {
             _ if self.tool == Tool::CpAnsibleRolling => {
@@ -170,7 +170,9 @@ impl Writer<'_> {
                 };
                 (format!("the Compose service of {names}"), edit.diff("environment:", line))
             }
-            (PlatformKind::Helm { .. }, _) if matches!(self.request, Request::Migrate { .. }) => {
+            (PlatformKind::Helm { .. }, _)
+                if matches!(self.request, PlanRequest::Migrate { .. }) =>
+            {
                 (format!("the Kafka settings of {names}"), edit.diff("", format_entry))
             }
             (PlatformKind::Helm { chart }, _) => {
@@ -202,7 +204,7 @@ impl Writer<'_> {
         ))
     }
 
-    pub(super) fn patch_config(edit: &Edit) -> Instruction {
+    pub(super) fn patch_config(edit: &ConfigEdit) -> Instruction {
         Self::patch_kafka(&json!({ "config": edit.merge_patch() }))
     }
 
@@ -246,7 +248,7 @@ impl Writer<'_> {
     }
 }
 
-fn helm_diff(chart: u32, node: &Broker, edit: &Edit) -> Instruction {
+fn helm_diff(chart: u32, node: &Broker, edit: &ConfigEdit) -> Instruction {
     let role = if node.is_controller() { "controller" } else { "broker" };
     match chart {
         32.. => edit.diff(&format!("{role}:\n  overrideConfiguration:"), as_yaml(4)),

@@ -4,11 +4,11 @@ use cluster::shell::quote;
 use explore::runbook::Safeguard;
 
 use super::Writer;
-use crate::request::Request;
+use crate::request::PlanRequest;
 
-pub fn rule_of(safeguard: Safeguard, request: &Request) -> &'static str {
+pub fn rule_of(safeguard: Safeguard, request: &PlanRequest) -> &'static str {
     match safeguard {
-        Safeguard::InSync if matches!(request, Request::Replace(_)) => {
+        Safeguard::InSync if matches!(request, PlanRequest::Replace(_)) => {
             "all replicas and voters on the other nodes are in sync, and no partition has its last \
              in-sync replica on this node"
         }

@@ -17,7 +17,7 @@ use serde::Serialize;
 use what_if::MoveEstimate;
 use what_if::matrix::{Move, reassignment_json};
 
-use crate::request::{self, Request};
+use crate::request::{self, PlanRequest};
 use crate::settings;
 use crate::tool::Tool;
 
@@ -76,7 +76,7 @@ impl Instruction {
 
 #[derive(Clone)]
 pub(crate) struct Writer<'a> {
-    request: &'a Request,
+    request: &'a PlanRequest,
     /// The whole cluster before the operation.
     cluster: &'a Cluster,
     tool: Tool,
@@ -89,7 +89,7 @@ pub(crate) struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     pub fn new(
-        request: &'a Request,
+        request: &'a PlanRequest,
         cluster: &'a Cluster,
         tool: Tool,
         moves: &'a [Move],
@@ -219,10 +219,10 @@ impl<'a> Writer<'a> {
             all.push(Instruction::text(text));
         }
         match self.request {
-            Request::Set(lines) if settings::needs_no_restart(lines) => {
+            PlanRequest::Set(lines) if settings::needs_no_restart(lines) => {
                 all.extend(self.dynamic_alternative(lines));
             }
-            Request::Migrate { .. } => {
+            PlanRequest::Migrate { .. } => {
                 all.push(Instruction::text(
                     "Back up the data directory of a ZooKeeper server, and enable JMX on the \
                      controllers.",
@@ -242,7 +242,7 @@ impl<'a> Writer<'a> {
     }
 
     fn platform_preparation(&self) -> Option<&'static str> {
-        let changes_pods = self.request.is_rolling() && *self.request != Request::Restart;
+        let changes_pods = self.request.is_rolling() && *self.request != PlanRequest::Restart;
         let has_several_machines = self.cluster.hosts.iter().any(|host| host.machine.is_some());
         Some(match self.platform() {
             PlatformKind::Helm { .. } if changes_pods => {
@@ -270,8 +270,8 @@ impl<'a> Writer<'a> {
 
     fn ansible_preparation(&self) -> Option<&'static str> {
         match self.request {
-            Request::Restart | Request::Replace(_) => None,
-            Request::Add(_) | Request::Remove(_) => Some(
+            PlanRequest::Restart | PlanRequest::Replace(_) => None,
+            PlanRequest::Add(_) | PlanRequest::Remove(_) => Some(
                 "Ansible roles often derive a broker's id from its position in the inventory, as \
                  cp-ansible does unless `broker_id` is set. First pin every broker's id to the one \
                  in `NODES`. Add or remove the hosts in the inventory before the next playbook \

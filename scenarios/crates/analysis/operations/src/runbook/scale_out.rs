@@ -5,7 +5,7 @@ use cluster::{Broker, PlatformKind};
 use report::style::first_names;
 use serde_json::json;
 
-use super::edits::Edit;
+use super::edits::ConfigEdit;
 use super::{Instruction, Writer};
 use crate::request::split_pod_name;
 
@@ -94,7 +94,7 @@ impl Writer<'_> {
                     copy.set(cluster::Property { key: key.to_owned(), ..line.clone() });
                 }
             }
-            let edit = Edit::between(model, &copy, |_| true);
+            let edit = ConfigEdit::between(model, &copy, |_| true);
             all.extend(self.describe_edit(model, &node.name, &edit));
         }
         if model.is_kraft() && is_on_machines {

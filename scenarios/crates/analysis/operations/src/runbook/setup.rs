@@ -9,7 +9,7 @@ use machine::SortedSet;
 use report::style::escape_control_chars;
 
 use super::Writer;
-use crate::request::Request;
+use crate::request::PlanRequest;
 use crate::tool::Tool;
 
 /// The number of brokers in the bootstrap list.
@@ -123,7 +123,7 @@ impl Writer<'_> {
         text += "\n\n# How to reach, stop and start a node. Adapt these to your site.";
         text += &self.platform_functions();
         text += concat!("\n", include_str!("functions.sh"));
-        if matches!(self.request, Request::Migrate { .. }) {
+        if matches!(self.request, PlanRequest::Migrate { .. }) {
             text += "\njmx_url() { echo \
                      \"service:jmx:rmi:///jndi/rmi://$(field \"$1\" 3):$JMX_PORT/jmxrmi\"; }\n";
             text += concat!("\n", include_str!("migration.sh"));
@@ -145,7 +145,7 @@ impl Writer<'_> {
             PlatformKind::Compose => {
                 // `up` recreates a container whose definition has changed.
                 let start = match self.request {
-                    Request::Restart => "start",
+                    PlanRequest::Restart => "start",
                     _ => "up --detach --no-deps",
                 };
                 format!(
@@ -236,7 +236,7 @@ impl Writer<'_> {
             None
         };
         let meaning = "the brokers' zookeeper.connect, including any chroot";
-        let formats_controller = matches!(self.request, Request::Migrate { .. })
+        let formats_controller = matches!(self.request, PlanRequest::Migrate { .. })
             || self.request.subject().is_some_and(|name| !self.node(name).is_broker());
         let properties = Variable::with_default(
             "SERVER_PROPERTIES",
@@ -248,8 +248,8 @@ impl Writer<'_> {
             },
         );
         match self.request {
-            Request::Migrate { .. } if self.tool == Tool::Strimzi => {}
-            Request::Migrate { .. } => {
+            PlanRequest::Migrate { .. } if self.tool == Tool::Strimzi => {}
+            PlanRequest::Migrate { .. } => {
                 let controllers = cluster.controllers.iter().filter_map(controller_address);
                 all.extend([
                     Variable::new("ZOOKEEPER", meaning, connect),
@@ -258,9 +258,9 @@ impl Writer<'_> {
                     properties,
                 ]);
             }
-            Request::Replace(_) if cluster.is_kraft() => all.push(properties),
-            Request::Replace(_) => {}
-            Request::Remove(_) | Request::Add(_) => {
+            PlanRequest::Replace(_) if cluster.is_kraft() => all.push(properties),
+            PlanRequest::Replace(_) => {}
+            PlanRequest::Remove(_) | PlanRequest::Add(_) => {
                 let meaning =
                     "bytes per second and broker; it must exceed the moved partitions' write rate";
                 if let Some(rate) = self.estimate.as_ref().and_then(|estimate| estimate.throttle) {

@@ -6,9 +6,9 @@ use cluster::{Broker, Origin, PlatformKind, Property, Version};
 use explore::runbook::{Stage, StageAction, TO_KRAFT};
 use report::style::first_names;
 
-use super::edits::Edit;
+use super::edits::ConfigEdit;
 use super::{COPY_FILE, Instruction, REASSIGNMENT_FILE, Writer};
-use crate::request::{Request, split_pod_name};
+use crate::request::{PlanRequest, split_pod_name};
 use crate::settings;
 use crate::tool::Tool;
 
@@ -88,12 +88,14 @@ impl Writer<'_> {
 
     /// The version that an upgrade installs.
     pub(super) fn target(&self) -> Version {
-        let Request::Upgrade(version) = self.request else { unreachable!("only upgrades install") };
+        let PlanRequest::Upgrade(version) = self.request else {
+            unreachable!("only upgrades install")
+        };
         *version
     }
 
     /// Applies a stage's changes to the configuration of its nodes, and returns them.
-    pub(super) fn apply(&mut self, stage: &Stage) -> Vec<(Broker, Edit)> {
+    pub(super) fn apply(&mut self, stage: &Stage) -> Vec<(Broker, ConfigEdit)> {
         let mut edits = Vec::new();
         for index in 0..self.nodes.len() {
             let before = &self.nodes[index];
@@ -101,7 +103,7 @@ impl Writer<'_> {
                 continue;
             }
             let after = self.reconfigure(before, &stage.action);
-            edits.push((after.clone(), Edit::between(before, &after, is_written)));
+            edits.push((after.clone(), ConfigEdit::between(before, &after, is_written)));
             self.nodes[index] = after;
         }
         edits
@@ -110,7 +112,9 @@ impl Writer<'_> {
     fn reconfigure(&self, node: &Broker, action: &StageAction) -> Broker {
         let mut node = node.clone();
         match (action, self.request) {
-            (StageAction::Configure, Request::Set(lines)) => return settings::apply(&node, lines),
+            (StageAction::Configure, PlanRequest::Set(lines)) => {
+                return settings::apply(&node, lines);
+            }
             (StageAction::Restore, _) => return self.node(&node.name).clone(),
             // A protocol that is already pinned may be older than the software, and stays so.
             (StageAction::Upgrade, _)
@@ -265,7 +269,7 @@ impl Writer<'_> {
     pub(super) fn reassignment(&self) -> Vec<Instruction> {
         let Some(estimate) = &self.estimate else {
             return vec![Instruction::text(match self.request {
-                Request::Remove(name) => format!(
+                PlanRequest::Remove(name) => format!(
                     "The input shows no replica on {name} that can be moved. If the next gate \
                      finds any, take a snapshot and plan again; the runbook will then include the \
                      reassignment."
@@ -276,7 +280,7 @@ impl Writer<'_> {
             })];
         };
         let which = match self.request {
-            Request::Remove(name) => format!("the replicas of {name} and no others"),
+            PlanRequest::Remove(name) => format!("the replicas of {name} and no others"),
             _ => "replicas only to the new or nearly empty brokers".to_owned(),
         };
         let mut text = format!("`{REASSIGNMENT_FILE}` moves {which}: {}.", estimate.description);
@@ -336,7 +340,7 @@ impl Writer<'_> {
                 let mut edits = Vec::new();
                 for node in controllers {
                     let unconfigured = Broker::new("", node.release);
-                    edits.push((node.clone(), Edit::between(&unconfigured, node, |_| true)));
+                    edits.push((node.clone(), ConfigEdit::between(&unconfigured, node, |_| true)));
                 }
                 let mut all = self.describe_edits(&edits);
                 all.push(Instruction::shell(

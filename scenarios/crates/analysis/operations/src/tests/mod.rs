@@ -11,7 +11,7 @@ use report::style::Style;
 use what_if::SourceCluster;
 
 use crate::error::PlanError;
-use crate::{OperationReport, PlanOptions, Request};
+use crate::{OperationReport, PlanOptions, PlanRequest};
 
 fn source(files: &[(&str, &str)]) -> SourceCluster {
     let file =
@@ -35,20 +35,20 @@ fn options() -> PlanOptions<'static> {
     }
 }
 
-fn try_plan(source: &SourceCluster, request: &Request) -> Result<OperationReport, PlanError> {
+fn try_plan(source: &SourceCluster, request: &PlanRequest) -> Result<OperationReport, PlanError> {
     crate::rehearse(source, request, &options())
 }
 
-fn plan(source: &SourceCluster, request: &Request) -> OperationReport {
+fn plan(source: &SourceCluster, request: &PlanRequest) -> OperationReport {
     try_plan(source, request).expect("the request applies to the cluster")
 }
 
-fn set(key: &str, value: &str) -> Request {
-    Request::Set(vec![(key.to_owned(), value.to_owned())])
+fn set(key: &str, value: &str) -> PlanRequest {
+    PlanRequest::Set(vec![(key.to_owned(), value.to_owned())])
 }
 
-fn upgrade(version: &str) -> Request {
-    Request::Upgrade(version.parse().expect("the version is valid"))
+fn upgrade(version: &str) -> PlanRequest {
+    PlanRequest::Upgrade(version.parse().expect("the version is valid"))
 }
 
 /// Everything that a user reads: the terminal output, the runbook and its setup script.

@@ -5,7 +5,7 @@ use report::run::Verdict;
 use super::properties::gate;
 use super::{all_text, options, plan, set, source, try_plan, upgrade};
 use crate::findings::Findings;
-use crate::{OperationReport, PlanOptions, Request, Tool};
+use crate::{OperationReport, PlanOptions, PlanRequest, Tool};
 
 const TOPICS: (&str, &str) = (
     "topics.txt",
@@ -63,7 +63,7 @@ fn compose(release: &str, variable: &str) -> String {
     text
 }
 
-fn on_compose(release: &str, variable: &str, request: &Request) -> OperationReport {
+fn on_compose(release: &str, variable: &str, request: &PlanRequest) -> OperationReport {
     plan(&source(&[("compose.yml", &compose(release, variable)), TOPICS]), request)
 }
 
@@ -119,7 +119,7 @@ fn a_stated_version_replaces_the_versions_that_the_import_assumed() {
 #[ignore = "full suite"]
 fn a_restart_that_blocks_transactions_fails() {
     let files = compose("7.9.0", "KAFKA_TRANSACTION_STATE_LOG_MIN_ISR=3");
-    let report = plan(&source(&[("compose.yml", &files), TOPICS]), &Request::Restart);
+    let report = plan(&source(&[("compose.yml", &files), TOPICS]), &PlanRequest::Restart);
     assert_says(&report, Verdict::Fail, &["causes an outage for transactions"]);
 }
 
@@ -127,9 +127,9 @@ fn a_restart_that_blocks_transactions_fails() {
 #[ignore = "full suite"]
 fn a_plan_without_topics_is_inconclusive_and_invents_none() {
     let files = compose("7.9.0", "KAFKA_DEFAULT_REPLICATION_FACTOR=3");
-    let report = plan(&source(&[("compose.yml", &files)]), &Request::Restart);
+    let report = plan(&source(&[("compose.yml", &files)]), &PlanRequest::Restart);
     assert_says(&report, Verdict::Inconclusive, &["lists no topics"]);
-    let single = plan(&source(&[("compose.yml", &compose("7.9.0", ""))]), &Request::Restart);
+    let single = plan(&source(&[("compose.yml", &compose("7.9.0", ""))]), &PlanRequest::Restart);
     assert_says(&single, Verdict::Fail, &["a topic with the default settings"]);
     assert!(!all_text(&single).contains("orders"));
 }
@@ -184,7 +184,7 @@ fn cp_ansible_must_be_told_to_take_one_broker_at_a_time() {
 }
 
 /// What `plan` finds without a simulation.
-fn review(source: &what_if::SourceCluster, request: &Request, tool: Tool) -> Findings {
+fn review(source: &what_if::SourceCluster, request: &PlanRequest, tool: Tool) -> Findings {
     let mut findings = Findings::default();
     crate::preflight::check(request, &source.cluster, tool, &mut findings);
     findings
@@ -205,7 +205,7 @@ fn a_default_topic_gets_the_replication_factor_of_the_controllers() {
         "all: { vars: { kafka_broker_custom_properties: { default.replication.factor: 3 } } }
 kafka_controller: { hosts: { q1: } }
 kafka_broker: { hosts: { k1: , k2: , k3: } }";
-    let report = plan(&source(&[("hosts.yml", hosts)]), &Request::Restart);
+    let report = plan(&source(&[("hosts.yml", hosts)]), &PlanRequest::Restart);
     assert_says(&report, Verdict::Fail, &["an outage for a topic with the default settings"]);
     assert!(!all_text(&report).contains("safe if"), "{}", all_text(&report));
 }
@@ -223,7 +223,7 @@ fn the_quorum_gate_reaches_controllers_on_localhost() {
     };
     let files =
         [("a.properties", &*file(1)), ("b.properties", &file(2)), ("c.properties", &file(3))];
-    let report = plan(&source(&[&files[..], &[TOPICS]].concat()), &Request::Restart);
+    let report = plan(&source(&[&files[..], &[TOPICS]].concat()), &PlanRequest::Restart);
     assert_says(&report, Verdict::Pass, &[]);
 }
 
@@ -233,7 +233,7 @@ fn the_failure_of_the_only_controller_is_injected_after_its_restart() {
     let properties = "broker.id=1\nlisteners=PLAINTEXT://k1:9092\nzookeeper.connect=zk:2181";
     let options = PlanOptions { injects_failures: true, ..options() };
     let cluster = source(&[("server.properties", properties)]);
-    let report = crate::rehearse(&cluster, &Request::Restart, &options).expect("it applies");
+    let report = crate::rehearse(&cluster, &PlanRequest::Restart, &options).expect("it applies");
     assert!(!all_text(&report).contains("stalls before"), "{}", all_text(&report));
 }
 
@@ -242,7 +242,7 @@ fn the_failure_of_the_only_controller_is_injected_after_its_restart() {
 fn tolerance_that_the_cluster_never_had_is_not_reported_as_lost() {
     let single = "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1";
     let cluster = source(&[("compose.yml", &compose("7.9.0", single))]);
-    let text = all_text(&plan(&cluster, &Request::Migrate { controllers: 3 }));
+    let text = all_text(&plan(&cluster, &PlanRequest::Migrate { controllers: 3 }));
     assert!(text.contains("the loss of any disk has a worse impact than before"), "{text}");
     assert!(!text.contains("no longer survives"), "{text}");
 }
@@ -263,8 +263,8 @@ fn inventory_variables_can_defeat_the_rolling_restart_of_cp_ansible() {
         ("kafka_broker_deployment_strategy", "parallel", &change, true),
         ("kafka_controller_deployment_strategy", "parallel", &change, true),
         ("health_checks_enabled", "false", &change, true),
-        ("health_checks_enabled", "false", &Request::Restart, false),
-        ("restart_strategy", "parallel", &Request::Restart, true),
+        ("health_checks_enabled", "false", &PlanRequest::Restart, false),
+        ("restart_strategy", "parallel", &PlanRequest::Restart, true),
         ("kafka_broker_skip_restarts", "true", &change, true),
     ] {
         let cluster = inventory("kafka_controller", &format!("{variable}={value}"));
@@ -277,9 +277,9 @@ fn inventory_variables_can_defeat_the_rolling_restart_of_cp_ansible() {
 #[ignore = "full suite"]
 fn a_runbook_for_ansible_keeps_the_real_ids_listeners_and_chroot() {
     let cluster = inventory("zookeeper", "");
-    let removal = plan(&cluster, &Request::Remove("k2".to_owned()));
+    let removal = plan(&cluster, &PlanRequest::Remove("k2".to_owned()));
     assert_says(&removal, Verdict::Inconclusive, &["pin every broker's id", "a throttled move"]);
-    let text = all_text(&plan(&cluster, &Request::Migrate { controllers: 3 }));
+    let text = all_text(&plan(&cluster, &PlanRequest::Migrate { controllers: 3 }));
     for phrase in [
         "+zookeeper.connect=<CONNECT_STRING>",
         "+listener.security.protocol.map=<CURRENT_ENTRIES>,CONTROLLER:PLAINTEXT",
@@ -308,9 +308,9 @@ fn stateful_set(variable: &str, value: &str) -> what_if::SourceCluster {
 fn a_pod_with_a_generated_id_is_neither_replaced_nor_removed_blindly() {
     for (id, is_generated) in [("-1", true), ("$(ORDINAL)", false)] {
         let of = |request| review(&stateful_set("BROKER_ID", id), &request, Tool::Runbook);
-        let blockers = of(Request::Replace("kafka-1".to_owned())).blockers;
+        let blockers = of(PlanRequest::Replace("kafka-1".to_owned())).blockers;
         assert_eq!(blockers.concat().contains("generated id"), is_generated, "{blockers:?}");
-        let doubts = of(Request::Remove("kafka-3".to_owned())).inconclusive;
+        let doubts = of(PlanRequest::Remove("kafka-3".to_owned())).inconclusive;
         assert_eq!(doubts.concat().contains("ids are generated"), is_generated, "{doubts:?}");
     }
 }
@@ -352,7 +352,8 @@ fn strimzi_is_judged_as_strimzi_and_its_upgrade_pins_the_metadata_version() {
 
     // Pods get new addresses whichever tool restarts them.
     let shell = PlanOptions { tool: Some(Tool::Shell), ..options() };
-    let report = crate::rehearse(&cluster, &Request::Restart, &shell).expect("a restart applies");
+    let report =
+        crate::rehearse(&cluster, &PlanRequest::Restart, &shell).expect("a restart applies");
     assert!(report.fault_free().scenario.to_toml().contains("new-address = true"));
 }
 
@@ -363,9 +364,9 @@ fn strimzi_without_node_pools_is_scaled_through_its_kafka_resource() {
         spec:\n  kafka: { version: 3.9.0, replicas: 4, storage: { type: persistent-claim } }\n  \
         zookeeper: { replicas: 3, storage: { type: persistent-claim } }";
     let cluster = source(&[("kafka.yaml", resource)]);
-    let remove = |pod: &str| Request::Remove(pod.to_owned());
+    let remove = |pod: &str| PlanRequest::Remove(pod.to_owned());
     for (request, patch) in
-        [(Request::Add(1), r#"{"replicas":5}"#), (remove("bus-kafka-3"), r#"{"replicas":3}"#)]
+        [(PlanRequest::Add(1), r#"{"replicas":5}"#), (remove("bus-kafka-3"), r#"{"replicas":3}"#)]
     {
         let runbook = plan(&cluster, &request).to_markdown();
         assert!(runbook.contains(patch) && !runbook.contains("kafkanodepool"), "{runbook}");
@@ -381,7 +382,8 @@ fn strimzi_without_node_pools_is_scaled_through_its_kafka_resource() {
 fn a_sole_replica_of_unknown_placement_may_be_on_any_broker() {
     let files = STRIMZI.replace("partitions: 6, replicas: 3", "partitions: 1, replicas: 1");
     for pod in ["bank-main-0", "bank-main-2"] {
-        let report = plan(&source(&[("kafka.yaml", &files)]), &Request::Replace(pod.to_owned()));
+        let report =
+            plan(&source(&[("kafka.yaml", &files)]), &PlanRequest::Replace(pod.to_owned()));
         assert_says(&report, Verdict::Fail, &["can lose the data of sales"]);
     }
 }
@@ -394,9 +396,10 @@ fn a_statefulset_is_safe_only_up_to_a_catch_up_time() {
     let phrases = ["with `statefulset`", "OnDelete", "  overrideConfiguration:\n+    num.network"];
     assert_says(&report, Verdict::Inconclusive, &phrases);
     let slow = PlanOptions { catch_up_time: Some(machine::Duration::from_secs(120)), ..options() };
-    let report = crate::rehearse(&cluster, &Request::Restart, &slow).expect("a restart applies");
+    let report =
+        crate::rehearse(&cluster, &PlanRequest::Restart, &slow).expect("a restart applies");
     assert_says(&report, Verdict::Fail, &["`runbook`: safe"]);
-    assert!(try_plan(&cluster, &Request::Remove("kafka-controller-0".to_owned())).is_err());
+    assert!(try_plan(&cluster, &PlanRequest::Remove("kafka-controller-0".to_owned())).is_err());
 }
 
 #[test]
@@ -407,7 +410,9 @@ fn msk_is_never_offered_a_rollback_or_a_manual_restart_in_an_upgrade() {
     assert_eq!(report.point_of_no_return(), Some("Upgrade the brokers"));
     assert!(report.runbook.rollback_steps.is_empty());
     assert!(!report.to_markdown().contains("roll kafka-1"));
-    for request in [Request::Replace("kafka-1".to_owned()), Request::Migrate { controllers: 3 }] {
+    for request in
+        [PlanRequest::Replace("kafka-1".to_owned()), PlanRequest::Migrate { controllers: 3 }]
+    {
         assert!(try_plan(&cluster, &request).is_err());
     }
 }
@@ -432,7 +437,7 @@ fn removing_a_broker_does_not_stop_replicas_of_unknown_placement_or_its_neighbou
     let files =
         [("a.properties", &*file(1)), ("b.properties", &*file(2)), ("c.properties", &*file(3))];
     let cluster = source(&files);
-    let report = plan(&cluster, &Request::Remove(cluster.cluster.brokers[1].name.clone()));
+    let report = plan(&cluster, &PlanRequest::Remove(cluster.cluster.brokers[1].name.clone()));
     assert!(report.states.impacts.is_empty(), "{}", all_text(&report));
     assert!(!all_text(&report).contains("is uncertain"), "{}", all_text(&report));
     assert_says(&report, Verdict::Inconclusive, &[" 2 10.0.0.7 10.0.0.7:9092", "define unit_of"]);
@@ -441,12 +446,12 @@ fn removing_a_broker_does_not_stop_replicas_of_unknown_placement_or_its_neighbou
 #[test]
 #[ignore = "full suite"]
 fn brokers_are_added_in_the_terms_of_each_platform() {
-    let report = plan(&source(&[("kafka.yaml", STRIMZI)]), &Request::Add(2));
+    let report = plan(&source(&[("kafka.yaml", STRIMZI)]), &PlanRequest::Add(2));
     let phrases = ["next-node-ids=[6, 7]", "kafkanodepool main --replicas 5", "has_joined 7\n"];
     assert_says(&report, Verdict::Inconclusive, &phrases);
-    assert!(try_plan(&source(&[("msk.tf", MSK), TOPICS]), &Request::Add(1)).is_err());
-    assert!(try_plan(&source(&[("values.yaml", HELM)]), &Request::Add(1)).is_err());
-    let report = on_compose("7.9.0", "", &Request::Add(1));
+    assert!(try_plan(&source(&[("msk.tf", MSK), TOPICS]), &PlanRequest::Add(1)).is_err());
+    assert!(try_plan(&source(&[("values.yaml", HELM)]), &PlanRequest::Add(1)).is_err());
+    let report = on_compose("7.9.0", "", &PlanRequest::Add(1));
     assert_says(&report, Verdict::Pass, &["service of k3 for k4", "+  KAFKA_BROKER_ID: \"4\""]);
 }
 
@@ -474,7 +479,7 @@ fn sized_snapshot_text(gigabytes: u64) -> String {
 #[test]
 #[ignore = "full suite"]
 fn a_throttled_move_only_adds_replicas_and_is_inconclusive_in_zookeeper_mode() {
-    let remove = Request::Remove("kafka-4".to_owned());
+    let remove = PlanRequest::Remove("kafka-4".to_owned());
     let kraft = plan(&sized_snapshot(100), &remove);
     assert_says(&kraft, Verdict::Pass, &["copy.json --throttle"]);
     let copy = kraft.runbook.copy.expect("the move is throttled");
@@ -489,11 +494,11 @@ fn a_throttled_move_only_adds_replicas_and_is_inconclusive_in_zookeeper_mode() {
 #[test]
 #[ignore = "full suite"]
 fn a_plan_fails_if_a_disk_a_network_or_the_throttle_is_too_small() {
-    let remove = Request::Remove("kafka-4".to_owned());
+    let remove = PlanRequest::Remove("kafka-4".to_owned());
     let full = plan(&sized_snapshot(300), &remove);
     assert_says(&full, Verdict::Fail, &["would need 1.2 TB of 1 TB (120 %)"]);
 
-    let with = |request: &Request, network: u64, throttle: Option<u64>| {
+    let with = |request: &PlanRequest, network: u64, throttle: Option<u64>| {
         let writes = what_if::WriteRate { topics: None, bytes_per_second: 40_000_000 };
         let capacity = what_if::CapacityInputs {
             write_rates: vec![writes],
@@ -510,7 +515,7 @@ fn a_plan_fails_if_a_disk_a_network_or_the_throttle_is_too_small() {
     assert_says(&with(&remove, 125, Some(200)), Verdict::Fail, &["can saturate the network"]);
     // Each broker sends 30 MB/s, and up to 50 MB/s while another one is down.
     let overload = "would have to send 50 MB/s but has only 45 MB/s";
-    assert_says(&with(&Request::Restart, 45, None), Verdict::Fail, &[overload]);
+    assert_says(&with(&PlanRequest::Restart, 45, None), Verdict::Fail, &[overload]);
 }
 
 #[test]
@@ -532,7 +537,11 @@ fn a_restart_considers_every_brokers_settings_and_free_space() {
     assert_says(&report, Verdict::Fail, &["would not start"]);
 
     let full = with_third_broker("disk-bytes: 1000000, free-bytes: 0");
-    assert_says(&plan(&full, &Request::Restart), Verdict::Fail, &["kafka-3 holds 1 MB of 1 MB"]);
+    assert_says(
+        &plan(&full, &PlanRequest::Restart),
+        Verdict::Fail,
+        &["kafka-3 holds 1 MB of 1 MB"],
+    );
     assert_eq!(gate(&full, vec!["kafka-1".to_owned()], what_if::FailureMode::Stop), Verdict::Fail);
 }
 
@@ -556,12 +565,12 @@ fn an_operation_names_its_prerequisites() {
         1,
     );
     assert_says(&plan(&kraft, &upgrade("4.1")), Verdict::Fail, &["metadata.version at level 5"]);
-    let removal = plan(&kraft, &Request::Remove("kafka-4".to_owned()));
+    let removal = plan(&kraft, &PlanRequest::Remove("kafka-4".to_owned()));
     assert_says(&removal, Verdict::Fail, &["default.replication.factor, so lower it"]);
     let survived = removal.states.survives_afterwards.unwrap_or_default();
     assert!(!survived.contains(&"any zone".to_owned()), "the brokers' zones are unknown");
 
-    let migrate = Request::Migrate { controllers: 3 };
+    let migrate = PlanRequest::Migrate { controllers: 3 };
     let generated = plan(&with("zookeepers: [{ id: 1 }]", 1_001), &migrate);
     assert_says(&generated, Verdict::Inconclusive, &["appear to be generated", "AclAuthorizer"]);
     assert!(on_compose("7.9.0", "", &migrate).to_markdown().contains("variable `CLUSTER_ID`"));
@@ -591,9 +600,9 @@ fn snapshot(down: i32, partitions: &str) -> what_if::SourceCluster {
 #[ignore = "full suite"]
 fn removing_the_last_broker_of_a_zone_reports_the_lost_tolerance() {
     let cluster = snapshot(0, "{ leader: 1, replicas: [1, 2, 3], isr: [1, 2, 3] }");
-    let report = plan(&cluster, &Request::Remove("kafka-3".to_owned()));
+    let report = plan(&cluster, &PlanRequest::Remove("kafka-3".to_owned()));
     assert_says(&report, Verdict::Fail, &["no longer survives the loss of zone("]);
-    let report = plan(&cluster, &Request::Remove("kafka-2".to_owned()));
+    let report = plan(&cluster, &PlanRequest::Remove("kafka-2".to_owned()));
     assert_says(&report, Verdict::Pass, &["h1:9092,h3:9092,h4:9092", "--throttle"]);
     assert!(report.runbook.reassignment.is_some_and(|json| json.contains("[1, 5, 3]")));
 }
@@ -601,7 +610,7 @@ fn removing_the_last_broker_of_a_zone_reports_the_lost_tolerance() {
 #[test]
 #[ignore = "full suite"]
 fn a_dead_broker_can_be_replaced_unless_it_was_the_last_in_sync() {
-    let replace = Request::Replace("kafka-3".to_owned());
+    let replace = PlanRequest::Replace("kafka-3".to_owned());
     let report = plan(&snapshot(3, "{ leader: 1, replicas: [1, 2, 3], isr: [1, 2] }"), &replace);
     assert_says(&report, Verdict::Pass, &["wait_for others_in_sync 3\n"]);
     let report = plan(&snapshot(3, "{ leader: null, replicas: [3], isr: [] }"), &replace);
@@ -616,9 +625,11 @@ fn the_last_replica_outside_the_zone_of_the_quorum_must_stay_there() {
         - { id: 3, address: 'h3:9092', rack: b }\n- { id: 4, address: 'h4:9092', rack: a }\n\
         controllers: [{ id: 7, zone: a }, { id: 8, zone: a }, { id: 9, zone: b }]\n\
         topics: [{ name: t, partitions: [{ leader: 1, replicas: [1, 3], isr: [1, 3] }] }]";
-    let report = plan(&source(&[("cluster.yaml", text)]), &Request::Remove("kafka-3".to_owned()));
+    let report =
+        plan(&source(&[("cluster.yaml", text)]), &PlanRequest::Remove("kafka-3".to_owned()));
     assert_says(&report, Verdict::Fail, &["no longer have a replica outside zone(a)"]);
     let text = text.replace("'h4:9092', rack: a", "'h4:9092'");
-    let report = plan(&source(&[("cluster.yaml", &text)]), &Request::Remove("kafka-3".to_owned()));
+    let report =
+        plan(&source(&[("cluster.yaml", &text)]), &PlanRequest::Remove("kafka-3".to_owned()));
     assert_says(&report, Verdict::Inconclusive, &["brokers without a known zone"]);
 }

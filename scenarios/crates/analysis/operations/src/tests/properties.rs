@@ -7,11 +7,11 @@ use report::run::Verdict;
 use runner::RunObserver;
 use scenario::build::{self, Builder, secs};
 use scenario::selector::Selector;
-use what_if::matrix::gate::Gate;
+use what_if::matrix::gate::BaselineCheck;
 use what_if::{FailureMode, Question, SourceCluster, ToleranceAnalyzer, ToleranceOptions};
 
 use super::{all_text, plan, set, source, upgrade};
-use crate::{OperationReport, Request};
+use crate::{OperationReport, PlanRequest};
 
 #[derive(Clone, Debug)]
 struct Partition {
@@ -104,16 +104,16 @@ impl Snapshot {
         text
     }
 
-    fn request(&self, choice: usize, broker: Index) -> Request {
+    fn request(&self, choice: usize, broker: Index) -> PlanRequest {
         // If a broker is down, it is the one to replace or remove.
         let id = self.down.unwrap_or(1 + broker.index(self.brokers as usize) as i32);
         match choice {
-            0 => Request::Restart,
+            0 => PlanRequest::Restart,
             1 => set("replica.lag.time.max.ms", "20000"),
             2 => upgrade(if self.quorum.1 == "zookeepers" { "3.9.9" } else { "4.2" }),
-            3 => Request::Replace(format!("kafka-{id}")),
-            4 => Request::Remove(format!("kafka-{id}")),
-            _ => Request::Add(1 + broker.index(3) as u64),
+            3 => PlanRequest::Replace(format!("kafka-{id}")),
+            4 => PlanRequest::Remove(format!("kafka-{id}")),
+            _ => PlanRequest::Add(1 + broker.index(3) as u64),
         }
     }
 
@@ -133,12 +133,12 @@ impl Snapshot {
         self.partitions().filter(is_blocked).map(|(name, ..)| name).collect()
     }
 
-    fn has_name(&self, word: &str, request: &Request) -> bool {
+    fn has_name(&self, word: &str, request: &PlanRequest) -> bool {
         let topic =
             |(name, ..): (String, _, _)| name == word || name.starts_with(&format!("{word}-"));
         match word.strip_prefix("kafka-").and_then(|id| id.parse().ok()) {
             Some(id) => {
-                let added = if let Request::Add(count) = request { *count as i32 } else { 0 };
+                let added = if let PlanRequest::Add(count) = request { *count as i32 } else { 0 };
                 (1..=self.brokers + added).contains(&id)
             }
             None if word.contains("like-") || word.starts_with("kind-") => false,
@@ -160,7 +160,7 @@ pub(super) fn gate(source: &SourceCluster, losses: Vec<String>, how: FailureMode
     let mut matrix = analyzer.tolerance(source).expect("the question is valid");
     matrix.subtract_existing_impact();
     matrix.subtract_unused();
-    Gate::new(&matrix, &[], false).verdict
+    BaselineCheck::new(&matrix, &[], false).verdict
 }
 
 /// Whether restarting or wiping these nodes in the whole cluster, with its real topics and a slow
@@ -252,14 +252,14 @@ proptest! {
         // In ZooKeeper mode, a throttled move can stall writes, so it never passes.
         let safe_move =
             if source.cluster.is_kraft() { Verdict::Pass } else { Verdict::Inconclusive };
-        if let Request::Remove(node) = &request {
+        if let PlanRequest::Remove(node) = &request {
             if is_pass || report.verdict() == safe_move {
                 check_removal(&snapshot, &report, node);
             }
             return Ok(());
         }
 
-        if let Request::Add(_) = request {
+        if let PlanRequest::Add(_) = request {
             let is_degraded = snapshot.partitions().any(|(.., one)| one.isr != one.replicas);
             let is_healthy = snapshot.down.is_none() && !is_degraded;
             let expected = if is_healthy { safe_move } else { Verdict::Fail };
@@ -278,7 +278,7 @@ proptest! {
             prop_assert_eq!(gate(&source, nodes.clone(), how), Verdict::Pass, "{}", text);
         }
         let is_healthy = snapshot.partitions().all(|(.., one)| one.isr == one.replicas);
-        if is_healthy && snapshot.down.is_none() && (wipes || request == Request::Restart) {
+        if is_healthy && snapshot.down.is_none() && (wipes || request == PlanRequest::Restart) {
             prop_assert_eq!(is_safe_in_full(&source, &nodes, wipes), is_pass, "{}", text);
         }
     }

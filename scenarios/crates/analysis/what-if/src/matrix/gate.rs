@@ -60,7 +60,7 @@ impl Weakness {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Gate {
+pub struct BaselineCheck {
     pub verdict: Verdict,
     /// The weaknesses that the baseline does not allow.
     pub new: Vec<Weakness>,
@@ -122,7 +122,7 @@ impl ToleranceMatrix {
     }
 }
 
-impl Gate {
+impl BaselineCheck {
     /// Evaluates the gate. It fails if any analysed failure has more impact than the baseline
     /// accepts.
     pub fn new(tolerance: &ToleranceMatrix, baseline: &[Weakness], has_file_errors: bool) -> Self {

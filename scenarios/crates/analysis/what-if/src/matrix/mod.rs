@@ -1,6 +1,6 @@
 //! The result of a fault-tolerance analysis: the impact of many failures on every topic.
 //! [`ToleranceMatrix`] holds the data. Its methods produce the verdict, the text and HTML reports,
-//! and the input to a [`gate::Gate`].
+//! and the input to a [`gate::BaselineCheck`].
 
 mod capacity;
 pub mod gate;
@@ -35,7 +35,7 @@ pub struct ToleranceMatrix {
     /// One column per failure type. The first column is the current state, without a failure.
     pub columns: Vec<Column>,
     /// The rows, least fault-tolerant topics first.
-    pub rows: Vec<Row>,
+    pub rows: Vec<MatrixRow>,
     /// The load on networks and disks. Empty if nothing is known about sizes or rates.
     pub capacity: Vec<CapacityFinding>,
     /// The recommended fixes, most urgent first.
@@ -321,7 +321,7 @@ impl Reason {
 
 /// Topics or services that have the same replication settings and are affected in the same way.
 #[derive(Clone, Debug, Serialize)]
-pub struct Row {
+pub struct MatrixRow {
     /// Indices into [`ToleranceMatrix::subjects`].
     pub subjects: Vec<usize>,
     /// One cell per column.
@@ -458,7 +458,7 @@ impl ToleranceMatrix {
     }
 
     /// Whether a single failure makes the row unavailable or loses its records.
-    pub fn is_weak(&self, row: &Row) -> bool {
+    pub fn is_weak(&self, row: &MatrixRow) -> bool {
         let mut cells = self.single_columns().map(|(index, _)| &row.cells[index]);
         cells.any(|cell| cell.stop_writing + cell.stop_reading + cell.lose_records > 0)
     }

@@ -8,7 +8,9 @@ use report::style::pluralize;
 
 use super::label::Label;
 use super::verdict::{CellStatus, CellText, seconds};
-use super::{Column, LossOutcome, MatrixNode, Row, SubjectImpact, SubjectKind, ToleranceMatrix};
+use super::{
+    Column, LossOutcome, MatrixNode, MatrixRow, SubjectImpact, SubjectKind, ToleranceMatrix,
+};
 
 /// The dialog that shows a cell, and its script.
 const DIALOG: &str = include_str!("dialog.html");
@@ -197,7 +199,7 @@ impl ToleranceMatrix {
         html
     }
 
-    fn impacts_on_row<'l>(&self, loss: &'l LossOutcome, row: &Row) -> Vec<&'l SubjectImpact> {
+    fn impacts_on_row<'l>(&self, loss: &'l LossOutcome, row: &MatrixRow) -> Vec<&'l SubjectImpact> {
         loss.impacts
             .iter()
             .filter(|entry| {
@@ -207,7 +209,7 @@ impl ToleranceMatrix {
     }
 
     /// Renders the dialog for a cell: its failures and their impact on the row's topics.
-    fn cell_details(&self, number: usize, row: &Row, index: usize) -> String {
+    fn cell_details(&self, number: usize, row: &MatrixRow, index: usize) -> String {
         let column: &Column = &self.columns[index];
         let title = escape(&format!("{}: {}", self.title(row), column.class.heading));
         let mut html = format!("<template id=\"cell-{number}-{index}\"><h2>{title}</h2>");

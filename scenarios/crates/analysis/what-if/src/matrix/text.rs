@@ -5,7 +5,7 @@ use report::style::{Paint, Style, first_names, pad_to};
 
 use super::label::Label;
 use super::verdict::{CellStatus, CellText, seconds};
-use super::{Cell, Column, LossOutcome, Prominence, Row, SubjectKind, ToleranceMatrix};
+use super::{Cell, Column, LossOutcome, MatrixRow, Prominence, SubjectKind, ToleranceMatrix};
 
 /// The maximum number of affected topics to list per failure, unless `--all` is given.
 const LISTED_IMPACTS_MAX: usize = 15;
@@ -55,7 +55,7 @@ impl ToleranceMatrix {
         shown
     }
 
-    pub(super) fn matrix_lines(&self, row: &Row, columns: &[usize]) -> Vec<MatrixLine> {
+    pub(super) fn matrix_lines(&self, row: &MatrixRow, columns: &[usize]) -> Vec<MatrixLine> {
         let line = |operation, text: &dyn Fn(&Cell, &Column) -> CellText| {
             let cells = columns.iter().map(|index| text(&row.cells[*index], &self.columns[*index]));
             MatrixLine { operation, cells: cells.collect() }
@@ -85,7 +85,7 @@ impl ToleranceMatrix {
         lines
     }
 
-    fn short_title(&self, row: &Row) -> String {
+    fn short_title(&self, row: &MatrixRow) -> String {
         let title = self.title(row);
         if title.chars().count() <= LABEL_WIDTH_MAX {
             return title;

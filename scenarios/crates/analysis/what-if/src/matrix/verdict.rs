@@ -7,7 +7,7 @@ use report::style::{first_names, group_digits, pluralize};
 
 use super::label::Label;
 use super::{
-    Column, Fix, ImpactLevel, LossOutcome, MatrixSubject, PartitionList, Prominence, Row,
+    Column, Fix, ImpactLevel, LossOutcome, MatrixRow, MatrixSubject, PartitionList, Prominence,
     SubjectImpact, SubjectKind, ToleranceMatrix, Unit,
 };
 
@@ -230,17 +230,17 @@ impl ToleranceMatrix {
             .expect("the name belongs to a subject")
     }
 
-    pub(super) fn names(&self, row: &Row) -> Vec<&str> {
+    pub(super) fn names(&self, row: &MatrixRow) -> Vec<&str> {
         row.subjects.iter().map(|index| self.subjects[*index].title()).collect()
     }
 
     /// The row title, such as `orders and 24 more`.
-    pub fn title(&self, row: &Row) -> String {
+    pub fn title(&self, row: &MatrixRow) -> String {
         first_names(&self.names(row), 1)
     }
 
     /// The row's replication settings, such as `3 replicas, min ISR 2`.
-    pub(super) fn replication(&self, row: &Row) -> String {
+    pub(super) fn replication(&self, row: &MatrixRow) -> String {
         let subject = &self.subjects[row.subjects[0]];
         if subject.kind == SubjectKind::Metadata {
             return String::new();
@@ -499,7 +499,7 @@ impl ToleranceMatrix {
             .rows
             .iter()
             .filter(|row| self.subjects[row.subjects[0]].kind == SubjectKind::Topic);
-        let (weak, tolerant): (Vec<&Row>, Vec<&Row>) =
+        let (weak, tolerant): (Vec<&MatrixRow>, Vec<&MatrixRow>) =
             topic_rows.partition(|row| self.is_weak(row));
         let tolerant: BTreeSet<&str> = tolerant.iter().flat_map(|row| self.names(row)).collect();
         if !weak.is_empty()

@@ -10,7 +10,7 @@ use scenario::cluster_section::add_voters;
 use zookeeper::quorum::majority_of;
 
 use super::placement::Placer;
-use crate::matrix::{Fix, Move, Row, SubjectKind, ToleranceMatrix, Unit};
+use crate::matrix::{Fix, MatrixRow, Move, SubjectKind, ToleranceMatrix, Unit};
 use crate::source::SourceCluster;
 
 /// The name of a zone that the cluster does not have yet.
@@ -38,7 +38,10 @@ pub fn propose(
     (fixed, fixes)
 }
 
-fn names_of<'s>(tolerance: &ToleranceMatrix, rows: impl Iterator<Item = &'s Row>) -> Vec<Arc<str>> {
+fn names_of<'s>(
+    tolerance: &ToleranceMatrix,
+    rows: impl Iterator<Item = &'s MatrixRow>,
+) -> Vec<Arc<str>> {
     rows.flat_map(|row| &row.subjects)
         .map(|index| tolerance.subjects[*index].name.clone())
         .collect()
@@ -146,7 +149,7 @@ impl Placer {
     fn fix(
         &mut self,
         cluster: &mut Cluster,
-        row: &Row,
+        row: &MatrixRow,
         tolerance: &ToleranceMatrix,
     ) -> Option<Fix> {
         let first = &tolerance.subjects[row.subjects[0]];

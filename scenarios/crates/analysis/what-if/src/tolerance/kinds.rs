@@ -170,7 +170,7 @@ pub struct NodeCounts {
 /// The state of a replica after a failure. The number in a variant is the node kind of the
 /// replica's broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Replica {
+pub enum ReplicaAfterFailure {
     Lost(usize),
     Left(usize),
     /// The replica was already out of sync before the failure.
@@ -200,7 +200,7 @@ impl TopicKind {
 pub struct PartitionKind {
     pub topic: TopicKind,
     /// The replicas, leader first.
-    pub replicas: Vec<Replica>,
+    pub replicas: Vec<ReplicaAfterFailure>,
 }
 
 /// The state of a partition before the failure.
@@ -293,9 +293,9 @@ impl<'a> Partitions<'a> {
         let mut replicas = Vec::new();
         for &node in &in_sync {
             let kind = self.nodes.kind_of[node].expect("in-sync replicas are on running nodes");
-            replicas.push(Replica::Left(kind));
+            replicas.push(ReplicaAfterFailure::Left(kind));
         }
-        replicas.resize(factor.min(REPLICAS_MAX), Replica::Behind);
+        replicas.resize(factor.min(REPLICAS_MAX), ReplicaAfterFailure::Behind);
         let kind = PartitionKind { topic: TopicKind::of(topic), replicas };
         let shape = *self.shape_ids.entry(kind.clone()).or_insert(self.shapes.len());
         if shape == self.shapes.len() {
@@ -342,14 +342,18 @@ impl<'a> Partitions<'a> {
         let mut kind = self.shapes[partition.shape].clone();
         for (replica, node) in kind.replicas.iter_mut().zip(&partition.in_sync) {
             if is_lost[*node]
-                && let Replica::Left(node_kind) = *replica
+                && let ReplicaAfterFailure::Left(node_kind) = *replica
             {
-                *replica = Replica::Lost(node_kind);
+                *replica = ReplicaAfterFailure::Lost(node_kind);
             }
         }
         // Keep the surviving replicas in order, because the order determines the next leader.
         kind.replicas[1..].sort_by_key(|state| {
-            if let Replica::Left(_) = state { Replica::Left(0) } else { *state }
+            if let ReplicaAfterFailure::Left(_) = state {
+                ReplicaAfterFailure::Left(0)
+            } else {
+                *state
+            }
         });
         cached.push((lost, self.kinds.len()));
         self.kinds.push(kind);

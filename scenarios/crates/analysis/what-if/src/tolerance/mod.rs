@@ -54,7 +54,7 @@ pub(super) const FULL_PARTITIONS_MAX: i32 = 200;
 const KINDS_PER_RUN_MAX: usize = 60;
 
 /// A callback that receives the number of finished runs and the total.
-pub type Progress<'a> = &'a (dyn Fn(usize, usize) + Sync);
+pub type OnRunsFinished<'a> = &'a (dyn Fn(usize, usize) + Sync);
 
 /// The scope of a fault-tolerance analysis, in addition to its [`Question`].
 #[derive(Clone, Debug, Default)]
@@ -73,7 +73,7 @@ pub struct ToleranceOptions {
 pub struct ToleranceAnalyzer<'a> {
     question: &'a Question,
     options: &'a ToleranceOptions,
-    on_progress: Progress<'a>,
+    on_progress: OnRunsFinished<'a>,
     /// The nodes for which the cached outcomes are valid.
     nodes: Option<NodeKinds>,
     outcomes: SortedMap<LossKind, KnownOutcomes>,
@@ -230,7 +230,7 @@ impl<'a> ToleranceAnalyzer<'a> {
     pub fn new(
         question: &'a Question,
         options: &'a ToleranceOptions,
-        on_progress: Progress<'a>,
+        on_progress: OnRunsFinished<'a>,
     ) -> Self {
         Self { question, options, on_progress, nodes: None, outcomes: SortedMap::new(), runs: 0 }
     }

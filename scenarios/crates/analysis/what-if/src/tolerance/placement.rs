@@ -10,7 +10,7 @@ use crate::source::SourceCluster;
 
 /// One replica of a partition.
 #[derive(Clone, Copy)]
-struct Replica {
+struct PlacedReplica {
     /// An index into the topics of the cluster.
     topic: usize,
     partition: i32,
@@ -20,12 +20,12 @@ struct Replica {
 }
 
 /// All replicas with a known broker, largest first. Those of equal size alternate between topics.
-fn replicas_by_size(cluster: &Cluster) -> Vec<Replica> {
+fn replicas_by_size(cluster: &Cluster) -> Vec<PlacedReplica> {
     let mut all = Vec::new();
     for (index, topic) in cluster.topics.iter().enumerate() {
         for (&partition, brokers) in &topic.assignment {
             let size = topic.sizes.get(&partition).copied().unwrap_or_default();
-            all.extend(brokers.iter().map(|&broker| Replica {
+            all.extend(brokers.iter().map(|&broker| PlacedReplica {
                 topic: index,
                 partition,
                 broker,
@@ -98,13 +98,13 @@ impl Mover {
     }
 
     /// The brokers of the other replicas of the same partition.
-    fn others(&self, replica: Replica) -> Vec<i32> {
+    fn others(&self, replica: PlacedReplica) -> Vec<i32> {
         let all = &self.cluster.topics[replica.topic].assignment[&replica.partition];
         all.iter().copied().filter(|id| *id != replica.broker).collect()
     }
 
-    fn relocate(&mut self, replica: Replica, to: i32) {
-        let Replica { topic, partition, broker: from, size } = replica;
+    fn relocate(&mut self, replica: PlacedReplica, to: i32) {
+        let PlacedReplica { topic, partition, broker: from, size } = replica;
         let old = self.cluster.topics[topic].assignment[&partition].iter();
         let new = old.map(|id| if *id == from { to } else { *id }).collect();
         self.cluster.reassign(topic, partition, new);
@@ -115,7 +115,13 @@ impl Mover {
 
     /// Whether moving the replica narrows the `gap` between its broker and the receiver without
     /// reversing it, and follows the rules of [`fill_brokers`].
-    fn is_useful_move(&self, replica: Replica, receiver: i32, balance: Balance, gap: u64) -> bool {
+    fn is_useful_move(
+        &self,
+        replica: PlacedReplica,
+        receiver: i32,
+        balance: Balance,
+        gap: u64,
+    ) -> bool {
         let placer = &self.placer;
         let narrows_gap = match balance {
             Balance::Bytes => replica.size > 0 && 2 * replica.size <= gap,
@@ -136,7 +142,7 @@ impl Mover {
 
     /// Repeatedly moves a replica from the most loaded broker to the least loaded receiver, unless
     /// the receiver would overtake it.
-    fn level(&mut self, replicas: &[Replica], receivers: &[i32], balance: Balance) {
+    fn level(&mut self, replicas: &[PlacedReplica], receivers: &[i32], balance: Balance) {
         // The gap between two brokers only narrows, so a rejected replica is not tried again.
         let donors: SortedSet<i32> = replicas.iter().map(|replica| replica.broker).collect();
         let mut untried = SortedMap::new();

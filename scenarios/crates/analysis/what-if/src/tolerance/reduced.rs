@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use broker::mechanism::IsrWrite;
-use cluster::{Cluster, ClusterState, MIN_IN_SYNC, Origin, Property, Topic};
+use cluster::{CapturedState, Cluster, MIN_IN_SYNC, Origin, Property, Topic};
 use explore::diagnosis;
 use history::waits::OUTAGE_MIN;
 use kafka_wire::id::TopicPartition;
@@ -18,7 +18,7 @@ use scenario::client::Acks;
 use scenario::plan::make_plan;
 use zookeeper::quorum::majority_of;
 
-use super::kinds::{LossKind, NodeKinds, PartitionKind, Replica};
+use super::kinds::{LossKind, NodeKinds, PartitionKind, ReplicaAfterFailure};
 use crate::QuestionRunner;
 use crate::error::WhatIfError;
 use crate::experiment::{CoordinatedClient, Experiment, LOSS_WINDOW, LostNodes, free_name};
@@ -43,13 +43,13 @@ const FIRST_STOPPED_BROKER_ID: i32 = 900;
 
 /// The impact of a failure on one operation. Greater values are worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Effect {
+pub enum OperationImpact {
     /// The operation recovers automatically. Holds the longest outage in ms, or 0 if there is none.
     Pauses(u64),
     Stops,
 }
 
-impl Effect {
+impl OperationImpact {
     /// The length of the outage if the operation recovers, and otherwise 0.
     pub fn pause_ms(self) -> u64 {
         match self {
@@ -62,8 +62,8 @@ impl Effect {
 /// The worst-case impact of a failure on one kind of partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionOutcome {
-    pub write: Effect,
-    pub read: Effect,
+    pub write: OperationImpact,
+    pub read: OperationImpact,
     pub loses_records: bool,
     /// Whether the partition's producer fails to deliver records.
     pub gives_up: bool,
@@ -72,8 +72,14 @@ pub struct PartitionOutcome {
 }
 
 impl PartitionOutcome {
-    fn of_writes(write: Effect, reason: Reason) -> Self {
-        Self { write, read: Effect::Pauses(0), loses_records: false, gives_up: false, reason }
+    fn of_writes(write: OperationImpact, reason: Reason) -> Self {
+        Self {
+            write,
+            read: OperationImpact::Pauses(0),
+            loses_records: false,
+            gives_up: false,
+            reason,
+        }
     }
 
     /// Whether a client is blocked for long although the partition's state does not explain it.
@@ -83,7 +89,7 @@ impl PartitionOutcome {
             Reason::TooFewInSync => self.read,
             _ => return false,
         };
-        unexplained > Effect::Pauses(LONG_PAUSE_MS)
+        unexplained > OperationImpact::Pauses(LONG_PAUSE_MS)
     }
 
     pub fn worse(self, other: Self) -> Self {
@@ -185,7 +191,7 @@ impl ReducedRun<'_> {
         });
         let mut setup = self.setup(&chosen)?;
         let mut outcomes = self.outcomes(&setup, seed)?;
-        if outcomes.metadata == PartitionOutcome::of_writes(Effect::Stops, Reason::Other) {
+        if outcomes.metadata == PartitionOutcome::of_writes(OperationImpact::Stops, Reason::Other) {
             outcomes.metadata.write = self.later_admin_command(setup.clone(), seed)?;
         }
         if self.question.observe_for.is_some()
@@ -202,15 +208,19 @@ impl ReducedRun<'_> {
 
     /// Retries the admin command later. A command sent to an unresponsive node times out, but a
     /// later command may succeed.
-    fn later_admin_command(&self, mut setup: Setup, seed: u64) -> Result<Effect, ScenarioError> {
+    fn later_admin_command(
+        &self,
+        mut setup: Setup,
+        seed: u64,
+    ) -> Result<OperationImpact, ScenarioError> {
         let delay = setup.experiment.observed_for;
         setup.experiment.observe_longer(delay);
         for admin in &mut setup.experiment.admin_steps {
             admin.after = admin.after + delay;
         }
         Ok(match self.outcomes(&setup, seed)?.metadata.write {
-            Effect::Pauses(ms) => Effect::Pauses(delay.as_millis() + ms),
-            Effect::Stops => Effect::Stops,
+            OperationImpact::Pauses(ms) => OperationImpact::Pauses(delay.as_millis() + ms),
+            OperationImpact::Stops => OperationImpact::Stops,
         })
     }
 
@@ -403,7 +413,7 @@ impl ReducedRun<'_> {
                 .collect(),
             hardware: whole.hardware,
             findings: whole.errors().cloned().collect(),
-            state: ClusterState { down, ..ClusterState::default() },
+            state: CapturedState { down, ..CapturedState::default() },
             clients,
             ..Cluster::default()
         };
@@ -417,7 +427,7 @@ impl ReducedRun<'_> {
     /// Adds stopped brokers to stand in for out-of-sync replicas, and returns their ids.
     fn add_stopped_brokers(&self, cluster: &mut Cluster) -> Vec<i32> {
         let behind = self.kinds.iter().map(|kind| {
-            kind.replicas.iter().filter(|replica| **replica == Replica::Behind).count()
+            kind.replicas.iter().filter(|replica| **replica == ReplicaAfterFailure::Behind).count()
         });
         let count = behind.max().unwrap_or_default();
         let whole = &self.source.cluster;
@@ -441,9 +451,13 @@ impl ReducedRun<'_> {
             // Replicas in the same state need different brokers.
             let before = kind.replicas[..place].iter().filter(|other| *other == replica).count();
             ids.push(match *replica {
-                Replica::Lost(of) => self.nodes.ids[chosen.lost[of][before]].unwrap_or(-1),
-                Replica::Left(of) => self.nodes.ids[chosen.left[of][before]].unwrap_or(-1),
-                Replica::Behind => stopped[before],
+                ReplicaAfterFailure::Lost(of) => {
+                    self.nodes.ids[chosen.lost[of][before]].unwrap_or(-1)
+                }
+                ReplicaAfterFailure::Left(of) => {
+                    self.nodes.ids[chosen.left[of][before]].unwrap_or(-1)
+                }
+                ReplicaAfterFailure::Behind => stopped[before],
             });
         }
         ids
@@ -483,24 +497,24 @@ fn add_partition(
 }
 
 /// The worst effect among the waits. A wait that outlasts the observation counts as permanent.
-fn effect_of<'w>(waits: impl Iterator<Item = &'w MeasuredWait>) -> Effect {
+fn effect_of<'w>(waits: impl Iterator<Item = &'w MeasuredWait>) -> OperationImpact {
     let mut longest_ms = 0;
     for wait in waits.filter(|wait| wait.is_long_outage()) {
-        let Some(to) = wait.to else { return Effect::Stops };
+        let Some(to) = wait.to else { return OperationImpact::Stops };
         longest_ms = longest_ms.max(to.duration_since(wait.from).as_millis());
     }
-    Effect::Pauses(longest_ms)
+    OperationImpact::Pauses(longest_ms)
 }
 
-fn effect_on_commits(commits: &[Instant], run: &Measurement) -> Effect {
+fn effect_on_commits(commits: &[Instant], run: &Measurement) -> OperationImpact {
     if commits.last().is_none_or(|last| *last + LAST_COMMIT_WITHIN < run.final_state.at) {
-        return Effect::Stops;
+        return OperationImpact::Stops;
     }
     let gaps = commits.windows(2).filter(|pair| pair[1] > run.first_loss_at);
     let longest = gaps.map(|pair| pair[1].duration_since(pair[0].max(run.first_loss_at))).max();
     match longest {
-        Some(gap) if gap > COMMIT_INTERVAL + OUTAGE_MIN => Effect::Pauses(gap.as_millis()),
-        _ => Effect::Pauses(0),
+        Some(gap) if gap > COMMIT_INTERVAL + OUTAGE_MIN => OperationImpact::Pauses(gap.as_millis()),
+        _ => OperationImpact::Pauses(0),
     }
 }
 
@@ -510,8 +524,16 @@ fn outcome_of(
     setup: &Setup,
     run: &Measurement,
 ) -> PartitionOutcome {
-    let left = kind.replicas.iter().filter(|replica| matches!(replica, Replica::Left(_))).count();
-    let lost = kind.replicas.iter().filter(|replica| matches!(replica, Replica::Lost(_))).count();
+    let left = kind
+        .replicas
+        .iter()
+        .filter(|replica| matches!(replica, ReplicaAfterFailure::Left(_)))
+        .count();
+    let lost = kind
+        .replicas
+        .iter()
+        .filter(|replica| matches!(replica, ReplicaAfterFailure::Lost(_)))
+        .count();
     let cluster = &setup.source.cluster;
     let topic = cluster
         .topics
@@ -560,34 +582,34 @@ fn outcome_of(
         let name =
             CoordinatedClient::name_for(is_transactional, partition.partition, topic.partitions);
         let write = effect_on_commits(run.commits.get(&name).map_or(&[], Vec::as_slice), run);
-        let write = if waits_for_copy || blocks_handlers { Effect::Stops } else { write };
+        let write = if waits_for_copy || blocks_handlers { OperationImpact::Stops } else { write };
         let loses_records = elects_uncleanly || ((has_lost || is_wiped) && left == 0);
         return PartitionOutcome { loses_records, ..PartitionOutcome::of_writes(write, reason) };
     };
     let write = if run.started_clients.contains(&tested.producer) {
         effect_of(run.produce_waits.get(partition).into_iter().flatten())
     } else {
-        Effect::Stops
+        OperationImpact::Stops
     };
     let read = if run.started_clients.contains(&tested.consumer) {
         let waits = run.consume_waits.get(partition).into_iter().flatten();
         // If writes are unavailable, a consumer that sees no new records is not missing any.
-        effect_of(
-            waits.filter(|wait| wait.to.is_some() || wait.cannot_read || write != Effect::Stops),
-        )
+        effect_of(waits.filter(|wait| {
+            wait.to.is_some() || wait.cannot_read || write != OperationImpact::Stops
+        }))
     } else {
-        Effect::Stops
+        OperationImpact::Stops
     };
     // Without retries, a request during a leader change fails, even if this run sent no request at
     // that moment.
     let never_retries =
         cluster.clients.producer.get("retries").is_some_and(|retries| retries.value == "0");
     let gives_up = run.giving_up.contains(&*tested.producer)
-        || (never_retries && matches!(kind.replicas[0], Replica::Lost(_)));
+        || (never_retries && matches!(kind.replicas[0], ReplicaAfterFailure::Lost(_)));
     let stops = blocks_handlers || (waits_for_copy && setup.question.acks == Acks::All);
-    let write = if stops { Effect::Stops } else { write };
+    let write = if stops { OperationImpact::Stops } else { write };
     let loses_records = has_lost || elects_uncleanly || (is_wiped && left == 0);
-    let read = if blocks_handlers { Effect::Stops } else { read };
+    let read = if blocks_handlers { OperationImpact::Stops } else { read };
     PartitionOutcome { write, read, loses_records, gives_up, reason }
 }
 
@@ -597,10 +619,10 @@ fn outcome_for_metadata(experiment: &Experiment, run: &Measurement) -> Partition
     let waits = if experiment.admin_steps.is_empty() { &run.session_waits } else { &admins };
     let state = &run.final_state;
     if !state.quorum {
-        return PartitionOutcome::of_writes(Effect::Stops, Reason::NoQuorum);
+        return PartitionOutcome::of_writes(OperationImpact::Stops, Reason::NoQuorum);
     }
     if errors.iter().flatten().any(|error| error == "TimeoutException") {
-        return PartitionOutcome::of_writes(Effect::Stops, Reason::Other);
+        return PartitionOutcome::of_writes(OperationImpact::Stops, Reason::Other);
     }
     PartitionOutcome::of_writes(effect_of(waits.iter()), Reason::Other)
 }

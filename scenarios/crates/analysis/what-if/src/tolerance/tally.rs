@@ -10,17 +10,17 @@ use machine::{SortedMap, SortedSet};
 use super::ToleranceOptions;
 use super::kinds::{NodeKinds, TopicKind};
 use super::losses::Loss;
-use super::reduced::{Effect, PartitionOutcome};
+use super::reduced::{OperationImpact, PartitionOutcome};
 use crate::matrix::{
-    Cell, Column, Example, LossOutcome, MatrixSubject, Row, SubjectImpact, SubjectKind,
+    Cell, Column, Example, LossOutcome, MatrixRow, MatrixSubject, SubjectImpact, SubjectKind,
 };
 
 /// Orders outcomes. Greater values are worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct OutcomeRank {
     loses_records: bool,
-    write: Effect,
-    read: Effect,
+    write: OperationImpact,
+    read: OperationImpact,
 }
 
 /// What the subjects of a row have in common. Rows are sorted by these fields.
@@ -122,12 +122,16 @@ impl ImpactTally {
     /// consecutively.
     pub fn add(&mut self, subject: usize, partition: Option<i32>, outcome: PartitionOutcome) {
         let PartitionOutcome { write, read, loses_records, gives_up, reason } = outcome;
-        if write == Effect::Pauses(0) && read == Effect::Pauses(0) && !loses_records && !gives_up {
+        if write == OperationImpact::Pauses(0)
+            && read == OperationImpact::Pauses(0)
+            && !loses_records
+            && !gives_up
+        {
             return;
         }
         let effect = &mut self.effects.last_mut().expect("`begin_column` was called")[subject];
-        effect.stops_writing |= write == Effect::Stops;
-        effect.stops_reading |= read == Effect::Stops;
+        effect.stops_writing |= write == OperationImpact::Stops;
+        effect.stops_reading |= read == OperationImpact::Stops;
         effect.loses_records |= loses_records;
         effect.write_pause_ms = effect.write_pause_ms.max(write.pause_ms());
         effect.read_pause_ms = effect.read_pause_ms.max(read.pause_ms());
@@ -137,7 +141,7 @@ impl ImpactTally {
         }
         let pause_ms = write.pause_ms().max(read.pause_ms());
         self.longest_ms = self.longest_ms.max(pause_ms);
-        let stops = write.max(read) == Effect::Stops;
+        let stops = write.max(read) == OperationImpact::Stops;
         if !stops && !loses_records && !gives_up && pause_ms <= self.tolerated_outage_ms {
             return;
         }
@@ -147,8 +151,8 @@ impl ImpactTally {
         }
         let entry = self.impacts.last_mut().expect("the entry was added above");
         for (list, applies) in [
-            (&mut entry.reject_writes, write == Effect::Stops),
-            (&mut entry.unreadable, read == Effect::Stops),
+            (&mut entry.reject_writes, write == OperationImpact::Stops),
+            (&mut entry.unreadable, read == OperationImpact::Stops),
             (&mut entry.lose_records, loses_records),
             (&mut entry.give_up_records, gives_up && !stops),
             (&mut entry.outage_too_long, pause_ms > self.tolerated_outage_ms && !stops),
@@ -160,7 +164,9 @@ impl ImpactTally {
         if stops && !entry.reasons.contains(&reason) {
             entry.reasons.push(reason);
         }
-        if let (SubjectKind::Groups, Effect::Stops, Some(number)) = (kind, write, partition) {
+        if let (SubjectKind::Groups, OperationImpact::Stops, Some(number)) =
+            (kind, write, partition)
+        {
             entry.groups.extend(self.groups.get(&number).into_iter().flatten().cloned());
         }
     }
@@ -185,7 +191,7 @@ impl ImpactTally {
 
     /// Groups subjects into rows, least fault-tolerant first. Topics share a row if they have the
     /// same replication settings and the same single-failure types have a lasting impact on them.
-    pub fn finish(self, columns: &[Column]) -> (Vec<MatrixSubject>, Vec<Row>) {
+    pub fn finish(self, columns: &[Column]) -> (Vec<MatrixSubject>, Vec<MatrixRow>) {
         assert_eq!(columns.len(), self.effects.len(), "every column was tallied");
         let mut alike: SortedMap<_, Vec<usize>> = SortedMap::new();
         let smallest =
@@ -218,7 +224,7 @@ impl ImpactTally {
                 .iter()
                 .zip(&self.effects)
                 .map(|(column, effects)| self.cell(&subjects, column, effects));
-            rows.push(Row { cells: cells.collect(), subjects });
+            rows.push(MatrixRow { cells: cells.collect(), subjects });
         }
         (self.subjects, rows)
     }

@@ -11,7 +11,7 @@ use proptest::sample::{select, subsequence};
 use report::run::Verdict;
 
 use super::{ToleranceAnalyzer, ToleranceOptions};
-use crate::matrix::gate::Gate;
+use crate::matrix::gate::BaselineCheck;
 use crate::matrix::{ImpactLevel, LossOutcome, ToleranceMatrix};
 use crate::measurement::MeasuredWait;
 use crate::{FailureMode, Question, QuestionRunner, SourceCluster, source_of_toml};
@@ -207,7 +207,7 @@ proptest! {
                 prop_assert!(left >= fixed.cluster.min_insync_replicas(topic), "{:?}", topic);
             }
         }
-        let gate = Gate::new(&tolerance(&fixed, &question), &[], false);
+        let gate = BaselineCheck::new(&tolerance(&fixed, &question), &[], false);
         prop_assert_eq!(gate.verdict, Verdict::Pass, "{:?}", gate);
     }
 }

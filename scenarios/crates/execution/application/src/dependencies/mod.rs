@@ -11,7 +11,7 @@ use std::time;
 
 use bytes::{Bytes, BytesMut};
 use machine::{Duration, Instant};
-use scenario::application_io::{CallAction, Dependency, Protocol, Server};
+use scenario::application_io::{CallAction, Dependency, DependencyServer, Protocol};
 
 use self::postgres::{PostgresCall, PostgresSession};
 use crate::call::{CallKind, CallSummary};
@@ -241,8 +241,8 @@ impl DependencyConnection {
             None | Some(CallAction::KillAfter | CallAction::LoseResponse) => {}
         }
         let address = match &self.dependency.server {
-            Server::Real(address) => address,
-            Server::Stub(body) => {
+            DependencyServer::Real(address) => address,
+            DependencyServer::Stub(body) => {
                 let request = call.http.as_ref().expect("only HTTP has stubs");
                 let (status, body) = if self.dependency.protocol == Protocol::Registry {
                     setup.registry.borrow_mut().handle(

@@ -9,15 +9,15 @@ use super::{MAX_DEPTH, Result, SchemaError, error, one_of, qualify, read, split_
 #[derive(Clone, Debug, Default)]
 pub struct FileSet {
     /// Every file follows its imports, so the root file is last.
-    pub files: Vec<File>,
-    pub messages: BTreeMap<String, Message>,
+    pub files: Vec<ProtoFile>,
+    pub messages: BTreeMap<String, ProtoMessage>,
     pub enums: BTreeMap<String, Vec<(String, i32)>>,
     /// Tolerated unless a field needs them, because many imports only declare options.
     missing_imports: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct File {
+pub struct ProtoFile {
     pub name: String,
     pub text: String,
     pub package: String,
@@ -34,7 +34,7 @@ pub struct Declarations {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Message {
+pub struct ProtoMessage {
     /// The message's position in its file at each nesting level, not counting map entries.
     pub indexes: Vec<usize>,
     pub fields: Vec<Field>,
@@ -115,7 +115,7 @@ impl FileSet {
         if depth > MAX_DEPTH {
             return Err(error("imports are cyclic or too deep", "remove an import").in_file(path));
         }
-        let mut file = File { name: name.into(), text: text.into(), ..File::default() };
+        let mut file = ProtoFile { name: name.into(), text: text.into(), ..ProtoFile::default() };
         let mut parser = Parser { rest: text, file: &mut file, set: self };
         parser.parse_file().map_err(|error| error.in_file(path))?;
         let absolute = path.canonicalize().unwrap_or_else(|_| path.into());
@@ -220,7 +220,7 @@ fn split_token(mut text: &str) -> Option<(&str, &str)> {
 
 struct Parser<'a> {
     rest: &'a str,
-    file: &'a mut File,
+    file: &'a mut ProtoFile,
     set: &'a mut FileSet,
 }
 
@@ -338,7 +338,7 @@ impl<'a> Parser<'a> {
             return Err(self.expected("a unique message name and no import cycle"));
         }
         let indexes = [outer, &[parent.messages.len()]].concat();
-        let mut message = Message { indexes, ..Message::default() };
+        let mut message = ProtoMessage { indexes, ..ProtoMessage::default() };
         let mut map_entries = Vec::new();
         let mut oneof = None;
         loop {
@@ -354,7 +354,7 @@ impl<'a> Parser<'a> {
                     message.oneofs.push(self.word_before("{")?.into());
                 }
                 "map" if self.accept("<") => {
-                    let mut entry = Message { map_entry: true, ..Message::default() };
+                    let mut entry = ProtoMessage { map_entry: true, ..ProtoMessage::default() };
                     for (number, name, delimiter) in [(1, "key", ","), (2, "value", ">")] {
                         let type_name = self.word_before(delimiter)?.into();
                         let field = Field { number, type_name, ..Field::default() };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::proto_file::{Field, File, FileSet, Label, Message, scalar_type};
+use super::proto_file::{Field, FileSet, Label, ProtoFile, ProtoMessage, scalar_type};
 use super::{
     Result, error, mismatch, missing, number, one_of, put_varint, put_zigzag, qualify, split_name,
 };
@@ -23,7 +23,7 @@ pub fn put_indexes(out: &mut Vec<u8>, indexes: &[usize]) {
 pub fn encode(
     out: &mut Vec<u8>,
     set: &FileSet,
-    message: &Message,
+    message: &ProtoMessage,
     value: &Value,
     at: &str,
 ) -> Result<()> {
@@ -160,7 +160,7 @@ const DESCRIPTOR_PROTO: &str = "
     message Options { bool allow_alias = 2; bool map_entry = 7; }";
 
 /// Returns the base64 `FileDescriptorProto` that clients request with `format=serialized`.
-pub fn descriptor(set: &FileSet, file: &File) -> String {
+pub fn descriptor(set: &FileSet, file: &ProtoFile) -> String {
     let value = json!({
         "name": file.name, "package": file.package, "syntax": file.proto3.then_some("proto3"),
         // Type resolution treats every import as public.

@@ -1,7 +1,7 @@
 //! Writes the output files of all commands, following the rules in
 //! `docs/reference/output-files.md`.
 //!
-//! A command loads its inputs, gets a [`Destination`] for each output from [`Outputs`], does its
+//! A command loads its inputs, gets an [`OutputTarget`] for each output from [`Outputs`], does its
 //! work, prints the result, and then writes to the destinations.
 
 mod files;
@@ -59,13 +59,13 @@ impl Outputs {
         &mut self,
         path: Option<&Path>,
         kind: Kind,
-    ) -> Result<Option<Destination>, OutputError> {
+    ) -> Result<Option<OutputTarget>, OutputError> {
         path.map(|path| self.file(path, kind)).transpose()
     }
 
     /// Validates a destination without modifying it. If it is stdout, all other output of this
     /// process is redirected to stderr.
-    pub fn file(&mut self, path: &Path, kind: Kind) -> Result<Destination, OutputError> {
+    pub fn file(&mut self, path: &Path, kind: Kind) -> Result<OutputTarget, OutputError> {
         let is_stdout = STDOUT_NAMES.iter().any(|name| path.as_os_str() == *name);
         if !is_stdout && self.inputs.iter().any(|input| is_same_file(input, path)) {
             return Err(OutputError::rejected(
@@ -91,7 +91,7 @@ impl Outputs {
         } else {
             self.take_file(path)?
         };
-        let destination = Destination { path: path.to_owned(), kind, sink, force: self.force };
+        let destination = OutputTarget { path: path.to_owned(), kind, sink, force: self.force };
         destination.check_replaceable()?;
         Ok(destination)
     }
@@ -123,7 +123,7 @@ impl Outputs {
         directory: &Path,
         name: &str,
         kind: Kind,
-    ) -> Result<Destination, OutputError> {
+    ) -> Result<OutputTarget, OutputError> {
         let path = directory.join(name);
         if path.is_symlink() {
             return Err(OutputError::rejected(
@@ -176,14 +176,14 @@ enum Sink {
 }
 
 /// A validated destination for one output.
-pub struct Destination {
+pub struct OutputTarget {
     path: PathBuf,
     kind: Kind,
     sink: Sink,
     force: bool,
 }
 
-impl Destination {
+impl OutputTarget {
     /// The path as it was given, if it is a regular file that a later command can read.
     pub fn file(&self) -> Option<&Path> {
         match self.sink {

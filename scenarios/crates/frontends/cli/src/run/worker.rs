@@ -18,7 +18,7 @@ use super::reproduce;
 use crate::ci_reports::CiReports;
 use crate::driver::RunId;
 use crate::load::LoadedScenario;
-use crate::output::Destination;
+use crate::output::OutputTarget;
 use crate::terminal;
 
 /// State shared by all workers.
@@ -47,10 +47,10 @@ impl Jobs {
 /// The output files. All but `reports` are set only for a single run.
 pub struct RunFiles {
     pub reports: CiReports,
-    pub save: Option<Destination>,
-    pub html: Option<Destination>,
-    pub trace: Option<Destination>,
-    pub metrics: Option<Destination>,
+    pub save: Option<OutputTarget>,
+    pub html: Option<OutputTarget>,
+    pub trace: Option<OutputTarget>,
+    pub metrics: Option<OutputTarget>,
 }
 
 /// A Kafka version that a scenario cannot run on.

@@ -13,7 +13,7 @@ use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 use super::jobs::Sweep;
 use crate::error::CommandError;
 use crate::load::LoadedScenario;
-use crate::output::{Destination, Kind, Outputs};
+use crate::output::{Kind, OutputTarget, Outputs};
 use crate::shrink;
 use crate::terminal::{self, Exit};
 
@@ -34,7 +34,7 @@ impl Counterexample {
         sweep: &Sweep,
         loaded: &LoadedScenario,
         seed: u64,
-        save: Option<Destination>,
+        save: Option<OutputTarget>,
         outputs: &mut Outputs,
         has_html: bool,
     ) -> Result<Self, ScenarioError> {

@@ -26,7 +26,7 @@ use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::load::{ImportArgs, LoadedScenario};
 use crate::options::{DenyArgs, JobsArgs, RequestedKafka, SeedArgs, parse_kafka_version};
-use crate::output::{self, Destination, Kind, OutputArgs, Outputs};
+use crate::output::{self, Kind, OutputArgs, OutputTarget, Outputs};
 use crate::progress;
 use crate::run::rerun_command;
 use crate::terminal::{self, Exit};
@@ -389,8 +389,8 @@ fn show_failure(
     args: &SweepArgs,
     sweep: &Sweep,
     summary: &SweepSummary,
-    save: Option<Destination>,
-    page: Option<Destination>,
+    save: Option<OutputTarget>,
+    page: Option<OutputTarget>,
     outputs: &mut Outputs,
 ) -> Result<Option<Exit>, CommandError> {
     let mut interruption = None;
@@ -480,7 +480,7 @@ fn empty_summary(args: &SweepArgs, sweep: &Sweep) -> Result<SweepSummary, Comman
 fn prepare_database(
     args: &SweepArgs,
     path: &Path,
-    database: &Destination,
+    database: &OutputTarget,
 ) -> Result<(), CommandError> {
     let has_sweep = database.has_earlier_output();
     if has_sweep && args.resume {
@@ -520,7 +520,7 @@ fn finish(
         if !args.json {
             terminal::print_verbatim(&summary.github_annotations());
         }
-        let markdown = reports.markdown.as_ref().and_then(Destination::file);
+        let markdown = reports.markdown.as_ref().and_then(OutputTarget::file);
         if let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from)
             && !markdown.is_some_and(|markdown| output::is_same_file(markdown, &path))
         {

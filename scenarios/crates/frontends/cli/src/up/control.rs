@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use zookeeper::id::SessionId;
 
-use crate::http::{Request, Response};
+use crate::http::{AuthorizedRequest, Response};
 
 /// The timeout of the `wait` command.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -55,7 +55,7 @@ fn heal(faults: &mut NodeFaults) {
 }
 
 impl ControlInterface {
-    pub fn handle(&self, request: &Request) -> Response {
+    pub fn handle(&self, request: &AuthorizedRequest) -> Response {
         // A client may percent-encode the parentheses in `leader(orders-0)`.
         let path = request.path.replace("%28", "(").replace("%29", ")");
         let words: Vec<_> = path.trim_end_matches('/').split('/').collect();

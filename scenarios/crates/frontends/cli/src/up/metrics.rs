@@ -8,7 +8,7 @@ use clap::Args;
 use live::LiveHandle;
 use monitoring::{Naming, OPEN_METRICS_TYPE};
 
-use crate::http::{HttpServer, Request, Response};
+use crate::http::{AuthorizedRequest, HttpServer, Response};
 
 /// How long to wait for a node that is busy.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,7 +37,12 @@ impl MetricsArgs {
     }
 }
 
-fn respond(request: &Request, live: &LiveHandle, names: &[String], naming: Naming) -> Response {
+fn respond(
+    request: &AuthorizedRequest,
+    live: &LiveHandle,
+    names: &[String],
+    naming: Naming,
+) -> Response {
     let node = request.path.strip_prefix("metrics/");
     let mut selected = names.to_vec();
     selected.retain(|name| request.path == "metrics" || node == Some(name));

@@ -17,7 +17,7 @@ use std::time::Duration;
 use clap::{Args, ValueHint};
 use live::{LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
 use local_cluster::error::UpError;
-use local_cluster::nodes::{AddressArgs, Node, Nodes, local};
+use local_cluster::nodes::{AddressArgs, LocalNode, Nodes, local};
 use local_cluster::ready::ExpectedCluster;
 use local_cluster::registry;
 use local_cluster::security;
@@ -261,7 +261,7 @@ fn cannot_receive_signals(error: io::Error) -> String {
     format!("cannot install signal handlers: {error}")
 }
 
-fn names(nodes: &[Node]) -> Vec<String> {
+fn names(nodes: &[LocalNode]) -> Vec<String> {
     nodes.iter().map(|node| node.name.clone()).collect()
 }
 
@@ -277,7 +277,7 @@ fn print_warnings(settings: &ClusterSettings, nodes: &Nodes) {
 
 fn expectation(settings: ClusterSettings, nodes: &Nodes) -> ExpectedCluster {
     let addresses = nodes.brokers.iter().map(|broker| local(broker.address));
-    let config = nodes.brokers.first().and_then(Node::kafka_config);
+    let config = nodes.brokers.first().and_then(LocalNode::kafka_config);
     ExpectedCluster {
         is_kraft: settings.kafka_variant.is_kraft,
         servers: nodes.servers.iter().map(|server| local(server.address)).collect(),

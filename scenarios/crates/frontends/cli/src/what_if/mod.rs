@@ -24,7 +24,7 @@ use crate::json::ObjectType;
 use crate::load::{self, ImportArgs};
 use crate::monitoring_args::MonitoringArgs;
 use crate::options::{CapacityArgs, JobsArgs, KafkaVersionArgs, SeedArgs};
-use crate::output::{Destination, Kind, OutputArgs, Outputs};
+use crate::output::{Kind, OutputArgs, OutputTarget, Outputs};
 use crate::progress;
 use crate::signals;
 use crate::terminal::{self, Exit};
@@ -301,7 +301,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
     let save = outputs.optional(args.save.as_deref(), Kind::Scenario)?;
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
     let junit = args.junit.open(&mut outputs)?;
-    let saved_file = save.as_ref().and_then(Destination::file);
+    let saved_file = save.as_ref().and_then(OutputTarget::file);
     let directory = saved_file.and_then(Path::parent).unwrap_or(Path::new(""));
     let stem = saved_file.and_then(Path::file_stem).and_then(|stem| stem.to_str());
     let stem = stem.map(|stem| stem.replace(['.', ' '], "-"));

@@ -11,13 +11,13 @@ use report::run::Verdict;
 use report::style::Style;
 use scenario::client::Acks;
 use what_if::matrix::ToleranceMatrix;
-use what_if::matrix::gate::{Gate, Weakness};
+use what_if::matrix::gate::{BaselineCheck, Weakness};
 use what_if::{FailureMode, Question, SourceCluster, ToleranceAnalyzer, ToleranceOptions};
 
 use super::{WhatIfArgs, outputs, read_source, test_alerts};
 use crate::error::{CommandError, OutputError};
 use crate::json::ObjectType;
-use crate::output::{Destination, Kind};
+use crate::output::{Kind, OutputTarget};
 use crate::progress;
 use crate::terminal::{self, Exit};
 
@@ -74,11 +74,11 @@ impl ToleranceArgs {
 
 struct ToleranceFiles {
     /// The destinations of `reassignment.json` and `configs.sh`.
-    fixes: Option<[Destination; 2]>,
-    html: Option<Destination>,
-    markdown: Option<Destination>,
-    junit: Option<Destination>,
-    baseline: Option<Destination>,
+    fixes: Option<[OutputTarget; 2]>,
+    html: Option<OutputTarget>,
+    markdown: Option<OutputTarget>,
+    junit: Option<OutputTarget>,
+    baseline: Option<OutputTarget>,
 }
 
 impl ToleranceFiles {
@@ -204,7 +204,7 @@ fn print_table(tolerance: &ToleranceMatrix, before: Option<&ToleranceMatrix>, ar
 fn evaluate(
     mut tolerance: ToleranceMatrix,
     baseline: &[Weakness],
-    new_baseline: Option<&Destination>,
+    new_baseline: Option<&OutputTarget>,
     has_errors: bool,
     all_args: &WhatIfArgs,
 ) -> Result<(Verdict, String), CommandError> {
@@ -215,11 +215,11 @@ fn evaluate(
         tolerance.subtract_unused();
         words = ["YES", "NO", "NOT SURE"];
     }
-    let mut gate = Gate::new(&tolerance, baseline, has_errors);
+    let mut gate = BaselineCheck::new(&tolerance, baseline, has_errors);
     let update = new_baseline.map(|destination| (destination, gate.to_baseline()));
     if update.is_some() {
         // The verdict uses the updated baseline, which accepts the weaknesses just found.
-        gate = Gate::new(&tolerance, &gate.new, has_errors);
+        gate = BaselineCheck::new(&tolerance, &gate.new, has_errors);
     }
     if all_args.json {
         terminal::print_json(
@@ -249,7 +249,7 @@ fn read_baseline(path: &Path) -> Result<Vec<Weakness>, CommandError> {
     })
 }
 
-fn write_fixes(files: &[Destination; 2], tolerance: &ToleranceMatrix) -> Result<(), OutputError> {
+fn write_fixes(files: &[OutputTarget; 2], tolerance: &ToleranceMatrix) -> Result<(), OutputError> {
     let mut written = Vec::new();
     for (destination, text) in
         files.iter().zip([tolerance.reassignment(), tolerance.commands_script()])

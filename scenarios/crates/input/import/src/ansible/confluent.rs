@@ -8,31 +8,35 @@ use report::finding_code::FindingCode;
 use report::origin::Origin;
 
 use super::inventory::{Inventory, entries_of};
-use super::jinja::{Scope, UNKNOWN, is_true};
+use super::jinja::{HostVariables, UNKNOWN, is_true};
 use super::{HashBehaviour, PlacedNode, PlayVariables, hosts_with};
-use crate::declared::{DeclaredCluster, Role, SNAPSHOT_HELP, is_generated_key};
+use crate::declared::{DeclaredCluster, DeclaredRole, SNAPSHOT_HELP, is_generated_key};
 use crate::image::{DetectedVersion, Image};
 use crate::importer::Importer;
 
 /// An inventory group, with the variable that sets a node's id, and the id of the first node.
 struct Component {
     group: &'static str,
-    role: Role,
+    role: DeclaredRole,
     id_variable: &'static str,
     first_id: i32,
 }
 
-const BROKERS: Component =
-    Component { group: "kafka_broker", role: Role::Broker, id_variable: "broker_id", first_id: 1 };
+const BROKERS: Component = Component {
+    group: "kafka_broker",
+    role: DeclaredRole::Broker,
+    id_variable: "broker_id",
+    first_id: 1,
+};
 const CONTROLLERS: Component = Component {
     group: "kafka_controller",
-    role: Role::Controller,
+    role: DeclaredRole::Controller,
     id_variable: "node_id",
     first_id: 9991,
 };
 const ZOOKEEPERS: Component = Component {
     group: "zookeeper",
-    role: Role::ZooKeeper,
+    role: DeclaredRole::ZooKeeper,
     id_variable: "zookeeper_id",
     first_id: 1,
 };
@@ -54,7 +58,7 @@ pub fn declare(
     }
     // cp-ansible refuses to run with any other hash behaviour.
     let hosts = hosts_with(importer, inventory, &PlayVariables::default(), HashBehaviour::Merge);
-    let first = Scope::new(&hosts, &brokers[0]);
+    let first = HostVariables::new(&hosts, &brokers[0]);
     // Before release 6.0, the variable `kafka_broker` held the settings.
     for unsupported in ["kraft_migration", "kraft_combined", "kafka_broker"] {
         if first
@@ -75,8 +79,8 @@ pub fn declare(
     for component in [BROKERS, voters] {
         let members = inventory.hosts_in(component.group);
         for (id, host) in (component.first_id..).zip(&members) {
-            let scope = Scope::new(&hosts, host);
-            if component.role != Role::ZooKeeper {
+            let scope = HostVariables::new(&hosts, host);
+            if component.role != DeclaredRole::ZooKeeper {
                 read_restart_variables(&scope, component.group, &mut declared.platform);
             }
             let written = scope.get(component.id_variable);
@@ -92,7 +96,7 @@ pub fn declare(
 
 /// Records how the playbooks restart this host. Each variable has a variant for one component,
 /// which overrides it.
-fn read_restart_variables(scope: &Scope, group: &str, platform: &mut Platform) {
+fn read_restart_variables(scope: &HostVariables, group: &str, platform: &mut Platform) {
     let find = |name: &str| {
         let mut names = [format!("{group}_{name}"), name.to_owned()].into_iter();
         names.find_map(|name| Some((scope.get(&name)?, name)))
@@ -113,7 +117,7 @@ fn read_restart_variables(scope: &Scope, group: &str, platform: &mut Platform) {
 
 fn version(
     importer: &mut Importer<'_>,
-    scope: &Scope,
+    scope: &HostVariables,
     is_kraft: bool,
     file: &Range<usize>,
 ) -> DetectedVersion {
@@ -133,12 +137,12 @@ fn version(
 }
 
 /// The defaults that affect fault tolerance. `count` is the size of the component's group.
-fn defaults(scope: &Scope, component: &Component, count: usize) -> Vec<Property> {
+fn defaults(scope: &HostVariables, component: &Component, count: usize) -> Vec<Property> {
     let number = |name: &str| scope.get(name)?.to_string().parse::<usize>().ok();
     let factor = number(&format!("{}_default_internal_replication_factor", component.group))
         .unwrap_or(number("default_internal_replication_factor").unwrap_or(3).min(count));
     let lines = match component.role {
-        Role::ZooKeeper => vec![("initLimit", 5), ("syncLimit", 2)],
+        DeclaredRole::ZooKeeper => vec![("initLimit", 5), ("syncLimit", 2)],
         _ => vec![
             ("offsets.topic.replication.factor", factor),
             ("transaction.state.log.min.isr", factor.min(2)),
@@ -153,7 +157,7 @@ fn defaults(scope: &Scope, component: &Component, count: usize) -> Vec<Property>
 
 fn custom_settings(
     importer: &mut Importer<'_>,
-    scope: &Scope,
+    scope: &HostVariables,
     component: &Component,
     file: &Range<usize>,
 ) -> Vec<Property> {

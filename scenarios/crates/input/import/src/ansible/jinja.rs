@@ -163,13 +163,13 @@ pub struct Hosts {
 
 /// The variables of one host, which are evaluated when they are looked up.
 #[derive(Clone, Debug)]
-pub struct Scope {
+pub struct HostVariables {
     hosts: Arc<Hosts>,
     host: String,
     depth: usize,
 }
 
-impl Object for Scope {
+impl Object for HostVariables {
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
         let name = key.as_str()?;
         if name == "hostvars" {
@@ -188,7 +188,7 @@ impl Object for Scope {
     }
 }
 
-impl Scope {
+impl HostVariables {
     pub fn new(hosts: &Arc<Hosts>, host: &str) -> Self {
         Self { hosts: hosts.clone(), host: host.to_owned(), depth: 0 }
     }
@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn a_long_expression_does_not_overflow_the_stack() {
-        let scope = Scope::new(&Arc::default(), "host");
+        let scope = HostVariables::new(&Arc::default(), "host");
         let long = format!("{{{{ {}1 }}}}", "1+".repeat(30_000));
         let error = scope.render(&long).expect_err("the template is too long");
         assert_eq!(error.detail(), Some("it has more than 8000 tokens"));
@@ -283,7 +283,7 @@ mod tests {
 
     #[test]
     fn a_value_cannot_contain_itself() {
-        let scope = Scope::new(&Arc::default(), "host");
+        let scope = HostVariables::new(&Arc::default(), "host");
         for template in [
             "{% set n = namespace(a=1) %}{% set n.a = n %}{{ n }}",
             "{% set list = [] %}{{ list.append([list]) }}{{ list }}",

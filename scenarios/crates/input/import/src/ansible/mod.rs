@@ -16,7 +16,7 @@ use report::finding_code::FindingCode;
 use report::origin::Location;
 
 use crate::Source;
-use crate::declared::{DeclaredCluster, DeclaredNode, Role};
+use crate::declared::{DeclaredCluster, DeclaredNode, DeclaredRole};
 use crate::importer::{Importer, sanitize_name};
 use inventory::{Inventory, Variables, entries_of};
 use jinja::Hosts;
@@ -30,7 +30,7 @@ struct PlacedNode {
 }
 
 impl PlacedNode {
-    fn new(host: &str, id: i32, role: Role, location: &Location) -> Self {
+    fn new(host: &str, id: i32, role: DeclaredRole, location: &Location) -> Self {
         let node = DeclaredNode::new(String::new(), id, role, location);
         Self { host: host.to_owned(), node, address: None }
     }
@@ -81,7 +81,8 @@ fn build(
         let machine = machine_of(&host);
         node.name.clone_from(&machine);
         if declared.nodes.iter().any(|other| other.name == machine) {
-            let role = if node.role == Role::ZooKeeper { "zookeeper" } else { "controller" };
+            let role =
+                if node.role == DeclaredRole::ZooKeeper { "zookeeper" } else { "controller" };
             node.name = format!("{machine}-{role}");
             guests.push((node.name.clone(), machine));
         }

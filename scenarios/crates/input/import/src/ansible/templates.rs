@@ -10,10 +10,12 @@ use report::finding_code::FindingCode;
 use report::origin::Location;
 
 use super::inventory::{Inventory, Variables, read_variables, variables_in};
-use super::jinja::{Scope, UNKNOWN};
+use super::jinja::{HostVariables, UNKNOWN};
 use super::{HashBehaviour, PlacedNode, PlayVariables, hosts_with};
 use crate::connect_string::{server_addresses, split_chroot};
-use crate::declared::{DeclaredCluster, GENERATED_ID, Role, SNAPSHOT_HELP, is_generated_key};
+use crate::declared::{
+    DeclaredCluster, DeclaredRole, GENERATED_ID, SNAPSHOT_HELP, is_generated_key,
+};
 use crate::image::DetectedVersion;
 use crate::imported::ListedController;
 use crate::importer::{Importer, join_names, join_path};
@@ -43,7 +45,7 @@ struct Template<'s> {
     /// The start of the file.
     start: Range<usize>,
     /// What the file configures, judging by its name and keys.
-    role: Role,
+    role: DeclaredRole,
 }
 
 /// The play that installs a template.
@@ -77,10 +79,10 @@ pub fn declare(
         };
         let hosts = hosts_with(importer, inventory, &variables, HashBehaviour::Replace);
         for (number, host) in (1..).zip(&play.hosts) {
-            let scope = Scope::new(&hosts, host);
+            let scope = HostVariables::new(&hosts, host);
             nodes.push(template.node(importer, &scope, host, number)?);
-            version =
-                version.or(kafka_version(&scope).filter(|_| template.role != Role::ZooKeeper));
+            version = version
+                .or(kafka_version(&scope).filter(|_| template.role != DeclaredRole::ZooKeeper));
         }
     }
     let Some(first) = nodes.iter().find(|placed| placed.node.role.is_broker()) else {
@@ -105,7 +107,7 @@ pub fn declare(
 }
 
 /// The version in one of the variables that roles commonly use for it.
-fn kafka_version(scope: &Scope) -> Option<DetectedVersion> {
+fn kafka_version(scope: &HostVariables) -> Option<DetectedVersion> {
     let value = ["kafka_version", "kafkaversion"].into_iter().find_map(|name| scope.get(name))?;
     // The value may start with the Scala version, as in `2.13-3.5.0`.
     DetectedVersion::parse(value.to_string().rsplit('-').next()?)
@@ -120,23 +122,26 @@ fn add_listed_voters(
     declared: &DeclaredCluster,
 ) -> Option<()> {
     let setting = |key: &str| Some(&*settings.iter().rfind(|line| line.key == key)?.value);
-    let (role, listed): (Role, Vec<(&str, Option<i32>)>) = match setting("process.roles") {
+    let (role, listed): (DeclaredRole, Vec<(&str, Option<i32>)>) = match setting("process.roles") {
         Some(_) => {
             let voters = ListedController::all(&setting).into_iter();
-            (Role::Controller, voters.map(|voter| (voter.host, voter.id)).collect())
+            (DeclaredRole::Controller, voters.map(|voter| (voter.host, voter.id)).collect())
         }
         None => {
             let connect = split_chroot(setting("zookeeper.connect").unwrap_or_default()).0;
-            (Role::ZooKeeper, server_addresses(connect).map(|(host, _)| (host, None)).collect())
+            (
+                DeclaredRole::ZooKeeper,
+                server_addresses(connect).map(|(host, _)| (host, None)).collect(),
+            )
         }
     };
     let location = &declared.location;
     let is_vague = listed.iter().any(|(host, _)| host.is_empty() || host.contains(UNKNOWN));
     let is_local = listed.iter().any(|(host, _)| is_loopback(host)) && nodes.len() > 1;
-    let described = nodes.iter().filter(|placed| placed.node.role != Role::Broker).count();
+    let described = nodes.iter().filter(|placed| placed.node.role != DeclaredRole::Broker).count();
     if is_local
         || is_vague
-        || (described > 0 && role == Role::Controller && listed.len() != described)
+        || (described > 0 && role == DeclaredRole::Controller && listed.len() != described)
     {
         importer.leave_out(location, "cannot confirm that all brokers use the same quorum");
     }
@@ -154,9 +159,9 @@ fn add_listed_voters(
     let message = format!("no template for {}: assuming the usual settings", join_names(&hosts));
     importer.assume(location, message);
     for (number, (host, id)) in (1..).zip(listed) {
-        let unused = if role == Role::Controller { 1_000 + number } else { number };
+        let unused = if role == DeclaredRole::Controller { 1_000 + number } else { number };
         let mut placed = PlacedNode::new(host, id.unwrap_or(unused), role, location);
-        if role == Role::Controller {
+        if role == DeclaredRole::Controller {
             placed
                 .node
                 .settings
@@ -207,11 +212,11 @@ impl<'s> Template<'s> {
         let base = importer.add_file(&source.name, &source.text);
         let name = Path::new(&source.name).file_name().unwrap_or_default().to_string_lossy();
         let role = if source.text.contains("dataDir") || name.starts_with("zoo") {
-            Role::ZooKeeper
+            DeclaredRole::ZooKeeper
         } else if name.contains("controller") {
-            Role::Controller
+            DeclaredRole::Controller
         } else {
-            Role::Broker
+            DeclaredRole::Broker
         };
         Self { source, start: base..base, role }
     }
@@ -251,8 +256,8 @@ impl<'s> Template<'s> {
             let group = group.to_lowercase();
             let has = |words: &[&str]| words.iter().any(|word| group.contains(word));
             match self.role {
-                Role::ZooKeeper => has(&["zk", "zookeeper"]),
-                Role::Controller => has(&["controller"]),
+                DeclaredRole::ZooKeeper => has(&["zk", "zookeeper"]),
+                DeclaredRole::Controller => has(&["controller"]),
                 _ => has(&["kafka", "broker"]) && !has(&OTHER_SERVICES),
             }
         };
@@ -290,7 +295,7 @@ impl<'s> Template<'s> {
     fn node(
         &self,
         importer: &mut Importer<'_>,
-        scope: &Scope,
+        scope: &HostVariables,
         host: &str,
         number: i32,
     ) -> Option<PlacedNode> {
@@ -316,7 +321,7 @@ impl<'s> Template<'s> {
             }
         }
         let location = importer.location(&self.start);
-        if self.role == Role::ZooKeeper {
+        if self.role == DeclaredRole::ZooKeeper {
             let servers = settings.iter().filter(|line| line.key.starts_with("server."));
             if number
                 > servers.filter(|line| !line.value.contains("observer")).count().max(1) as i32
@@ -324,12 +329,12 @@ impl<'s> Template<'s> {
                 importer.leave_out(&location, "this template does not list every host as a voter");
             }
             settings.retain(|line| ZOOKEEPER_KEYS.contains(&&*line.key));
-            let mut placed = PlacedNode::new(host, number, Role::ZooKeeper, &location);
+            let mut placed = PlacedNode::new(host, number, DeclaredRole::ZooKeeper, &location);
             placed.node.settings = settings;
             return Some(placed);
         }
         let broker = Broker { properties: settings, ..Broker::new(host, KafkaRelease::LATEST) };
-        let role = Role::of(broker.list("process.roles")).unwrap_or(Role::Broker);
+        let role = DeclaredRole::of(broker.list("process.roles")).unwrap_or(DeclaredRole::Broker);
         let unset = if broker.is_kraft() { number } else { GENERATED_ID };
         let id = broker.id().filter(|id| *id >= 0).unwrap_or(unset);
         let mut placed = PlacedNode::new(host, id, role, &location);
@@ -338,7 +343,12 @@ impl<'s> Template<'s> {
         Some(placed)
     }
 
-    fn render(&self, importer: &mut Importer<'_>, scope: &Scope, host: &str) -> Option<String> {
+    fn render(
+        &self,
+        importer: &mut Importer<'_>,
+        scope: &HostVariables,
+        host: &str,
+    ) -> Option<String> {
         let template = &self.source.text;
         let text = scope.render(template).inspect_err(|error| {
             let before = template.split_inclusive('\n').take(error.line().unwrap_or(1) - 1);

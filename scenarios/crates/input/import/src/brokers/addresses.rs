@@ -7,7 +7,7 @@ use report::inspect::Severity::{Error, Information, Warning};
 
 use super::{BrokerSet, StartingBroker};
 use crate::importer::{Importer, join_names};
-use crate::name_resolution::{Destination, is_docker_host, is_loopback, is_wildcard};
+use crate::name_resolution::{ConnectionTarget, is_docker_host, is_loopback, is_wildcard};
 
 /// The settings that determine the advertised address, in order of precedence.
 pub(super) const ADVERTISED_KEYS: [&str; 5] =
@@ -16,7 +16,7 @@ pub(super) const ADVERTISED_KEYS: [&str; 5] =
 const LISTENER_KEYS: [&str; 4] = ["listeners", "host.name", "port", "advertised.listeners"];
 
 /// Whether a listener on the destination host accepts a connection to `place`.
-pub(super) fn accepts(bound: &Endpoint, place: Destination<'_>) -> bool {
+pub(super) fn accepts(bound: &Endpoint, place: ConnectionTarget<'_>) -> bool {
     let is_bound = is_wildcard(&bound.host) || is_loopback(&bound.host) == place.is_loopback;
     bound.port == place.port && is_bound
 }
@@ -24,7 +24,7 @@ pub(super) fn accepts(bound: &Endpoint, place: Destination<'_>) -> bool {
 /// The broker and listener that accept connections at a destination.
 fn listener_at<'s>(
     all: &'s BrokerSet<'_>,
-    place: Destination<'_>,
+    place: ConnectionTarget<'_>,
 ) -> Option<(&'s StartingBroker<'s>, &'s Endpoint)> {
     let mut there = all.brokers.iter().filter(|node| node.host() == place.host);
     there.find_map(|node| {

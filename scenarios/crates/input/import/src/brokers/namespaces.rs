@@ -12,7 +12,7 @@ use report::origin::Origin;
 use crate::connect_string::{ZooKeeperEndpoint, endpoint_at, server_addresses, split_chroot};
 use crate::imported::{ImportedBroker, QUORUM_KEYS};
 use crate::importer::{Importer, join_names};
-use crate::name_resolution::{Destination, NameResolver};
+use crate::name_resolution::{ConnectionTarget, NameResolver};
 use crate::storage_tool::ClusterIdArgument;
 
 const CONNECT: &[&str] = &["zookeeper.connect", QUORUM_KEYS[0], QUORUM_KEYS[1]];
@@ -129,7 +129,7 @@ fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Optio
 }
 
 /// Whether a destination refers to this node. Only ports distinguish nodes on a host's network.
-fn is_at(node: &ImportedBroker, place: &Destination<'_>) -> bool {
+fn is_at(node: &ImportedBroker, place: &ConnectionTarget<'_>) -> bool {
     if place.host != node.broker.host {
         return false;
     }

@@ -10,7 +10,7 @@ use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::{FormatCommand, ScriptStart, Service, Variable};
-use crate::image::{DetectedVersion, Server};
+use crate::image::{DetectedVersion, ImageSoftware};
 use crate::importer::{Importer, Located};
 use crate::interpolate::{interpolate, text_of};
 use crate::storage_tool::{ClusterIdArgument, FormatArguments, VotersArgument};
@@ -165,8 +165,8 @@ pub(super) fn script_starts(
     let start = |words: &Vec<String>| {
         let (at, server) =
             words.iter().enumerate().find_map(|(at, word)| match program_name(word) {
-                "kafka-server-start" => Some((at, Server::Kafka)),
-                "zookeeper-server-start" => Some((at, Server::ZooKeeper)),
+                "kafka-server-start" => Some((at, ImageSoftware::Kafka)),
+                "zookeeper-server-start" => Some((at, ImageSoftware::ZooKeeper)),
                 _ => None,
             })?;
         let arguments = &words[at + 1..];
@@ -265,7 +265,7 @@ pub(super) fn split_words(script: &str) -> Vec<Vec<String>> {
 
 /// Checks tool options (V02) and records the topics that the commands create.
 pub(super) fn check_commands(importer: &mut Importer<'_>, service: &Service) {
-    if service.image.server != Server::Kafka || service.inactive.is_some() {
+    if service.image.server != ImageSoftware::Kafka || service.inactive.is_some() {
         return;
     }
     let version = service.image.kafka_version();

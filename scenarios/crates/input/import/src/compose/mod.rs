@@ -18,7 +18,7 @@ use cluster::Container;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
-use super::image::{Image, Server, Vendor};
+use super::image::{Image, ImageSoftware, Vendor};
 use super::importer::{Importer, Located};
 use super::interpolate::{empty_variable, field_text, located_field};
 use super::storage_tool::FormatArguments;
@@ -35,7 +35,7 @@ pub(super) struct Service {
     /// The image, or the base image for a service with `build:`. Empty if neither is known.
     pub image: Image,
     /// The servers in the container.
-    pub server: Server,
+    pub server: ImageSoftware,
     /// The servers that the command starts directly, bypassing the image's start scripts.
     pub script_starts: Vec<ScriptStart>,
     pub format_command: Option<FormatCommand>,
@@ -65,7 +65,7 @@ pub(super) struct Service {
 #[derive(Clone, Debug)]
 pub(super) struct ScriptStart {
     /// ZooKeeper or Kafka.
-    pub server: Server,
+    pub server: ImageSoftware,
     /// The config file's path in the container, as the Compose file gives it.
     pub config_file: String,
     /// The `--override KEY=VALUE` arguments.
@@ -155,7 +155,7 @@ impl Service {
 
     /// Whether the container includes ZooKeeper or Kafka.
     fn has_server(&self) -> bool {
-        self.server != Server::Other
+        self.server != ImageSoftware::Other
     }
 
     /// Whether this service runs a ZooKeeper server or broker in the simulation.
@@ -244,10 +244,10 @@ fn read_service(
         other_program: commands::other_program(importer, node),
         server: match script_starts.as_slice() {
             // The name of an unknown image does not prove that it contains a server.
-            [] if image.vendor == Vendor::Unknown => Server::Other,
+            [] if image.vendor == Vendor::Unknown => ImageSoftware::Other,
             [] => image.server,
             [only] => only.server,
-            _ => Server::Both,
+            _ => ImageSoftware::Both,
         },
         script_starts,
         unknown_build,

@@ -7,7 +7,7 @@ use report::finding_code::FindingCode;
 use report::inspect::Severity::{Error, Information, Warning};
 
 use super::Service;
-use crate::image::Server;
+use crate::image::ImageSoftware;
 use crate::importer::{Importer, join_names};
 use crate::interpolate::text_of;
 use crate::yaml::YamlNode;
@@ -103,7 +103,7 @@ fn has_healthcheck(node: &YamlNode) -> bool {
 
 /// N07: reports a broker without a restart policy.
 pub(super) fn check_restart_policy(importer: &mut Importer<'_>, service: &Service) {
-    if service.server != Server::Kafka || !service.is_deployed() {
+    if service.server != ImageSoftware::Kafka || !service.is_deployed() {
         return;
     }
     if service.container.restart_policy == RestartPolicy::No {
@@ -197,7 +197,7 @@ fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
     let (problem, help) = if is_for_swarm {
         let help = "pass one file per machine, with that broker's id and addresses";
         ("target a Docker swarm, which is not simulated".to_owned(), help)
-    } else if service.server != Server::Kafka {
+    } else if service.server != ImageSoftware::Kafka {
         (
             "would all be the same server".to_owned(),
             "define one service per server, each with its own id",

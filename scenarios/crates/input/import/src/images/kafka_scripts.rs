@@ -11,7 +11,7 @@ use report::inspect::Severity::{Error, Warning};
 use super::ContainerServers;
 use super::start_script::{StartScript, is_about_java};
 use crate::compose::{ScriptStart, Service};
-use crate::image::{DetectedVersion, Server};
+use crate::image::{DetectedVersion, ImageSoftware};
 use crate::imported::ImportedBroker;
 use crate::importer::Importer;
 use crate::storage_tool::VotersArgument;
@@ -28,7 +28,7 @@ pub(super) fn start(
     let is_with_other = service.script_starts.len() > 1;
     for start in &service.script_starts {
         let kafka = service.image.kafka_version();
-        if start.server == Server::ZooKeeper {
+        if start.server == ImageSoftware::ZooKeeper {
             let version = kafka.bundled_zookeeper();
             let mut script = StartScript::new(importer, service, version);
             read_configuration(&mut script, start, "zookeeper.properties");

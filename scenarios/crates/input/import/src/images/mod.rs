@@ -17,7 +17,7 @@ use report::finding_code::FindingCode;
 use report::inspect::Severity::Error;
 
 use super::compose::{Mount, Service};
-use super::image::{DetectedVersion, Server, Vendor};
+use super::image::{DetectedVersion, ImageSoftware, Vendor};
 use super::imported::{ImportedBroker, ImportedZooKeeper};
 use super::importer::{Importer, UnknownBroker};
 use super::properties;
@@ -65,17 +65,17 @@ pub(super) fn start_container(
         return Err(reason.to_owned());
     }
     match (image.server, &service.other_program) {
-        (Server::Other, _) => {
+        (ImageSoftware::Other, _) => {
             report_unknown_broker(importer, service, "its image is not recognised");
             Err(format!("{} is not part of the cluster", image.text))
         }
-        (Server::Both, _) => Ok(lenses::start(importer, service)),
+        (ImageSoftware::Both, _) => Ok(lenses::start(importer, service)),
         (_, Some(program)) => Err(program.clone()),
-        (Server::ZooKeeper, _) => {
+        (ImageSoftware::ZooKeeper, _) => {
             let zookeeper = Some(start_zookeeper(importer, service)?);
             Ok(ContainerServers { zookeeper, broker: None })
         }
-        (Server::Kafka, _) => {
+        (ImageSoftware::Kafka, _) => {
             let broker = Some(start_broker(importer, service)?);
             Ok(ContainerServers { zookeeper: None, broker })
         }

@@ -12,7 +12,7 @@ use report::inspect::Severity::{Error, Information, Warning};
 use report::origin::{Location, Origin};
 
 use crate::compose::{Service, Variable};
-use crate::image::{DetectedVersion, Server, Vendor};
+use crate::image::{DetectedVersion, ImageSoftware, Vendor};
 use crate::imported::{AutoCreateTopic, ImportedBroker, ImportedZooKeeper, Storage};
 use crate::importer::Importer;
 use crate::properties;
@@ -430,7 +430,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 || name.starts_with("ZK_")
                 || matches!(name, "SERVER_ID" | "MYID");
             let (rule, help) = match self.service.image.server {
-                Server::ZooKeeper if is_for_zookeeper => {
+                ImageSoftware::ZooKeeper if is_for_zookeeper => {
                     let meant = misspelt_key(name, known.iter().copied());
                     let help = meant.map(|meant| format!("did you mean `{meant}`?"));
                     (
@@ -438,7 +438,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
                         help.unwrap_or("remove it, or mount a configuration file".to_owned()),
                     )
                 }
-                Server::Kafka if is_broker_key(&dotted_key(name)) => {
+                ImageSoftware::Kafka if is_broker_key(&dotted_key(name)) => {
                     (FindingCode::MisspeltSetting, format!("did you mean `KAFKA_{name}`?"))
                 }
                 _ => continue,

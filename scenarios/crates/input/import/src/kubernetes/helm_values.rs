@@ -11,7 +11,8 @@ use report::origin::{Location, Origin};
 use super::pods::{ANY_VALUE, PodTemplate, Pods, is_zone_label};
 use crate::Source;
 use crate::declared::{
-    DeclaredCluster, DeclaredNode, Role, SNAPSHOT_HELP, read_count, read_number, read_settings,
+    DeclaredCluster, DeclaredNode, DeclaredRole, SNAPSHOT_HELP, read_count, read_number,
+    read_settings,
 };
 use crate::image::DetectedVersion;
 use crate::images::dotted_key;
@@ -154,19 +155,20 @@ impl Chart<'_> {
         let mut pods = Pods::default();
         if self.version < 24 {
             let roles = values.text_at("kraft.processRoles").unwrap_or("broker,controller");
-            let role = if is_kraft { Role::of(roles.split(',')) } else { None };
-            self.add_pods(importer, &mut pods, "", role.unwrap_or(Role::Broker));
+            let role = if is_kraft { DeclaredRole::of(roles.split(',')) } else { None };
+            self.add_pods(importer, &mut pods, "", role.unwrap_or(DeclaredRole::Broker));
         } else {
             let is_dedicated = values.flag_at("controller.controllerOnly") == Some(true);
             if is_kraft {
-                let role = if is_dedicated { Role::Controller } else { Role::Combined };
+                let role =
+                    if is_dedicated { DeclaredRole::Controller } else { DeclaredRole::Combined };
                 self.add_pods(importer, &mut pods, "controller", role);
             }
-            self.add_pods(importer, &mut pods, "broker", Role::Broker);
+            self.add_pods(importer, &mut pods, "broker", DeclaredRole::Broker);
         }
         let has_zookeeper = values.flag_at("zookeeper.enabled").unwrap_or(self.version < 22);
         if has_zookeeper && !is_kraft {
-            self.add_pods(importer, &mut pods, "zookeeper", Role::ZooKeeper);
+            self.add_pods(importer, &mut pods, "zookeeper", DeclaredRole::ZooKeeper);
         }
         let tag = values.text_at("image.tag").and_then(DetectedVersion::parse);
         let mut declared =
@@ -185,7 +187,7 @@ impl Chart<'_> {
         if let Some(servers) = servers.filter(|_| !is_kraft && !has_zookeeper) {
             let lists = servers.one_or_many().iter().filter_map(|list| list.text());
             let count = lists.flat_map(|list| list.split(',')).count();
-            declared.add_quorum(Role::ZooKeeper, count);
+            declared.add_quorum(DeclaredRole::ZooKeeper, count);
             importer.assume(
                 &servers.span,
                 format!("no file for ZooKeeper: assuming an ensemble of {count}"),
@@ -226,7 +228,13 @@ impl Chart<'_> {
 
     /// Adds the pods described by the values under `key`, or by the top-level values if `key` is
     /// empty.
-    fn add_pods(&self, importer: &mut Importer<'_>, pods: &mut Pods, key: &str, role: Role) {
+    fn add_pods(
+        &self,
+        importer: &mut Importer<'_>,
+        pods: &mut Pods,
+        key: &str,
+        role: DeclaredRole,
+    ) {
         let nothing = YamlNode::map(Vec::new(), self.values.span.clone());
         let own =
             if key.is_empty() { self.values } else { self.values.at(key).unwrap_or(&nothing) };
@@ -241,7 +249,7 @@ impl Chart<'_> {
             read_number(importer, own, "minId").or(read_number(importer, own, "minBrokerId"));
         let template = self.template(importer, key, own);
         let settings =
-            if role == Role::ZooKeeper { Vec::new() } else { self.settings(importer, own) };
+            if role == DeclaredRole::ZooKeeper { Vec::new() } else { self.settings(importer, own) };
         let location = importer.location(&own.at("replicaCount").unwrap_or(own).span);
         let prefix = format!("{}-{key}", self.name);
         let node = |ordinal: i32| {

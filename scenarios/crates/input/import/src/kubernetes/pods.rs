@@ -7,7 +7,7 @@ use machine::{Duration, SortedMap, SortedSet};
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
-use crate::declared::{DeclaredCluster, DeclaredNode, Role, read_number};
+use crate::declared::{DeclaredCluster, DeclaredNode, DeclaredRole, read_number};
 use crate::importer::{Importer, join_names};
 use crate::yaml::{self, YamlNode};
 
@@ -163,7 +163,7 @@ impl PodTemplate {
 /// The pods of one template.
 struct PodSet {
     template: PodTemplate,
-    role: Role,
+    role: DeclaredRole,
     /// Never empty.
     pods: Vec<DeclaredNode>,
 }
@@ -199,7 +199,7 @@ impl Pods {
     }
 
     /// Whether the files determine how many pods of a class (brokers or voters) are in each zone.
-    fn is_placed(&self, is_of_class: fn(Role) -> bool, zones: usize) -> bool {
+    fn is_placed(&self, is_of_class: fn(DeclaredRole) -> bool, zones: usize) -> bool {
         let class: Vec<&PodSet> = self.0.iter().filter(|set| is_of_class(set.role)).collect();
         let templates: Vec<&PodTemplate> = class.iter().map(|set| &set.template).collect();
         if self.are_spread(&templates) {
@@ -238,7 +238,7 @@ impl Pods {
     /// K33: reports voters that no scheduling rule spreads across zones.
     fn check_voters(&self, importer: &mut Importer<'_>, zones: usize) {
         let voters: Vec<&DeclaredNode> = self.nodes().filter(|pod| pod.role.is_voter()).collect();
-        if voters.len() < 2 || self.is_placed(Role::is_voter, zones) {
+        if voters.len() < 2 || self.is_placed(DeclaredRole::is_voter, zones) {
             return;
         }
         let may_share_machine = self
@@ -271,8 +271,8 @@ impl Pods {
     ) {
         let all_zones = self.zones();
         self.check_voters(importer, all_zones.len());
-        let are_brokers_placed = self.is_placed(Role::is_broker, all_zones.len());
-        let are_voters_placed = self.is_placed(Role::is_voter, all_zones.len());
+        let are_brokers_placed = self.is_placed(DeclaredRole::is_broker, all_zones.len());
+        let are_voters_placed = self.is_placed(DeclaredRole::is_voter, all_zones.len());
         // Brokers and dedicated voters are assigned to zones round-robin, independently of each
         // other.
         let mut broker_turn = 0;
@@ -313,7 +313,7 @@ impl Pods {
                     pod: Some(Pod { keeps_data: template.keeps_data, may_share_machine }),
                 });
                 if !template.keeps_data {
-                    let rule = if pod.role == Role::ZooKeeper {
+                    let rule = if pod.role == DeclaredRole::ZooKeeper {
                         FindingCode::EphemeralZooKeeperData
                     } else {
                         FindingCode::EphemeralBrokerData
@@ -321,7 +321,9 @@ impl Pods {
                     let message = "the data is not on a persistent volume, so every new pod starts \
                          empty, even in a rolling update";
                     let help = match pod.role {
-                        Role::ZooKeeper => "store dataDir and dataLogDir on persistent volumes",
+                        DeclaredRole::ZooKeeper => {
+                            "store dataDir and dataLogDir on persistent volumes"
+                        }
                         _ => "store the data directory on a persistent volume claim",
                     };
                     importer.report(Warning, rule, &pod.location, &pod.name, message, help);

@@ -9,8 +9,8 @@ use report::origin::Origin;
 use super::pods::{PodTemplate, Pods, is_zone_label};
 use super::{Resources, name_of, namespace_of};
 use crate::declared::{
-    DeclaredCluster, DeclaredNode, NODES_MAX, Role, is_generated_key, read_count, read_number,
-    read_settings,
+    DeclaredCluster, DeclaredNode, DeclaredRole, NODES_MAX, is_generated_key, read_count,
+    read_number, read_settings,
 };
 use crate::image::DetectedVersion;
 use crate::importer::{Importer, join_names, sanitize_name};
@@ -248,7 +248,7 @@ fn add_pool(
     template.keeps_data = is_persistent(storage);
     template.disk_size = storage.and_then(disk_size);
     let roles = spec.items_of("roles").iter().filter_map(|role| role.text());
-    let role = Role::of(roles).unwrap_or(Role::Broker);
+    let role = DeclaredRole::of(roles).unwrap_or(DeclaredRole::Broker);
     template.add_labels(pool.and_then(|pool| pool.at("metadata.labels")));
     template.set_label("strimzi.io/pool-name", pool.map_or("kafka", name_of));
     template.set_label("strimzi.io/broker-role", &role.is_broker().to_string());
@@ -327,7 +327,7 @@ fn add_zookeepers(importer: &mut Importer<'_>, pods: &mut Pods, kafka: &YamlNode
     let count = read_count(importer, spec, "replicas").unwrap_or_default();
     let nodes = (0..).take(count).map(|index| {
         let name = sanitize_name(&format!("{cluster}-zookeeper-{index}"));
-        let node = DeclaredNode::new(name, index + 1, Role::ZooKeeper, &location);
+        let node = DeclaredNode::new(name, index + 1, DeclaredRole::ZooKeeper, &location);
         DeclaredNode { settings: settings.clone(), ..node }
     });
     pods.add(template, nodes.collect());

@@ -13,10 +13,10 @@ use report::origin::Origin;
 use super::pods::{PodTemplate, Pods};
 use super::{Resources, name_of, namespace_of};
 use crate::declared::{
-    ASSUMED_QUORUM_SIZE, DeclaredCluster, DeclaredNode, GENERATED_ID, Role, SNAPSHOT_HELP,
+    ASSUMED_QUORUM_SIZE, DeclaredCluster, DeclaredNode, DeclaredRole, GENERATED_ID, SNAPSHOT_HELP,
     is_generated_key, read_count, read_settings,
 };
-use crate::image::{DetectedVersion, Image, Server, Vendor};
+use crate::image::{DetectedVersion, Image, ImageSoftware, Vendor};
 use crate::images::{dotted_key, shipped_replication_settings};
 use crate::imported::ListedController;
 use crate::importer::{Importer, Located, sanitize_name};
@@ -44,7 +44,7 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
     let workloads: Vec<_> =
         all.filter_map(|resource| ServerWorkload::find(resource, resources)).collect();
     let (servers, brokers): (Vec<_>, Vec<_>) =
-        workloads.iter().partition(|workload| workload.image.server == Server::ZooKeeper);
+        workloads.iter().partition(|workload| workload.image.server == ImageSoftware::ZooKeeper);
     let Some(first) = brokers.first() else {
         if importer.errors.is_empty()
             && let Some(resource) = resources.0.first()
@@ -109,9 +109,9 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
     if !declared.has_quorum() {
         let servers = value_of(&settings, "zookeeper.connect").map(|list| list.split(',').count());
         let (role, count, noun) = if is_kraft {
-            (Role::Controller, listed.unwrap_or(ASSUMED_QUORUM_SIZE), "the controllers")
+            (DeclaredRole::Controller, listed.unwrap_or(ASSUMED_QUORUM_SIZE), "the controllers")
         } else {
-            (Role::ZooKeeper, servers.unwrap_or(1), "ZooKeeper")
+            (DeclaredRole::ZooKeeper, servers.unwrap_or(1), "ZooKeeper")
         };
         declared.add_quorum(role, count);
         importer.assume(
@@ -145,7 +145,7 @@ impl<'r> ServerWorkload<'r> {
             let mut image = Image::parse(container.text_at("image")?);
             let mut words = container.items_of("command").iter().filter_map(|word| word.text());
             if words.any(|word| word.contains("zookeeper-server-start")) {
-                image.server = Server::ZooKeeper;
+                image.server = ImageSoftware::ZooKeeper;
             }
             let mut workload = Self {
                 resource,
@@ -218,12 +218,13 @@ impl<'r> ServerWorkload<'r> {
                 matches!(
                     &*key,
                     "process.roles" | "controller.quorum.voters" | "advertised.listeners"
-                ) || (self.image.server == Server::Kafka && key == "zookeeper.connect")
+                ) || (self.image.server == ImageSoftware::Kafka && key == "zookeeper.connect")
             });
         let has_command = self.container.at("command").is_some();
-        self.image.server == Server::ZooKeeper
+        self.image.server == ImageSoftware::ZooKeeper
             || has_server_setting
-            || (self.image.server == Server::Kafka && (self.file().is_some() || !has_command))
+            || (self.image.server == ImageSoftware::Kafka
+                && (self.file().is_some() || !has_command))
     }
 
     fn file(&self) -> Option<&'r YamlNode> {
@@ -281,9 +282,9 @@ impl<'r> ServerWorkload<'r> {
                 .is_some_and(|on| matches!(&*on.value, "yes" | "true")),
         };
         let role = match setting("process.roles") {
-            Some(roles) => Role::of(roles.split(',')),
-            None if setting("zookeeper.connect").is_some() => Some(Role::Broker),
-            None if is_combined_by_default => Some(Role::Combined),
+            Some(roles) => DeclaredRole::of(roles.split(',')),
+            None if setting("zookeeper.connect").is_some() => Some(DeclaredRole::Broker),
+            None if is_combined_by_default => Some(DeclaredRole::Combined),
             None => None,
         };
         let name = sanitize_name(name_of(self.resource));
@@ -367,8 +368,8 @@ impl<'r> ServerWorkload<'r> {
                 settings.push(Property::new(key, &variable.value, importer.origin(&variable.span)));
             }
         }
-        let before = pods.nodes().filter(|node| node.role == Role::ZooKeeper).count();
-        let mut nodes = self.nodes(importer, Role::ZooKeeper);
+        let before = pods.nodes().filter(|node| node.role == DeclaredRole::ZooKeeper).count();
+        let mut nodes = self.nodes(importer, DeclaredRole::ZooKeeper);
         for (id, node) in (1..).skip(before).zip(&mut nodes) {
             node.id = id;
             node.settings.clone_from(&settings);
@@ -393,7 +394,7 @@ impl<'r> ServerWorkload<'r> {
     }
 
     /// The workload's pods, without ids or settings.
-    fn nodes(&self, importer: &mut Importer<'_>, role: Role) -> Vec<DeclaredNode> {
+    fn nodes(&self, importer: &mut Importer<'_>, role: DeclaredRole) -> Vec<DeclaredNode> {
         let count = read_count(importer, self.resource, "spec.replicas").unwrap_or(1);
         let location = importer.location(&self.image_span());
         let name = sanitize_name(name_of(self.resource));

@@ -11,7 +11,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use history::NodeEvent;
 use machine::{Conn, Countdowns, Duration, Input, Instant, Peer, SortedMap, Timeout};
-use report::traffic::{Countdown, CountdownKind, Message, MessageKind, Purpose, Tally, Traffic};
+use report::traffic::{
+    Countdown, CountdownKind, MessageKind, Purpose, Tally, Traffic, TrafficMessage,
+};
 use world::{NodeId, Output, Step};
 
 use crate::deploy::{Deployment, Node};
@@ -291,7 +293,7 @@ impl TrafficRecorder {
             return None;
         }
         *next_at = step.at + self.window.spacing;
-        messages.push(Message {
+        messages.push(TrafficMessage {
             from: step.node.0,
             to: to.0,
             sent: step.at.as_micros(),
