@@ -24,6 +24,7 @@ pub fn first_difference(left: &Run, right: &Run, style: &Style) -> Option<String
              {a} and {b}).\n"
         ));
     }
+
     let first = [left, right]
         .into_iter()
         .filter_map(|run| run_data::timeline(run).get(same))

@@ -1,6 +1,8 @@
 //! States what the diagnoses of a run observed and tested. It adds no reasoning of its own.
 
-use report::diagnosis::{Amount, Cause, Diagnosis, Effect, Experiment, Harm, Subject};
+use report::diagnosis::{
+    Amount, Cause, Diagnosis, Effect, Experiment, Harm, ObservedEvent, Subject,
+};
 use report::run::Run;
 use report::style::{first_names, pluralize};
 
@@ -12,34 +14,18 @@ pub(crate) const MITIGATION: &str = "Mitigation (verified by re-running)";
 /// The causing steps and the observed events, in chronological order. At most `limit` of each are
 /// listed.
 pub fn cause_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<Row> {
-    let mut steps: Vec<usize> = Vec::new();
-    for step in diagnoses.iter().flat_map(Diagnosis::steps) {
-        if !steps.contains(&step) {
-            steps.push(step);
-        }
-    }
+    let mut steps = causing_steps(diagnoses);
     let omitted = steps.split_off(steps.len().min(limit)).len();
+    let events = select_events(run, diagnoses, &steps, limit);
+
     let mut timed: Vec<_> =
         steps.iter().map(|step| (run.steps[*step].at, step_text(*step, run, diagnoses))).collect();
-    let mut events = Vec::new();
-    // A stall has its own reasons, so its first event is not crowded out by those of an outage.
-    let stalls =
-        diagnoses.iter().filter(|diagnosis| matches!(diagnosis.subject, Subject::Stall(_)));
-    let first = stalls.filter_map(|diagnosis| diagnosis.events.first());
-    for event in first.chain(diagnoses.iter().flat_map(|diagnosis| &diagnosis.events)) {
-        let is_listed =
-            event.node.is_none() && steps.iter().any(|at| run.steps[*at].at == event.at);
-        // The step that ends a lesser subject is not worth its line.
-        let is_minor = event.node.is_none() && !diagnoses[0].events.contains(event);
-        if events.len() < limit && !is_listed && !is_minor && !events.contains(&event) {
-            events.push(event);
-        }
-    }
     for event in events {
         let node = event.node.as_ref().map(|node| format!("{node} ")).unwrap_or_default();
         timed.push((event.at, format!("{node}{}", event.message)));
     }
     timed.sort_by_key(|(at, _)| *at);
+
     let mut rows: Vec<Row> = timed.into_iter().map(|(at, text)| Row::at(at, text)).collect();
     if omitted > 0 {
         let steps = pluralize(omitted as u64, "more step", "more steps");
@@ -48,6 +34,49 @@ pub fn cause_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<Row> 
     let conclusions = diagnoses.iter().filter_map(|diagnosis| conclusion(diagnosis, run));
     rows.extend(conclusions.map(|text| Row::new("", text)));
     rows
+}
+
+/// The causing steps of all diagnoses, each once.
+fn causing_steps(diagnoses: &[Diagnosis]) -> Vec<usize> {
+    let mut steps: Vec<usize> = Vec::new();
+    for step in diagnoses.iter().flat_map(Diagnosis::steps) {
+        if !steps.contains(&step) {
+            steps.push(step);
+        }
+    }
+    steps
+}
+
+/// Chooses up to `limit` distinct events to show besides `shown_steps`.
+fn select_events<'d>(
+    run: &Run,
+    diagnoses: &'d [Diagnosis],
+    shown_steps: &[usize],
+    limit: usize,
+) -> Vec<&'d ObservedEvent> {
+    // The first event of each stall takes priority. Otherwise the events of an outage could use up
+    // the limit and leave the stall unexplained.
+    let stall_events = diagnoses
+        .iter()
+        .filter(|diagnosis| matches!(diagnosis.subject, Subject::Stall(_)))
+        .filter_map(|diagnosis| diagnosis.events.first());
+    let all_events = diagnoses.iter().flat_map(|diagnosis| &diagnosis.events);
+
+    let mut events = Vec::new();
+    for event in stall_events.chain(all_events) {
+        // An event without a node is a scenario step. It is shown only for the first diagnosis,
+        // and only if no step at that time has a row already.
+        if event.node.is_none() {
+            let has_row = shown_steps.iter().any(|step| run.steps[*step].at == event.at);
+            if has_row || !diagnoses[0].events.contains(event) {
+                continue;
+            }
+        }
+        if events.len() < limit && !events.contains(&event) {
+            events.push(event);
+        }
+    }
+    events
 }
 
 /// A step, and what the re-run without it showed.
@@ -99,6 +128,27 @@ fn result(diagnosis: &Diagnosis, left: Amount, run: &Run) -> String {
 /// The best mitigation for each diagnosis, and further ones up to `limit` in all. For a diagnosis
 /// without one, states the change that helps at a price and, for the first, what was tried.
 pub fn mitigation_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<Row> {
+    let mut shown = select_mitigations(diagnoses, limit);
+    let mut rows = Vec::new();
+    for experiment in &shown {
+        rows.push(Row::new("", mitigation_text(experiment, run, diagnoses)));
+        rows.push(Row::new("", format!("trade-off: {}", experiment.trade_off)));
+    }
+
+    for diagnosis in diagnoses.iter().filter(|diagnosis| diagnosis.mitigations().next().is_none()) {
+        if Some(diagnosis) == diagnoses.first() && !diagnosis.experiments.is_empty() {
+            rows.push(Row::new("", what_was_tried(diagnosis, run)));
+        }
+        if let Some(experiment) = select_harmful_change(diagnosis, &shown) {
+            rows.push(Row::new("", experiment_text(experiment, diagnosis, run)));
+            shown.push(experiment);
+        }
+    }
+    rows
+}
+
+/// Chooses distinct changes. The best one of each diagnosis is included even beyond `limit`.
+fn select_mitigations(diagnoses: &[Diagnosis], limit: usize) -> Vec<&Experiment> {
     let mut shown: Vec<&Experiment> = Vec::new();
     for best in diagnoses.iter().filter_map(|diagnosis| diagnosis.mitigations().next()) {
         if shown.iter().all(|other| other.change != best.change) {
@@ -110,33 +160,30 @@ pub fn mitigation_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<
             shown.push(experiment);
         }
     }
-    let mut rows = Vec::new();
-    for experiment in &shown {
-        let mut results = Vec::new();
-        for diagnosis in diagnoses {
-            if let Some(same) =
-                diagnosis.mitigations().find(|other| other.change == experiment.change)
-            {
-                results.push(result(diagnosis, same.left, run));
-            }
-        }
-        rows.push(Row::new("", format!("{}: {}", experiment.change, results.join(", "))));
-        rows.push(Row::new("", format!("trade-off: {}", experiment.trade_off)));
-    }
-    for diagnosis in diagnoses.iter().filter(|diagnosis| diagnosis.mitigations().next().is_none()) {
-        if Some(diagnosis) == diagnoses.first() && !diagnosis.experiments.is_empty() {
-            rows.push(Row::new("", what_was_tried(diagnosis, run)));
-        }
-        for experiment in &diagnosis.experiments {
-            let has_price = !matches!(experiment.harm, None | Some(Harm::OtherOutages));
-            if has_price && shown.iter().all(|other| other.change != experiment.change) {
-                rows.push(Row::new("", experiment_text(experiment, diagnosis, run)));
-                shown.push(experiment);
-                break;
-            }
+    shown
+}
+
+/// The first change not yet shown that does a harm other than causing further outages.
+fn select_harmful_change<'d>(
+    diagnosis: &'d Diagnosis,
+    shown: &[&Experiment],
+) -> Option<&'d Experiment> {
+    diagnosis.experiments.iter().find(|experiment| {
+        !matches!(experiment.harm, None | Some(Harm::OtherOutages))
+            && shown.iter().all(|other| other.change != experiment.change)
+    })
+}
+
+/// A change, and its result for every diagnosis that it mitigates.
+fn mitigation_text(experiment: &Experiment, run: &Run, diagnoses: &[Diagnosis]) -> String {
+    let mut results = Vec::new();
+    for diagnosis in diagnoses {
+        if let Some(same) = diagnosis.mitigations().find(|other| other.change == experiment.change)
+        {
+            results.push(result(diagnosis, same.left, run));
         }
     }
-    rows
+    format!("{}: {}", experiment.change, results.join(", "))
 }
 
 fn what_was_tried(diagnosis: &Diagnosis, run: &Run) -> String {
@@ -149,6 +196,7 @@ fn what_was_tried(diagnosis: &Diagnosis, run: &Run) -> String {
             helped.change
         );
     }
+
     let mut names: Vec<&str> = Vec::new();
     for name in diagnosis.experiments.iter().map(|experiment| experiment.change.name()) {
         if !names.contains(&name) {

@@ -36,6 +36,7 @@ pub fn headline(run: &Run) -> String {
         Subject::QuorumOutage(_) => 1,
         _ => 2,
     });
+
     let mut sentences = Vec::new();
     if impact.lost_metadata && impact.metadata_has_intact_copy {
         sentences.push("A majority of the voters lost their disks.".to_owned());
@@ -45,10 +46,12 @@ pub fn headline(run: &Run) -> String {
     if !impact.lost_old_data.is_empty() {
         sentences.push("Pre-existing data was lost.".to_owned());
     }
+
     sentences.extend(subjects.iter().filter_map(|subject| sentence(*subject, run)));
     if !subjects.iter().any(|subject| matches!(subject, Subject::Outage(_))) {
         sentences.extend(outages(run));
     }
+
     if impact.outages.is_empty() && !run.clients.is_empty() {
         let text = if run.has_idle_clients() {
             "No Kafka client completed a request."
@@ -62,6 +65,7 @@ pub fn headline(run: &Run) -> String {
     if sentences.is_empty() && run.violations.is_empty() && run.application.is_none() {
         sentences.push("The cluster stayed available.".to_owned());
     }
+
     sentences.join(" ")
 }
 
@@ -73,6 +77,7 @@ fn sentence(subject: Subject, run: &Run) -> Option<String> {
         Some(_) => how_long(period),
         None => format!("from {} to the end", format_length(period.from)),
     };
+
     Some(match subject {
         Subject::Violation(index) => {
             let name = &run.violations[index].invariant;
@@ -205,7 +210,9 @@ fn outages(run: &Run) -> Option<String> {
         .iter()
         .filter(|outage| !outage.is_closing)
         .partition(|outage| outage.to.is_none());
+    // A workload that ends in an outage is described by that outage alone.
     temporary.retain(|outage| !lasting.iter().any(|other| is_same_workload(outage, other)));
+
     let longest = temporary.iter().max_by_key(|outage| run.length_of(outage));
     Some(match (lasting_since(&lasting), longest) {
         (None, None) => {
@@ -284,6 +291,8 @@ fn describe(run: &Run, outages: &[&Outage]) -> String {
     if outages.iter().all(|outage| outage.symptom == Symptom::ReadsLate) {
         return format!("consumers lagged behind {}", topic_list(&topics));
     }
+
+    // Topics with the same impact share a clause.
     let mut groups: Vec<(TopicImpact, Vec<&str>)> = Vec::new();
     for topic in topics.iter().copied() {
         let mut topic_outages = outages.to_vec();
@@ -312,8 +321,12 @@ fn describe(run: &Run, outages: &[&Outage]) -> String {
             clauses.push(format!("{part}{topics} {verb} {at_times}unavailable to {clients}"));
         }
     }
-    let of_zookeeper = outages.iter().filter(|outage| outage.topic.is_none());
-    let clients: BTreeSet<&str> = of_zookeeper.map(|outage| outage.client.as_str()).collect();
+
+    let clients: BTreeSet<&str> = outages
+        .iter()
+        .filter(|outage| outage.topic.is_none())
+        .map(|outage| outage.client.as_str())
+        .collect();
     if !clients.is_empty() {
         let noun = if clients.len() == 1 { "client" } else { "clients" };
         let names = first_names(&Vec::from_iter(clients), TOPICS_MAX);

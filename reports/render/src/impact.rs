@@ -116,6 +116,7 @@ impl ImpactCounts {
                 "{runs} lost {range} acknowledged records ({cause}): {label} {seeds}"
             ));
         }
+
         for (count, what) in [
             (&self.metadata_loss, "lost committed metadata"),
             (&self.outage, "had an outage"),

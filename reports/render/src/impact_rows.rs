@@ -53,18 +53,22 @@ pub(crate) fn main_impact_rows(run: &Run, limit: usize) -> (Vec<Row>, usize) {
     facts.commits();
     facts.stalls();
     facts.operations_and_sessions();
+
     // The index keeps simultaneous facts in the order from cause to effect.
     let mut all: Vec<_> = facts.all.into_iter().enumerate().collect();
+    // Rank and length decide which facts are shown, and time decides their order.
     all.sort_by_key(|(_, fact)| (fact.rank, Reverse(fact.length)));
     let omitted = all.split_off(all.len().min(limit)).len();
     all.sort_by_key(|(index, fact)| (fact.at, *index));
     let mut rows: Vec<Row> = all.into_iter().map(|(_, fact)| Row::at(fact.at, fact.text)).collect();
+
     if !run.impact.separate_ensembles.is_empty() {
         let ensembles = run.impact.separate_ensembles.iter().map(|servers| servers.join(", "));
         let ensembles = Vec::from_iter(ensembles).join("] [");
         let text = format!("the ZooKeeper servers do not form one ensemble: [{ensembles}]");
         rows.insert(0, Row::new("", text));
     }
+
     if let Some(text) = records(run) {
         rows.push(Row::new("records", text));
     }
@@ -142,6 +146,7 @@ impl ImpactFacts<'_> {
             };
             let is_same = group.iter().all(|index| failures[*index].error == first.error);
             let whose = if is_same { String::new() } else { format!("; {}", first.node) };
+
             let subjects: Vec<_> = group.into_iter().map(Subject::NodeFailure).collect();
             let text = format!("{nodes} {verb}{times}{whose}: {}", first.error);
             self.add(&subjects, Rank::Lasting, text);
@@ -171,11 +176,13 @@ impl ImpactFacts<'_> {
             let members = group.iter().map(|index| &outages[*index]);
             let (internal, of_users): (Vec<_>, Vec<_>) =
                 members.clone().partition(|outage| outage.partition.starts_with("__"));
+            // Internal partitions are named only if no others are affected.
             let shown = if of_users.is_empty() { &internal } else { &of_users };
             let mut partitions = names(shown.iter().map(|outage| outage.partition.clone()));
             if !of_users.is_empty() && !internal.is_empty() {
                 partitions += &format!(" (and {} internal)", internal.len());
             }
+
             let state = match outages[group[0]].state {
                 PartitionState::Offline => "had no working leader",
                 _ => "had fewer in-sync replicas than min.insync.replicas",
@@ -184,6 +191,7 @@ impl ImpactFacts<'_> {
             let length = how_long_at_most(periods.clone());
             let is_short = periods.all(|period| period.length(self.run.end()) < SIMULTANEOUS);
             let rank = if of_users.is_empty() || is_short { Rank::Detail } else { Rank::Other };
+
             let subjects: Vec<_> = group.iter().copied().map(Subject::Partition).collect();
             self.add(&subjects, rank, format!("{partitions} {state} {length}"));
         }
@@ -230,6 +238,7 @@ impl ImpactFacts<'_> {
             let text = format!("{} {result}", operation.action);
             self.add(&[Subject::FailedOperation(index)], Rank::Lasting, text);
         }
+
         for (index, handover) in impact.lock_handovers.iter().enumerate() {
             let subject = if handover.has_two_holders() {
                 Subject::SharedLock(index)
@@ -238,6 +247,7 @@ impl ImpactFacts<'_> {
             };
             self.add(&[subject], Rank::Other, lock_handover(handover));
         }
+
         let sessions = &impact.expired_sessions;
         for group in groups(sessions, |a, b| b.at - a.at < SIMULTANEOUS) {
             let nodes = names(group.iter().map(|index| sessions[*index].node.clone()));
@@ -310,6 +320,7 @@ pub(crate) fn stall_text(stalls: &[&Stall]) -> String {
         StallKind::Shutdown => format!("{who} {was} shutting down"),
         StallKind::Replica => {
             let mut partitions = Vec::from_iter(stalls.iter().flat_map(|stall| &stall.partition));
+            // The list is cut short, so internal partitions go last.
             partitions.sort_by_key(|partition| partition.starts_with("__"));
             format!("{who} was running but not in the ISR of {}", first_names(&partitions, 2))
         }
@@ -377,6 +388,7 @@ pub fn quorum_outage(outage: &QuorumOutage) -> String {
             up => format!("{quorum} {length}, with {up} of {all} voters up"),
         };
     }
+
     let mut left = if voters.connected < voters.up {
         format!("down to {} of {all} connected voters", voters.connected)
     } else {
@@ -414,6 +426,7 @@ fn client_outage(outages: &[&Outage]) -> String {
             format!("{noun} {}", names(outages.iter().map(|outage| outage.client.clone())))
         }
     };
+
     let partitions = names(outages.iter().flat_map(|outage| outage.partitions.iter().cloned()));
     let place = if partitions.is_empty() { partitions } else { format!(" on {partitions}") };
     let absent = names(outages.iter().flat_map(|outage| outage.absent_members.iter().cloned()));
@@ -432,6 +445,7 @@ fn client_outage(outages: &[&Outage]) -> String {
         Symptom::ReadsLate => format!("lagged{place}"),
         _ => format!("stalled{place}"),
     };
+
     let length = how_long_at_most(outages.iter().map(|outage| outage.period()));
     let errors = distinct(outages.iter().flat_map(|outage| outage.errors.iter().cloned()));
     let mut text = format!("{who} {what} {length}");
@@ -440,6 +454,7 @@ fn client_outage(outages: &[&Outage]) -> String {
         text =
             format!("{who} {what} on and off {length}, at most {} at a time", length_text(longest));
     }
+
     if !errors.is_empty() {
         let more = if errors.len() > NAMES_MAX { ", …" } else { "" };
         text += &format!(" ({}{more})", errors[..errors.len().min(NAMES_MAX)].join(", "));
@@ -468,6 +483,7 @@ fn records(run: &Run) -> Option<String> {
     if acknowledged == 0 && parts.is_empty() {
         return None;
     }
+
     let impact = &run.impact;
     let has_loss = !impact.lost.is_empty()
         || !impact.never_stored.is_empty()
@@ -499,6 +515,7 @@ pub fn margin(run: &Run) -> Option<String> {
         whole = "cluster";
         parts.push(how_many_more(count, "in-sync replica"));
     }
+
     if parts.is_empty() {
         return None;
     }
@@ -546,6 +563,7 @@ fn missing_records(run: &Run) -> Vec<String> {
         let records = group_digits(loss.records);
         parts.push(format!("{records} LOST from {} ({}{allowed})", loss.topic, loss.cause));
     }
+
     let counts = [
         (impact.reappeared, "of them back under a later leader"),
         (
@@ -566,6 +584,7 @@ fn missing_records(run: &Run) -> Vec<String> {
     ];
     let counts = counts.into_iter().filter(|(count, _)| *count > 0);
     parts.extend(counts.map(|(count, what)| format!("{} {what}", group_digits(count))));
+
     parts.extend(impact.lost_old_data_text());
     parts.extend(of_readers(run, "skipped by", |reader| reader.skipped));
     parts.extend(of_readers(run, "redelivered to", |reader| reader.redelivered));

@@ -63,7 +63,9 @@ impl VariantTable {
             .iter()
             .position(|column| run.kafka_variant.as_ref() == Some(&column.kafka_variant));
         let Some(place) = place else { return };
+
         let column = &mut self.columns[place];
+        // Only the first run with each verdict gets a note.
         if let Some(reason) = first_reason(run)
             && !column.verdicts.contains(&run.verdict)
         {
@@ -75,6 +77,7 @@ impl VariantTable {
             .iter()
             .filter(|expected| expected.status == ExpectationStatus::Violated);
         column.violated.extend(violated.map(|expected| expected.condition.clone()));
+
         let mut seen: Vec<usize> = Vec::new();
         for VariantMeasurement { name, kind, value } in measure(run) {
             // A scenario may expect the same condition in several windows.
@@ -117,6 +120,7 @@ impl VariantTable {
             in_runs(&verdict_text(worst, &Style::default()), count, verdicts.len())
         })];
         rows.extend(self.rows());
+
         // In a narrow terminal, four variant names only fit if each is split over two lines.
         let needed: usize =
             self.columns.iter().map(|column| column.kafka_variant.len() + COLUMN_GAP).sum();
@@ -128,6 +132,7 @@ impl VariantTable {
                 _ => column.kafka_variant.clone(),
             });
         }
+
         let title = style.paint(Paint::Bold, &escape_control_chars(title));
         let mut text = format!("{title}\n{}\n", table(headings, rows, style));
         for VariantColumn { kafka_variant, notes, .. } in &self.columns {
@@ -169,6 +174,7 @@ impl MeasuredRow {
             }
             .to_owned();
         };
+
         let seconds = range_text(min, max, |micros| format!("{:.1}", micros as f64 / 1e6));
         let text = match self.kind {
             RowKind::Time => format!("{seconds} s"),
@@ -206,6 +212,7 @@ fn measure(run: &Run) -> Vec<VariantMeasurement> {
             value: without_controller(recording),
         });
     }
+
     for client in &run.clients {
         let outages =
             run.impact.outages.iter().filter(|outage| outage.operation == client.operation);
@@ -220,6 +227,7 @@ fn measure(run: &Run) -> Vec<VariantMeasurement> {
             rows.push(VariantMeasurement { name, kind, value: Some(value) });
         }
     }
+
     for expected in &run.expectations {
         let kind = match expected.kind {
             ExpectationKind::Eventually | ExpectationKind::Recovery => RowKind::Delay,
@@ -239,6 +247,7 @@ fn measure(run: &Run) -> Vec<VariantMeasurement> {
 fn without_controller(recording: &Recording) -> Option<u64> {
     let end = recording.end;
     let quorum = &recording.ensembles.iter().max_by_key(|ensemble| ensemble.voters)?.state;
+    // The answer can change only at these moments.
     let mut moments = vec![end];
     moments.extend(recording.controller.intervals(end).map(|(from, ..)| from));
     moments.extend(quorum.intervals(end).map(|(from, ..)| from));
@@ -246,6 +255,7 @@ fn without_controller(recording: &Recording) -> Option<u64> {
         moments.extend(broker.state.intervals(end).map(|(from, ..)| from));
     }
     moments.sort_unstable();
+
     let is_active = |at: u64| {
         let Some(Some(id)) = recording.controller.at(at) else { return false };
         let mut brokers = recording.brokers.iter().filter(|broker| broker.id == *id).peekable();
@@ -256,6 +266,8 @@ fn without_controller(recording: &Recording) -> Option<u64> {
             });
         is_running && quorum.at(at).is_some_and(|state| state.leader.is_some())
     };
+
+    // The time before the first controller becomes active does not count.
     let first = moments.iter().position(|at| is_active(*at))?;
     let gaps = moments[first..].windows(2).filter(|times| !is_active(times[0]));
     Some(gaps.map(|times| times[1] - times[0]).sum())

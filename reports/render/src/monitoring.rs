@@ -28,6 +28,7 @@ pub fn describe_exchange(exchange: &Exchange, style: &Style) -> String {
     let Exchange { sent, from, to, api, request, repeats, .. } = exchange;
     let version = exchange.version.map(|version| format!(" v{version}")).unwrap_or_default();
     let first = format!("[{}] {from} → {to} {api}{version} {request}", timestamp(*sent));
+
     let after =
         exchange.ended.map(|at| format!(" after {}", latency(at - sent))).unwrap_or_default();
     let errors = style.paint(Paint::Failure, &exchange.errors.join(", "));
@@ -37,6 +38,7 @@ pub fn describe_exchange(exchange: &Exchange, style: &Style) -> String {
         (None, true) => "no response is expected".to_owned(),
         (None, false) => format!("no response{after}: {errors}"),
     };
+
     if *repeats > 0 {
         let until = timestamp(exchange.last_sent);
         outcome = format!(
@@ -66,6 +68,7 @@ pub fn describe_series(
     if series.is_empty() {
         text += "  no selected metric changes\n";
     }
+
     for family in series.chunk_by(|series, next| series.metric == next.metric) {
         text += &format!("{}\n", family[0].metric);
         let width = family.iter().map(|series| series_name(series).len()).max().unwrap_or(0);
@@ -116,6 +119,7 @@ fn describe_values(metrics: &Metrics, series: &Series, scrapes: &RangeInclusive<
         }
         return text;
     }
+
     let (last_scrape, last_value) = changes[changes.len() - 1];
     text += &format!(" → … → {}", change_text(metrics, last_scrape, last_value));
     // Searching backwards finds the first of equally high values.

@@ -120,6 +120,7 @@ impl Search {
         for violation in run.violations.iter().skip(1) {
             text += &labelled("also", &violation.message, style);
         }
+
         let call_fault = run.application.as_ref().and_then(|report| report.call_fault.as_ref());
         // The application's section below names a call fault, so the title would only repeat it.
         if let Some(title) = &self.point
@@ -138,11 +139,13 @@ impl Search {
         {
             text += &labelled("fault", "none (the application fails without any fault)", style);
         }
+
         text += &application(run, style);
         text.extend(self.notes.iter().map(|note| labelled("note", note, style)));
         for missing in &run.not_simulated {
             text += &labelled("note", &format!("not simulated: {missing}"), style);
         }
+
         if !self.points.is_empty() {
             text += &labelled("tested", &self.coverage(), style);
         }

@@ -72,6 +72,7 @@ fn render(columns: &[String], rows: &[Vec<String>], narrowest: &[usize], style: 
     const LINES: TableStyle =
         TableStyle::new().header_separator(LineStyle::none().fill('─').junction('─'));
     let mut widths = widths(columns, rows, length);
+    // Narrow the widest column until the table fits.
     while !fits(&widths, style) {
         let can_shrink = (0..widths.len()).filter(|place| widths[*place] > narrowest[*place]);
         let Some(widest) = can_shrink.max_by_key(|place| widths[*place]) else {
@@ -79,19 +80,24 @@ fn render(columns: &[String], rows: &[Vec<String>], narrowest: &[usize], style: 
         };
         widths[widest] -= 1;
     }
+
     // A wrapped column needs only the width of its longest line.
     for (place, width) in widths.iter_mut().enumerate() {
         let cells = rows.iter().filter_map(|row| row.get(place)).chain([&columns[place]]);
         *width = cells.map(|cell| wrapped_length(cell, *width)).max().unwrap_or(0).max(1);
     }
+
     let mut table = Table::new();
     table.load_style(LINES).set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(columns).add_rows(rows);
     table.set_constraints(widths.into_iter().map(|width| {
         ColumnConstraint::Absolute(Width::Fixed(u16::try_from(width + PADDING).unwrap_or(u16::MAX)))
     }));
-    let lines = table.lines().map(|line| format!(" {}", line.trim_end()));
-    lines.map(|line| format!("{}\n", line.trim_end())).collect()
+    table
+        .lines()
+        .map(|line| format!(" {}", line.trim_end()))
+        .map(|line| format!("{}\n", line.trim_end()))
+        .collect()
 }
 
 /// Formats each row as a paragraph: the first cell on its own line, and the other cells below it

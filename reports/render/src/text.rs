@@ -89,6 +89,7 @@ pub fn explanation(run: &Run, style: &Style) -> String {
     writer.rows(CAUSE, &cause_rows(run, &run.diagnoses, CAUSE_ROWS_MAX));
     writer.rows(MITIGATION, &mitigation_rows(run, &run.diagnoses, MITIGATIONS_MAX));
     writer.confirm();
+
     writer.text.push('\n');
     writer.wrapped("Held: ", &held(run));
     for exemption in exemption_groups(&run.exemptions, false) {
@@ -112,23 +113,29 @@ pub fn everything(run: &Run, style: &Style) -> String {
         writer.heading("Description", "as written in the scenario");
         writer.wrapped("  ", &Vec::from_iter(run.description.split_whitespace()).join(" "));
     }
+
     writer.violations(&run.violations);
     writer.known_issues();
     writer.inconclusive_reasons();
     writer.application();
     writer.expectations();
+
     writer.rows("Impact", &impact_rows(run));
     writer.outages();
     writer.clients();
     writer.losses();
+
     writer.rows(CAUSE, &cause_rows(run, &run.diagnoses, usize::MAX));
     for diagnosis in &run.diagnoses {
-        let experiments = diagnosis.experiments.iter();
-        let lines: Vec<_> =
-            experiments.map(|experiment| experiment_text(experiment, diagnosis, run)).collect();
+        let lines: Vec<_> = diagnosis
+            .experiments
+            .iter()
+            .map(|experiment| experiment_text(experiment, diagnosis, run))
+            .collect();
         let noun = escape_control_chars(&diagnosis.subject.noun(run));
         writer.list(&format!("Changes tried for the {noun}"), &lines);
     }
+
     writer.list("Invariants", &invariant_lines(run));
     for (title, lines) in exemption_sections(run, true) {
         writer.list(title, &lines);
@@ -137,6 +144,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
     writer.text.push_str(&timeline::to_text(run_data::timeline(run), style));
     writer.final_state();
     writer.list("Notes", &run.remarks);
+
     writer.statistics();
     writer.reproduce(std::slice::from_ref(&run.reproduce));
     writer.text
@@ -226,6 +234,7 @@ impl<'r> TextReport<'r> {
         for warning in &run.warnings {
             summary += &style.wrap_after("Warning: ", &format!("{warning}."));
         }
+
         // If a Kafka version was requested explicitly, the title already includes it.
         let version = match &run.kafka_version {
             Some(version) if run.kafka_variant.is_none() => format!("  Kafka {version}"),
@@ -277,6 +286,7 @@ impl<'r> TextReport<'r> {
             let more = violations.len() - VIOLATIONS_MAX;
             rows.push(Row::new("", format!("and {more} more (--verbose)")));
         }
+
         // `accept` lists outages, and never raises a limit.
         let exceeds_limit = self.run.expectations.iter().any(|expectation| {
             expectation.kind == ExpectationKind::OutageLimit && !expectation.has_held()
@@ -362,6 +372,7 @@ impl<'r> TextReport<'r> {
         if run.impact.outages.is_empty() {
             return;
         }
+
         self.heading("Outages", "");
         let mut rows = Vec::new();
         for outage in &run.impact.outages {
@@ -428,6 +439,7 @@ impl<'r> TextReport<'r> {
             }
             self.text.push_str(&table(&state.columns, rows, self.style));
         }
+
         if !self.run.topics.is_empty() {
             self.heading("Topics", "in the format of kafka-topics --describe");
         }
@@ -459,6 +471,7 @@ impl<'r> TextReport<'r> {
             text.push_str(&format!(", {} MiB of memory at peak", group_digits(mib)));
         }
         self.wrapped("  ", &text);
+
         if let Some(contents) = &self.run.read_back {
             self.wrapped("  ", &format!("final read-back: {contents}"));
         }
@@ -509,6 +522,7 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
             format!("{} of {all} acknowledged", group_digits(*acknowledged))
         });
     }
+
     let counts = [
         (*read, "read"),
         (client.rejected, "rejected"),
@@ -526,8 +540,10 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
         parts.push(format!("{} still pending (oldest: {age})", group_digits(client.waiting)));
     }
     parts.push(format!("longest single wait {}", format_seconds(client.longest_wait)));
-    let exceptions = client.exceptions.iter();
-    let exceptions: Vec<_> = exceptions
+
+    let exceptions: Vec<_> = client
+        .exceptions
+        .iter()
         .map(|(class, records)| format!("{class} ({})", group_digits(*records)))
         .collect();
     let errors = if exceptions.is_empty() { "" } else { "; errors: " };
@@ -597,9 +613,11 @@ impl ExemptionGroup {
                 invariants.push(*invariant);
             }
         }
+
         let mut subjects = Vec::from_iter(periods.iter().flat_map(|period| &period.subject));
         subjects.sort();
         subjects.dedup();
+
         let mut reason = periods[0].reason.to_owned();
         let nouns = ["the node", "the broker", "the partition", "the client"];
         if subjects.len() > 1 && nouns.iter().any(|noun| reason.starts_with(noun)) {
@@ -607,6 +625,7 @@ impl ExemptionGroup {
         }
         let subjects =
             if subjects.is_empty() { "the cluster".to_owned() } else { first_names(&subjects, 3) };
+
         // If any period lasts until the end of the run, so does the group.
         let ends: Option<Vec<_>> = periods.iter().map(|period| period.to).collect();
         let to = ends.into_iter().flatten().max().map_or("the end".to_owned(), format_seconds);
@@ -642,6 +661,7 @@ pub(crate) fn reader_summary(reader: &ReaderSummary) -> String {
         (1, 1) => format!("{name} read the only committed record from {topic}"),
         _ => format!("{name} read {share} {committed} committed records from {topic}"),
     };
+
     if reader.unread > 0 {
         text += &format!(", {} unread", group_digits(reader.unread));
     }
@@ -664,16 +684,19 @@ pub(crate) fn held(run: &Run) -> String {
     } else if met > 0 {
         parts.push(all);
     }
+
     let results = &run.invariants;
     let mut others = results.held.len();
     let mut names = Vec::new();
     for (name, members) in INVARIANT_GROUPS {
         let count = members.iter().filter(|member| results.held.contains(member)).count();
+        // Naming a group claims that it held, so none of its members may be violated.
         if count > 0 && !members.iter().any(|member| results.violated.contains(member)) {
             others -= count;
             names.push(name.to_owned());
         }
     }
+
     names.push(if names.is_empty() {
         pluralize(others as u64, "invariant", "invariants")
     } else {

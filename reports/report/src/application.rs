@@ -190,6 +190,7 @@ impl ApplicationReport {
             facts.push(("untested", self.not_verified.join("; ")));
         }
         facts.retain(|(_, text)| !text.is_empty());
+
         let clock = if self.has_real_clock {
             REAL_CLOCK
         } else if self.has_real_dependency {

@@ -129,39 +129,57 @@ impl Subject {
     fn similar_periods(self, run: &Run, other: &Run) -> Option<Vec<Period>> {
         let (original, impact) = (&run.impact, &other.impact);
         Some(match self {
-            Self::Outage(index) => {
-                let similar = impact
-                    .outages
-                    .iter()
-                    .filter(|outage| has_same_victim(outage, &original.outages[index]));
-                similar.map(Outage::period).collect()
-            }
+            Self::Outage(index) => impact
+                .outages
+                .iter()
+                .filter(|outage| has_same_victim(outage, &original.outages[index]))
+                .map(Outage::period)
+                .collect(),
             Self::QuorumOutage(index) => {
                 let kind = original.quorum_outages[index].kind;
-                let similar = impact.quorum_outages.iter().filter(|outage| outage.kind == kind);
-                similar.map(|outage| outage.period).collect()
+                impact
+                    .quorum_outages
+                    .iter()
+                    .filter(|outage| outage.kind == kind)
+                    .map(|outage| outage.period)
+                    .collect()
             }
             Self::ControllerOutage(_) => impact.controller_outages.clone(),
             Self::Stall(index) => {
                 let Stall { kind, name, .. } = &original.stalls[index];
-                let similar =
-                    impact.stalls.iter().filter(|stall| stall.kind == *kind && stall.name == *name);
-                similar.map(|stall| stall.period).collect()
+                impact
+                    .stalls
+                    .iter()
+                    .filter(|stall| stall.kind == *kind && stall.name == *name)
+                    .map(|stall| stall.period)
+                    .collect()
             }
             Self::Partition(index) => {
                 let name = &original.partitions[index].partition;
-                let similar = impact.partitions.iter().filter(|outage| outage.partition == *name);
-                similar.map(PartitionOutage::period).collect()
+                impact
+                    .partitions
+                    .iter()
+                    .filter(|outage| outage.partition == *name)
+                    .map(PartitionOutage::period)
+                    .collect()
             }
             Self::CommitOutage(index) => {
                 let group = &original.commit_outages[index].group;
-                let similar = impact.commit_outages.iter().filter(|outage| outage.group == *group);
-                similar.map(|outage| outage.period).collect()
+                impact
+                    .commit_outages
+                    .iter()
+                    .filter(|outage| outage.group == *group)
+                    .map(|outage| outage.period)
+                    .collect()
             }
             Self::LockHandover(index) => {
                 let path = &original.lock_handovers[index].path;
-                let similar = impact.lock_handovers.iter().filter(|lock| lock.path == *path);
-                similar.map(|lock| lock.period).collect()
+                impact
+                    .lock_handovers
+                    .iter()
+                    .filter(|lock| lock.path == *path)
+                    .map(|lock| lock.period)
+                    .collect()
             }
             _ => return None,
         })
@@ -180,16 +198,19 @@ impl Subject {
             let lengths = periods.iter().map(|period| period.length(other.end()));
             return Amount::Seconds(lengths.max().unwrap_or_default());
         }
+
         let impact = &other.impact;
         Amount::Count(match self {
-            _ if let Some(original) = self.violation(run) => {
-                let mut all = other.violations.iter().chain(&other.accepted);
-                u64::from(all.any(|other| is_same_failure(other, original)))
-            }
+            _ if let Some(original) = self.violation(run) => u64::from(
+                other
+                    .violations
+                    .iter()
+                    .chain(&other.accepted)
+                    .any(|other| is_same_failure(other, original)),
+            ),
             Self::NodeFailure(index) => {
                 let original = &run.impact.node_failures[index];
-                let all = impact.node_failures.iter();
-                let similar = all.filter(|other| {
+                let similar = impact.node_failures.iter().filter(|other| {
                     other.node == original.node && original.has_error(&other.error)
                 });
                 similar.map(|failure| failure.count).sum()
@@ -275,6 +296,7 @@ impl Run {
         let outage = self.leading_outage();
         let known_issue =
             self.accepted.iter().position(|violation| violation.kind.known().is_some());
+
         let worst = [
             self.leading_violation().or(known_issue.map(Subject::KnownIssue)),
             self.if_present(Subject::LostRecords),
@@ -289,6 +311,7 @@ impl Run {
             commits.filter(|subject| self.outlasts_client_outages(*subject)),
         ];
         let mut subjects = Vec::from_iter(worst.into_iter().flatten());
+
         // These mostly follow from the subjects above, so they lead only if those do not cover
         // them.
         let (nodes, operations): (Vec<_>, Vec<_>) =
@@ -303,6 +326,7 @@ impl Run {
             candidates.retain(|candidate| self.is_independent(*candidate, &subjects));
             subjects.extend(self.longest(candidates.into_iter()));
         }
+
         if subjects.is_empty() {
             subjects.extend(self.lesser_subject());
         }
@@ -327,12 +351,16 @@ impl Run {
     /// Whether a subject starts well before, or lasts well beyond, the client outages and the
     /// leading periods that it meets.
     fn is_independent(&self, subject: Subject, leading: &[Subject]) -> bool {
-        if let Subject::Stall(index) = subject {
-            let mut failures = self.impact.node_failures.iter();
-            if failures.any(|failure| failure.node == self.impact.stalls[index].name) {
-                return false;
-            }
+        if let Subject::Stall(index) = subject
+            && self
+                .impact
+                .node_failures
+                .iter()
+                .any(|failure| failure.node == self.impact.stalls[index].name)
+        {
+            return false;
         }
+
         let period = subject.period(self);
         let widened = Period { from: period.from.saturating_sub(NOTABLE), ..period };
         let is_partition = matches!(subject, Subject::Partition(_));
@@ -341,6 +369,7 @@ impl Run {
         let outages =
             self.impact.outages.iter().filter(|outage| is_partition || !self.is_minor(outage));
         let periods = leading.iter().filter_map(|other| other.periods_in(self, self)).flatten();
+
         periods.chain(outages.map(Outage::period)).all(|other| {
             let starts_well_before = is_node_stall && period.from + 10 * NOTABLE < other.from;
             let lasts_well_beyond = period.length(self.end()) > 2 * other.length(self.end());

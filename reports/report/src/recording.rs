@@ -365,8 +365,14 @@ impl Events {
             events.partition.push(partition.map_or(-1, |index| index as i64));
             let logger = line.logger.map(|name| index_of(&mut events.names, &name.to_owned()));
             events.logger.push(logger.map_or(-1, |index| index as i64));
-            let before = causes.into_iter().filter_map(|cause| index.checked_sub(cause));
-            events.causes.push(before.filter(|distance| *distance > 0).collect());
+            // A cause is stored as its distance back from the event.
+            events.causes.push(
+                causes
+                    .into_iter()
+                    .filter_map(|cause| index.checked_sub(cause))
+                    .filter(|distance| *distance > 0)
+                    .collect(),
+            );
         }
         events
     }

@@ -100,6 +100,7 @@ pub fn wrap_words(text: &str, room: usize) -> Vec<String> {
     if words.is_empty() {
         return Vec::new();
     }
+
     // Set the options explicitly: the `textwrap` defaults depend on Cargo features, which another
     // crate in a user's build may enable.
     let options = Options::new(room)
@@ -107,8 +108,10 @@ pub fn wrap_words(text: &str, room: usize) -> Vec<String> {
         .word_separator(WordSeparator::AsciiSpace)
         .break_words(false)
         .word_splitter(WordSplitter::NoHyphenation);
+
     let mut joined = words[0].clone();
     for (previous, word) in words.iter().zip(&words[1..]) {
+        // A number stays on the same line as its unit.
         let is_unit = previous.ends_with(|last: char| last.is_ascii_digit())
             && matches!(word.trim_end_matches([',', '.', ';', ':', ')']), "s" | "ms" | "%");
         joined.push(if is_unit { NO_BREAK_SPACE } else { ' ' });

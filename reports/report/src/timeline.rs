@@ -282,8 +282,11 @@ impl Timeline {
         partition: Option<&str>,
         max: usize,
     ) -> Vec<usize> {
-        let before = self.entries[..self.index_after(at)].iter().enumerate();
-        let mut lines: Vec<_> = before.filter(|(_, line)| line.may_concern(partition)).collect();
+        let mut lines: Vec<_> = self.entries[..self.index_after(at)]
+            .iter()
+            .enumerate()
+            .filter(|(_, line)| line.may_concern(partition))
+            .collect();
         if let Some(from) = from {
             let events = lines.iter().map(|(_, line)| *line).filter(|line| line.is_event());
             let steps = events.clone().map(|line| line.step).collect();
@@ -308,6 +311,7 @@ impl Timeline {
                 event_of_step[line.step as usize] = Some(index);
             }
         }
+
         // For each step, the nearest steps in its causal chain that have events, including the step
         // itself.
         let mut nearest = vec![NearestSteps::default(); self.steps.len() + 1];
@@ -317,6 +321,7 @@ impl Timeline {
                 None => self.nearest_before(&nearest, step),
             };
         }
+
         let mut last_fault_of = BTreeMap::new();
         let mut all_causes = vec![Vec::new(); self.entries.len()];
         for (index, line) in self.entries.iter().enumerate() {
@@ -327,8 +332,11 @@ impl Timeline {
                 TimelineKind::Event | TimelineKind::KeyEvent => self.nearest_before(&nearest, step),
                 TimelineKind::Outage | TimelineKind::Violation => nearest[step],
             };
-            let events = steps.0.iter().filter_map(|step| event_of_step[*step as usize]);
-            let mut causes: Vec<usize> = events.collect();
+            let mut causes: Vec<usize> =
+                steps.0.iter().filter_map(|step| event_of_step[*step as usize]).collect();
+
+            // Add the latest fault on a node involved. An outage or a violation without one gets
+            // the latest fault on any node.
             let nodes = causes.iter().map(|cause| &self.entries[*cause].node).chain([&line.node]);
             let mut fault = nodes.filter_map(|node| last_fault_of.get(node)).max();
             if fault.is_none() && !line.is_event() {
@@ -398,6 +406,7 @@ fn line_to_text(
     if !style.colour {
         return text;
     }
+
     // Add colours last, because escape sequences would count as characters.
     let rest = text.get(before.len()..).unwrap_or_default().trim_end_matches('\n');
     let at = style.paint(Paint::Dim, &at);

@@ -20,6 +20,7 @@ impl Run {
             let message = format!("the run was aborted at {}", format_seconds(self.end()));
             missing.push(InconclusiveKind::RunAborted.with(message));
         }
+
         let mut has_failed = !self.violations.is_empty();
         for expectation in &self.expectations {
             match expectation.status {
@@ -32,9 +33,11 @@ impl Run {
                 }
             }
         }
+
         // An earlier call may have added the same reasons.
         missing.retain(|reason| !self.inconclusive_reasons.contains(reason));
         self.inconclusive_reasons.append(&mut missing);
+
         self.verdict = if has_failed {
             Verdict::Fail
         } else if self.inconclusive_reasons.is_empty() {

@@ -76,6 +76,7 @@ pub fn groups<'g, 'r>(rows: &'g [ClientRow<'r>]) -> Vec<ClientGroup<'g, 'r>> {
     }
     let lasting = rows.iter().filter(|row| row.impact() == ClientImpact::Lasting);
     let is_by_topic = topics(lasting).len() <= LASTING_TOPICS_MAX;
+
     let mut groups: Vec<ClientGroup<'g, 'r>> = Vec::new();
     for row in rows {
         let impact = row.impact();

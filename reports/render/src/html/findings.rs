@@ -28,6 +28,7 @@ pub fn findings(run: &Run) -> Findings {
     for (label, text) in run.application.iter().flat_map(|application| application.facts()) {
         fields.push(("Application", sentence(&format!("{label}: {text}"))));
     }
+
     let (mut impact, omitted) = main_impact_rows(run, ROWS_MAX);
     if omitted > 0 {
         impact.push(Row::new("", format!("and {omitted} more (--verbose)")));
@@ -42,6 +43,7 @@ pub fn findings(run: &Run) -> Findings {
             fields.push((title, format!("{label}{separator}{text}")));
         }
     }
+
     fields.push(("Held", text::held(run)));
     for (label, lines) in text::exemption_sections(run, false) {
         fields.extend(lines.iter().map(|line| (label, format!("{line}."))));
@@ -61,16 +63,16 @@ fn sentence(text: &str) -> String {
 
 fn headline(run: &Run) -> String {
     let mut sentences = Vec::new();
-    let mut violations = run.violations.iter();
     if run.impact.lost_records() > 0 {
         // The loss leads the headline.
     } else if let Some(violation) =
-        violations.find(|violation| !is_expectation(&violation.invariant))
+        run.violations.iter().find(|violation| !is_expectation(&violation.invariant))
     {
         sentences.push(format!("Invariant violated: {}.", violation.message));
     } else if !run.violations.is_empty() {
         sentences.push("The run did not meet the scenario's expectations.".to_owned());
     }
+
     sentences.push(crate::headline::headline(run));
     if run.verdict == Verdict::Pass
         && let Some(application) = &run.application

@@ -140,6 +140,7 @@ pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
         lanes.push(lane(APPLICATION, &node.name, instance(node, recording.end)));
     }
     lanes.extend(clients(run, recording));
+
     let several = recording.ensembles.iter().filter(|ensemble| !ensemble.is_kraft).count() > 1;
     for (index, ensemble) in recording.ensembles.iter().enumerate() {
         let group = if ensemble.is_kraft { CONTROLLERS } else { ZOOKEEPER };
@@ -152,9 +153,11 @@ pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
         let servers = ensemble.servers.iter().map(|index| &recording.servers[*index]);
         lanes.extend(servers.map(|node| lane(group, &node.name, server(node, recording.end))));
     }
+
     lanes.extend(
         recording.brokers.iter().map(|node| lane(BROKERS, &node.name, broker(node, recording))),
     );
+
     let mut partitions: Vec<_> = recording.partitions.iter().collect();
     // In KRaft mode, the replicas left behind by a deleted topic have no state to show.
     partitions.retain(|partition| !recording.is_kraft || partition.state.last().is_some());
@@ -166,12 +169,14 @@ pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
             .filter(|partition| !partition.is_internal || !partition.losses.is_empty());
         partitions.truncate(PARTITIONS_MAX.min(important.count() + INTERNAL_PARTITIONS_MAX));
     }
+
     let more = count - partitions.len();
     lanes.extend(partitions.into_iter().map(|shown| partition(shown, recording)));
     if more > 0 {
         let name = message!("and-more", "and {more} more");
         lanes.push(Lane { name, ..lane(PARTITIONS, "", Vec::new()) });
     }
+
     lanes.extend(lost_records(recording));
     lanes.extend(violations(run));
     lanes
@@ -259,6 +264,8 @@ fn steps(recording: &Recording) -> Vec<Lane> {
             others.push(bar);
             continue;
         }
+
+        // A fault takes the first lane in which it overlaps no other.
         let free = lanes.iter().position(|lane| lane.last().is_none_or(|last| last.to <= bar.from));
         let bars = split_at_repairs(bar, step, recording);
         match free {
@@ -268,6 +275,7 @@ fn steps(recording: &Recording) -> Vec<Lane> {
             None => lanes[STEP_LANES_MAX - 1].extend(bars),
         }
     }
+
     if !others.is_empty() {
         lanes.push(others);
     }
@@ -283,6 +291,7 @@ fn split_at_repairs(mut bar: Bar, step: &Step, recording: &Recording) -> Vec<Bar
     for restart in later.filter(|other| other.is_start) {
         let before = left.len();
         left.retain(|node| !restart.nodes.contains(node));
+        // Only a restart of some of the nodes, but not all, splits the bar.
         if step.kind == StepKind::Process && (1..before).contains(&left.len()) {
             bars.push(Bar { to: restart.at, ..bar });
             bar = Bar::new(
@@ -357,6 +366,7 @@ fn client(row: &ClientRow<'_>, recording: &Recording) -> Vec<Bar> {
 fn client_group(group: &ClientGroup<'_, '_>, recording: &Recording) -> Lane {
     let mut outages: Vec<_> = group.outages().collect();
     outages.sort_by_key(|outage| outage.from);
+    // Overlapping outages merge into one bar, labelled with the longest of them.
     let mut bars: Vec<Bar> = Vec::new();
     let mut longest = 0;
     for bar in outages.into_iter().map(|outage| stopped(outage, recording)) {
@@ -366,6 +376,7 @@ fn client_group(group: &ClientGroup<'_, '_>, recording: &Recording) -> Lane {
             bars.push(bar);
             continue;
         };
+
         longest = longest.max(bar_length);
         last.to = last.to.max(bar.to);
         if bar.look == Look::Unexpected {
@@ -379,8 +390,9 @@ fn client_group(group: &ClientGroup<'_, '_>, recording: &Recording) -> Lane {
             message!("bar-outages", "outages up to {length}")
         };
     }
-    let works = group.members.iter().filter_map(|row| works(row, recording));
-    let works = works.min_by_key(|bar| bar.from);
+
+    let works =
+        group.members.iter().filter_map(|row| works(row, recording)).min_by_key(|bar| bar.from);
     lane(CLIENTS, &group.short_name(), works.into_iter().chain(bars).collect())
 }
 
@@ -393,6 +405,7 @@ fn quorum(ensemble: &Ensemble, recording: &Recording) -> Vec<Bar> {
     let mut changes: Vec<u64> = changes.collect();
     changes.sort_unstable();
     changes.dedup();
+
     let mut bars: Vec<Bar> = Vec::new();
     for (from, to, state) in ensemble.state.intervals(recording.end) {
         let within = changes.iter().copied().filter(|at| from < *at && *at < to);
@@ -464,27 +477,37 @@ fn broker(broker: &Broker, recording: &Recording) -> Vec<Bar> {
         };
         Bar::new(from, to, look, text)
     });
-    let controls = broker.controller_epoch.intervals(end).filter(|(.., epoch)| epoch.is_some());
-    let controls = controls.map(|(from, to, _)| {
-        Bar::new(from, to, Look::Leads, message!("bar-controller", "controller"))
-    });
+
+    let controls =
+        broker.controller_epoch.intervals(end).filter(|(.., epoch)| epoch.is_some()).map(
+            |(from, to, _)| {
+                Bar::new(from, to, Look::Leads, message!("bar-controller", "controller"))
+            },
+        );
+
     let session = if recording.is_kraft {
         phrase!("bar-unfenced", "unfenced")
     } else {
         phrase!("bar-session", "ZooKeeper session")
     };
-    let sessions = broker.registered.intervals(end).filter(|(.., is_registered)| **is_registered);
-    let sessions =
-        sessions.map(|(from, to, _)| Bar::new(from, to, Look::Session, session.message()));
+    let sessions = broker
+        .registered
+        .intervals(end)
+        .filter(|(.., is_registered)| **is_registered)
+        .map(|(from, to, _)| Bar::new(from, to, Look::Session, session.message()));
     states.chain(controls).chain(sessions).collect()
 }
 
 fn partition(partition: &Partition, recording: &Recording) -> Lane {
-    let states = partition.state.intervals(recording.end);
-    let states: Vec<_> =
-        states.filter_map(|(from, to, state)| Some((from, to, state.as_ref()?))).collect();
+    let states: Vec<_> = partition
+        .state
+        .intervals(recording.end)
+        .filter_map(|(from, to, state)| Some((from, to, state.as_ref()?)))
+        .collect();
     let largest = states.iter().map(|(.., state)| state.isr.len()).max().unwrap_or(0);
+    // The height of a bar is the share of the replicas that are in sync.
     let replicas = partition.replicas.len().max(largest).max(1) as f64;
+
     let mut bars = Vec::new();
     for (from, to, state) in states {
         let served = partition.served_by.intervals(recording.end);
@@ -508,6 +531,7 @@ fn partition(partition: &Partition, recording: &Recording) -> Lane {
             bars.push(Bar { broker: leader, height, ..bar });
         }
     }
+
     let minimum = Some(partition.min_insync_replicas as f64 / replicas);
     Lane { minimum, ..lane(PARTITIONS, &partition.name, bars) }
 }

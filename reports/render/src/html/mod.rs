@@ -69,6 +69,7 @@ impl<'r> PageData<'r> {
         let mitigations = run_data::mitigated_runs(run).iter().filter_map(|(change, run)| {
             Some(MitigatedRun { change, lanes: impact_lanes(run, run_data::recording(run)?) })
         });
+
         Some(Self {
             recording,
             lanes: lanes(run, recording),
@@ -140,6 +141,7 @@ fn fill(template: &str, connect: &str, title: &str, body: &str, data: &impl Seri
     let data = data.replace('<', "\\u003c");
     let parts =
         [("{connect}", connect), ("{title}", &title), ("{report}", body), ("{data}", &data)];
+
     // Only the template is searched, because the inserted texts may contain placeholders too.
     let mut page = String::new();
     let mut rest = template;
@@ -256,6 +258,7 @@ impl HtmlReport<'_> {
             Some(_) => ": the outage violates no invariant",
             None => "",
         };
+
         self.html.push_str(&format!(
             "<header><p class=\"verdict {word}\"><b>{word}{meaning}</b> <span>{name}</span> \
              <span>simulated with seed {}</span></p><h1>{}</h1><dl>",
@@ -269,6 +272,7 @@ impl HtmlReport<'_> {
             let fields: Vec<_> = fields.iter().map(|(_, field)| with_code(field)).collect();
             self.html.push_str(&format!("<dt>{label}</dt><dd>{}</dd>", fields.join("<br>")));
         }
+
         self.caveats();
         let fields: String = findings.fields.iter().map(|(_, field)| field.as_str()).collect();
         self.html.push_str(&format!(
@@ -296,9 +300,11 @@ impl HtmlReport<'_> {
         if rows.is_empty() {
             return;
         }
+
         let names_topics = client_groups::has_several_topics(&rows);
         let clients: String = rows.iter().map(|row| self.client_row(row, names_topics)).collect();
         let clients = format!("<table><tbody>{clients}</tbody></table>");
+
         let groups = client_groups::groups(&rows);
         let groups: String = groups.iter().map(|group| self.group_row(group)).collect();
         let html = if groups.is_empty() {
@@ -352,6 +358,7 @@ impl HtmlReport<'_> {
                 )
             }
         };
+
         let clients = match group.members[..] {
             [only] => only.operation.to_owned(),
             [first, second] => format!("{}, {}", first.operation, second.operation),
@@ -397,6 +404,7 @@ impl HtmlReport<'_> {
             let title = escape(&title);
             self.html.push_str(&format!("<dt class=\"failure\">{title}</dt><dd>{text}</dd>"));
         }
+
         let more = self.run.violations.len().saturating_sub(VIOLATIONS_MAX);
         if more > 0 {
             self.html.push_str(&format!("<dt></dt><dd>and {more} more (see the logs)</dd>"));
@@ -411,9 +419,12 @@ impl HtmlReport<'_> {
                 "<dt>Unexplained failure</dt><dd>{UNEXPLAINED} <code>{command}</code></dd>"
             ));
         }
+
         for issue in run.known_issues() {
-            let mut all = run.violations.iter().chain(&run.accepted);
-            let first = all
+            let first = run
+                .violations
+                .iter()
+                .chain(&run.accepted)
                 .find(|violation| violation.kind.known() == Some(issue))
                 .expect("a violation has this issue");
             let at = format_seconds(first.at);

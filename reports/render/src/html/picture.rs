@@ -28,6 +28,7 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
     let longest = lanes.iter().map(|lane| lane.name.to_string().chars().count()).max().unwrap_or(0);
     let names = (longest as f64 * LETTER_WIDTH + 16.0).clamp(NAMES_WIDTH_MIN, NAMES_WIDTH_MAX);
     let scale = |at: u64| names + (WIDTH - names) * at as f64 / end.max(1) as f64;
+
     let mut y = 0.0;
     let mut group = None;
     let mut content = String::new();
@@ -37,6 +38,7 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
             y += GROUP_GAP;
         }
         group = Some(&lane.group);
+
         let height = if lane.minimum.is_some() { PARTITION_LANE_HEIGHT } else { LANE_HEIGHT };
         let name = lane.name.to_string();
         let name = if name.is_empty() && is_first { lane.group.to_string() } else { name };
@@ -45,6 +47,8 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
             "<text class=\"name\" x=\"0\" y=\"{middle:.0}\">{}</text>",
             escape(&name)
         ));
+
+        // A label beside a bar may extend as far as the next bar.
         let ends = lane.bars.iter().skip(1).map(|next| scale(next.from)).chain([WIDTH]);
         for (bar, end) in lane.bars.iter().zip(ends) {
             content.push_str(&draw(bar, y, height, end, &scale));
@@ -58,6 +62,8 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
         }
         y += height;
     }
+
+    // The time axis.
     for tick in 0..=AXIS_INTERVALS {
         let at = end * tick / AXIS_INTERVALS;
         let anchor = if tick == AXIS_INTERVALS { "end" } else { "start" };
@@ -68,6 +74,7 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
             format_length(at)
         ));
     }
+
     let height = y + 26.0;
     format!(
         "<svg class=\"lanes\" viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" \
@@ -79,6 +86,7 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
 /// goes next to the bar, provided that it fits before `end`.
 fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> String {
     let x = scale(bar.from);
+    // The minimum width keeps an instantaneous event visible.
     let width = (scale(bar.to) - scale(bar.from)).max(2.0);
     let full = if bar.height.is_some() { lane - 8.0 } else { BAR_HEIGHT };
     let height = full * bar.height.unwrap_or(1.0);
@@ -86,6 +94,7 @@ fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> 
         Look::Session => (y + lane - 4.0, 2.0),
         _ => (y + (lane - full) / 2.0 + full - height, height),
     };
+
     let broker =
         bar.broker.map(|index| format!(" broker-{}", index % BROKER_COLOURS)).unwrap_or_default();
     let shape = format!(
@@ -93,6 +102,8 @@ fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> 
          height=\"{height:.1}\"/>",
         bar.look.css_class()
     );
+
+    // The label goes inside the bar if it fits. That of a step or a failure may also go beside it.
     let needed = bar.text.to_string().chars().count() as f64 * LETTER_WIDTH + 8.0;
     let (class, x) = match bar.look {
         Look::Session => return shape,

@@ -106,11 +106,12 @@ impl SweepSummary {
             verdict_text(self.verdict(), style)
         };
         let mut text = format!("{verdict}  {runs}: {counts}{unreached}\n\n");
-        let failures = self
+
+        let mut failures: Vec<_> = self
             .scenarios
             .iter()
-            .flat_map(|scenario| scenario.failures.iter().map(move |failure| (scenario, failure)));
-        let mut failures: Vec<_> = failures.collect();
+            .flat_map(|scenario| scenario.failures.iter().map(move |failure| (scenario, failure)))
+            .collect();
         failures.sort_by_key(|(_, failure)| Reverse(failure.verdict()));
         for (scenario, failure) in failures.iter().take(FAILURES_SHOWN_MAX) {
             let verdict = verdict_text(failure.verdict(), style);
@@ -127,6 +128,7 @@ impl SweepSummary {
             let more = failures.len() - FAILURES_SHOWN_MAX;
             text.push_str(&format!("and {more} more distinct failures\n\n"));
         }
+
         if let Some(command) =
             self.scenarios.iter().find_map(|scenario| scenario.report_command.as_ref())
         {
@@ -143,6 +145,7 @@ impl SweepSummary {
         let all_passed = self.scenarios.iter().all(|scenario| scenario.failures.is_empty());
         let mut columns = vec!["scenario", "runs", "pass", "fail", "inconclusive"];
         columns.extend(if all_passed { &["simulated"][..] } else { &["first seed", "failures"] });
+
         let mut scenarios: Vec<_> = self.scenarios.iter().collect();
         scenarios.sort_by_key(|scenario| Reverse(scenario.verdict()));
         let mut rows = Vec::new();
@@ -192,6 +195,7 @@ impl SweepSummary {
                 .iter()
                 .map(|point| (point, scenario.runs_reaching(point)))
                 .collect();
+            // Points that were never reached come first.
             coverage_points.sort_by_key(|(_, count)| *count > 0);
             let coverage_points =
                 coverage_points.iter().map(|(coverage_point, count)| match count {
@@ -203,6 +207,7 @@ impl SweepSummary {
                 &style.wrap_after(&name, &coverage_points.collect::<Vec<_>>().join(", ")),
             );
         }
+
         if text.is_empty() {
             return text;
         }
@@ -328,6 +333,7 @@ impl ScenarioRuns {
         let (first, last) = self.seeds;
         let counts = verdict_counts(|verdict| self.count(verdict));
         let mut line = format!("{verdict}  {name}  seeds {first}..{last}  {counts}");
+
         if let Some(worst) = self.worst_failure() {
             let reason = if worst.verdict() == Verdict::Inconclusive {
                 escape_control_chars(&worst.reason())

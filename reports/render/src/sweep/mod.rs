@@ -134,6 +134,7 @@ impl From<&Run> for SweptRun {
         // The summary derives its verdict from the failures.
         assert!(run.verdict == Verdict::Pass || !failures.is_empty(), "a verdict has a reason");
         failures.sort_by_key(|failure| failure.class);
+
         let exemptions: BTreeSet<_> =
             run.exemptions.iter().map(|period| period.exemption).collect();
         Self {
@@ -278,6 +279,7 @@ impl SweepSummary {
         }
         self.known.add(run);
         self.impact.add(run.seed, &run.impact);
+
         let failures = self.reported_failures(run);
         self.scenario_of(run).add(run, &failures);
         if failures.is_empty() && !run.known.is_empty() {
@@ -291,6 +293,7 @@ impl SweepSummary {
                     self.first_counterexample = Some(candidate);
                 }
             }
+
             let entry = self.failures.entry(failure.key.clone());
             let (shown, group) = entry.or_insert_with(|| (failure.clone(), RunGroup::new(run)));
             group.add(run);
@@ -519,6 +522,7 @@ impl SweepSummary {
         if self.verdict() != Verdict::Pass {
             return counts;
         }
+
         // At this failure rate, this many consecutive passes have a probability of 5 %.
         let rate = 1.0 - 0.05_f64.powf(1.0 / runs as f64);
         // Never round an upper bound down.
@@ -607,6 +611,7 @@ impl SweepSummary {
         for remark in self.remarks() {
             text += &style.wrap_after("", &remark);
         }
+
         for (failure, group) in self.groups() {
             let run = &group.simplest;
             let (invariant, message) = (failure.title(), &failure.message);
@@ -628,6 +633,7 @@ impl SweepSummary {
                 text.push_str(&format!("{}    {command}\n", style.wrap_after("  ", UNEXPLAINED)));
             }
         }
+
         // The counterexample follows, and is what the reader needs.
         if self.first_counterexample.is_some()
             && self.scopes.iter().all(|(_, scope)| scope.has_own_clients)
@@ -641,6 +647,7 @@ impl SweepSummary {
                  and pass that file as `--baseline`.",
             );
         }
+
         text.push_str(&self.impact.render(style));
         let coverage = self.coverage_lines();
         if !coverage.is_empty() {
@@ -648,6 +655,7 @@ impl SweepSummary {
             text.extend(coverage.iter().map(|line| style.wrap_after("  - ", line)));
         }
         text.push_str(&self.known.render(style));
+
         let hours = self.simulated_seconds / 3600.0;
         let cpu = self.cpu_seconds;
         text.push_str(&format!("\n{hours:.1} simulated hours in {cpu:.0} s of CPU time\n"));
@@ -672,6 +680,7 @@ impl SweepSummary {
                 "shrink": run.report_command,
             }));
         }
+
         let mut known_issues = Vec::new();
         for (issue, group) in self.known.sorted() {
             known_issues.push(json!({
@@ -681,6 +690,7 @@ impl SweepSummary {
                 "reproduce": group.simplest.reproduce,
             }));
         }
+
         json!({
             "verdict": self.verdict(),
             "runs": self.runs(),
@@ -707,6 +717,7 @@ impl SweepSummary {
         for (label, row) in self.scope_rows() {
             text += &format!("**{label}:** {}\n\n", markdown::text(&row));
         }
+
         if !self.failures.is_empty() {
             text.push_str("| invariant | runs | observed | replay |\n|---|---|---|---|\n");
             for (failure, group) in self.groups() {
@@ -720,6 +731,7 @@ impl SweepSummary {
             }
             text.push('\n');
         }
+
         for (failure, group) in self.groups() {
             if let Some(command) = group.report_command(failure) {
                 let invariant = failure.title();
@@ -727,6 +739,7 @@ impl SweepSummary {
                 text.push_str(&format!("**{invariant}**: {UNEXPLAINED} {command}\n\n"));
             }
         }
+
         for remark in self.remarks() {
             text += &format!("{}\n\n", markdown::text(&remark));
         }
@@ -761,15 +774,18 @@ impl SweepSummary {
         let passed = self.count(Verdict::Pass);
         let errors = usize::from(self.why_incomplete().is_some());
         let mut accepted = self.known.sorted();
+        // A known issue that failed a run is listed as a failure, and not also as skipped.
         accepted.retain(|(issue, _)| !self.failures.contains_key(&issue.name));
         let mut not_run = self.skipped.clone();
         for claim in self.scopes.iter().flat_map(|(_, scope)| &scope.not_applicable) {
             not_run.push((claim.clone(), "not applicable under random faults".to_owned()));
         }
         let skipped = accepted.len() + not_run.len();
+        // All passed runs together form one test case.
         let tests = self.failures.len() + skipped + errors + usize::from(passed > 0);
         let failures = self.failures.len();
         let time = self.cpu_seconds;
+
         let mut text = format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite \
              name=\"rehearsal\" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\" \
@@ -797,6 +813,7 @@ impl SweepSummary {
                  </testcase>\n"
             ));
         }
+
         for (issue, group) in accepted {
             let name = escape_xml(&issue.name);
             let description = escape_xml(&issue.paragraph());
@@ -807,6 +824,7 @@ impl SweepSummary {
                  message=\"{description}\">seeds {seeds}\n{command}</skipped>\n    </testcase>\n"
             ));
         }
+
         for (title, reason) in &not_run {
             let title = escape_xml(title);
             let reason = escape_xml(reason);
@@ -815,6 +833,7 @@ impl SweepSummary {
                  message=\"{reason}\"/>\n    </testcase>\n"
             ));
         }
+
         if let Some(why) = self.why_incomplete() {
             let why = escape_xml(why);
             text.push_str(&format!(

@@ -29,12 +29,14 @@ impl SweepSummary {
         }
         body += &table("Failures", &failures);
         body += &list("Impact", &self.impact.lines());
+
         if let Some((heading, report)) = run {
             let (heading, report) = (escape(heading), escape(report));
             body += &format!(
                 "<h2>{heading}</h2><iframe title=\"{heading}\" srcdoc=\"{report}\"></iframe>"
             );
         }
+
         let mut known = String::new();
         for (issue, group) in self.known.sorted() {
             known += &self.row(&issue.name, &issue.what_happens, group);

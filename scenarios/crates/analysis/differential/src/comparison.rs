@@ -165,6 +165,7 @@ impl ComparedTime {
 /// If `simulated` is empty.
 pub fn compare(real: &[&Observation], simulated: &[Observation]) -> Comparison {
     let matches: Vec<_> = real.iter().map(|run| find_match(run, simulated)).collect();
+
     let mut times: Vec<ComparedTime> = Vec::new();
     for (run, found) in real.iter().zip(&matches) {
         let closest: Vec<_> = found.closest.iter().map(|index| &simulated[*index]).collect();
@@ -175,11 +176,13 @@ pub fn compare(real: &[&Observation], simulated: &[Observation]) -> Comparison {
             }
         }
     }
+
     // Every client has an entry for every step, even if no run has an outage there.
     times.retain(|time| {
         let longest = time.real.max.max(time.simulated.map_or(0, |span| span.max));
         time.measure != Measure::Outage || longest > 0
     });
+
     let agreement = if !matches.iter().all(Match::has_same_order) {
         Agreement::OtherOrder
     } else if times.iter().all(ComparedTime::agrees) {
@@ -201,6 +204,7 @@ fn find_match(real: &Observation, simulated: &[Observation]) -> Match {
     let least = distances.iter().min().expect("some seeds were simulated");
     let closest: Vec<_> =
         (0..simulated.len()).filter(|index| distances[*index] == *least).collect();
+
     let first = &simulated[closest[0]];
     Match {
         differences: differences(real, first),
@@ -215,6 +219,7 @@ fn differences(real: &Observation, simulated: &Observation) -> Vec<Difference> {
     let mut real = real.facts();
     let mut simulated = simulated.facts();
     let subjects: BTreeSet<_> = real.keys().chain(simulated.keys()).copied().collect();
+
     let mut differences = Vec::new();
     for subject in subjects {
         let mut real = real.remove(subject).unwrap_or_default();
@@ -235,6 +240,7 @@ fn differences(real: &Observation, simulated: &Observation) -> Vec<Difference> {
 /// Pairs each time in a real run with the corresponding times in the simulated runs.
 fn compare_times(real: &Observation, simulated: &[&Observation]) -> Vec<ComparedTime> {
     let mut times = Vec::new();
+    // The time from the preceding step to each change.
     for (index, change) in real.changes.iter().enumerate() {
         let Some(step) = real.steps.iter().rposition(|step| step.at <= change.at) else { continue };
         let so_far =
@@ -253,6 +259,8 @@ fn compare_times(real: &Observation, simulated: &[&Observation]) -> Vec<Compared
             simulated: others,
         });
     }
+
+    // Each client's outages before the first step, and after every step.
     let steps = (0..real.steps.len()).map(|index| Some(step_key(&real.steps, index)));
     for step in [None].into_iter().chain(steps) {
         for (index, client) in real.clients.iter().enumerate() {

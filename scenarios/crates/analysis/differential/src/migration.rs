@@ -88,9 +88,12 @@ impl MigrationObserver {
     ) -> Vec<(&'static str, MigrationFact)> {
         let mut facts = Vec::new();
         let Some(migration) = &kafka.migration else { return facts };
+
+        // A znode may name a former leader, so the leader of every epoch is kept.
         let leaders =
             kafka.controllers.iter().filter_map(|node| Some((node.active_epoch?, node.id)));
         self.kraft_leaders.extend(leaders);
+
         if let NodeEvent::Broker(BrokerEvent::Migration(MigrationEvent::Transitioned(state))) =
             event
             && *state > DriverState::Inactive
@@ -101,6 +104,7 @@ impl MigrationObserver {
             self.is_finalized = true;
             facts.push((SUBJECT, MigrationFact::Finalized));
         }
+
         let has_new_owner =
             kafka.changes.iter().any(|change| matches!(change, StateChange::OwnerChanged));
         if has_new_owner && !migration.is_claimed {
@@ -111,12 +115,14 @@ impl MigrationObserver {
                 migration.zk_epoch() < states.map(|state| state.controller_epoch).max();
             facts.push((SUBJECT, MigrationFact::RolledBack { is_epoch_behind }));
         }
+
         for path in [CONTROLLER, CONTROLLER_EPOCH, MIGRATION] {
             let data = migration.znodes.get(path).map(|(data, _)| data.clone());
             let previous = self.znodes.insert(path, data.clone()).flatten();
             if previous == data {
                 continue;
             }
+
             let fact = self.read(path, migration).unwrap_or(MigrationFact::Unreadable);
             if path == MIGRATION {
                 if self.progress.as_ref() == Some(&fact) {

@@ -279,12 +279,14 @@ impl Observer {
                 topics.push(topic);
             }
         }
+
         let mut placed = BTreeSet::new();
         for topic in topics {
             for number in 0..topic.partitions {
                 placed.insert(TopicPartition::new(&*topic.name, number));
             }
         }
+
         Self {
             placed,
             is_moved: plan.is_moved,
@@ -317,7 +319,9 @@ impl Observer {
             NodeEvent::KafkaClient(_) => {}
             _ => {
                 self.note_zookeeper_leader(at, history);
-                self.note_metadata(at, &history.kafka);
+                self.note_controller(at, &history.kafka);
+                self.note_brokers(at, &history.kafka);
+                self.note_partition_changes(at, &history.kafka);
                 for (subject, fact) in self.migration.on_event(event, &history.kafka) {
                     self.add(at, subject.to_owned(), Fact::Migration(fact));
                 }
@@ -340,13 +344,16 @@ impl Observer {
         }
     }
 
-    fn note_metadata(&mut self, at: u64, kafka: &KafkaState) {
+    fn note_controller(&mut self, at: u64, kafka: &KafkaState) {
         // A migration has two controller epochs, so its elections are recorded as `/controller`
         // facts.
         if kafka.migration.is_none() && kafka.controller_epoch() > self.controller_epoch {
             self.controller_epoch = kafka.controller_epoch();
             self.add(at, "controller".to_owned(), Fact::Elected);
         }
+    }
+
+    fn note_brokers(&mut self, at: u64, kafka: &KafkaState) {
         for broker in &kafka.brokers {
             if kafka.is_id_registered(broker.id) {
                 if self.registered.insert(broker.id) {
@@ -356,6 +363,9 @@ impl Observer {
                 self.add(at, broker.name.clone(), Fact::Fenced);
             }
         }
+    }
+
+    fn note_partition_changes(&mut self, at: u64, kafka: &KafkaState) {
         let is_kraft = kafka.metadata_owner() == MetadataOwner::KRaft;
         for change in &kafka.changes {
             match change {
@@ -428,11 +438,13 @@ impl Observer {
                 action: step.action.clone(),
             });
         }
+
         // A real cluster starts before the run, so ignore startup events.
         let first_step_at = steps.first().map_or(u64::MAX, |step| step.at);
         self.changes.retain(|change| {
             change.at >= first_step_at || matches!(change.fact, Fact::State(_) | Fact::Created)
         });
+
         let violations = run.violations.iter().chain(&run.accepted);
         let mut failures = Vec::from_iter(violations.map(|violation| Failure {
             invariant: violation.invariant.clone(),
@@ -447,11 +459,15 @@ impl Observer {
         failures.dedup_by(|failure, earlier| {
             failure.invariant == earlier.invariant && failure.is_broken_guarantee()
         });
+
         // On another Kafka version or mode, the expectations do not apply. They are used only to
         // compare the real and simulated runs.
-        let unmet =
-            failures.extract_if(.., |failure| self.is_moved && !failure.is_broken_guarantee());
-        let unmet: Vec<_> = unmet.map(|failure| failure.message).collect();
+        let unmet: Vec<_> = failures
+            .extract_if(.., |failure| self.is_moved && !failure.is_broken_guarantee())
+            .map(|failure| failure.message)
+            .collect();
+
+        // The verdict must not depend on those expectations either.
         let mut run = run.clone();
         if self.is_moved {
             run.violations.retain(|violation| {
@@ -462,6 +478,7 @@ impl Observer {
             run.conclude();
         }
         let run = &run;
+
         let clients = run.clients.iter().map(|client| self.accounting(client, run)).collect();
         Observation {
             verdict: run.verdict,

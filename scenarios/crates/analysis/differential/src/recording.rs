@@ -48,6 +48,7 @@ impl RealRecording {
             self.run.end == duration || (self.run.end < duration && may_end_early);
         let has_planned_steps =
             self.run.steps.iter().all(|done| plan.steps.iter().any(|step| is_of_step(done, step)));
+
         self.scenario == plan.scenario
             && self.seed == plan.seed
             && has_planned_end

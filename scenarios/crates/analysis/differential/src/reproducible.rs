@@ -42,6 +42,7 @@ impl fmt::Display for Unreproducible {
 pub fn blockers(plan: &Plan, cluster: &Cluster) -> Vec<Unreproducible> {
     let mut found = Vec::new();
     let mut add = |what: &str, why| found.push(Unreproducible::new(what, why));
+
     if cluster.kafka_nodes().next().is_none() {
         add("a cluster without Kafka", "real ZooKeeper runs only as part of a Kafka cluster");
     }
@@ -65,6 +66,7 @@ pub fn blockers(plan: &Plan, cluster: &Cluster) -> Vec<Unreproducible> {
             "real servers always form a single ensemble",
         );
     }
+
     if plan.expectations.allows_metadata_loss {
         add("metadata loss", "a real metadata log can no longer be tracked after it is reset");
     }
@@ -77,6 +79,7 @@ pub fn blockers(plan: &Plan, cluster: &Cluster) -> Vec<Unreproducible> {
     if cluster.is_migrating() && initial_nodes.any(|node| node.is_kraft()) {
         add("a cluster in mid-migration", "a real migration must start in ZooKeeper mode");
     }
+
     if plan.application.is_some() {
         add("the application", "it only runs against the simulated cluster");
     }
@@ -124,6 +127,14 @@ pub fn remove_unreproducible(
     if version >= LARGE_SEGMENTS_SINCE {
         found.extend(remove_small_segments(plan, cluster));
     }
+    found.extend(remove_steps_that_never_fire(plan));
+    found.extend(skip_unsupported_actions(plan, cluster, version));
+    found.extend(remove_unobservable_expectations(plan));
+    found
+}
+
+fn remove_steps_that_never_fire(plan: &mut Plan) -> Vec<Unreproducible> {
+    let mut found = Vec::new();
     let mut never_fire: Vec<String> = Vec::new();
     // A step may refer to one that comes later in the file.
     while let Some((step, why)) = plan
@@ -135,12 +146,22 @@ pub fn remove_unreproducible(
         never_fire.push(step.id.clone());
         plan.steps.retain(|step| !never_fire.contains(&step.id));
     }
+    found
+}
+
+fn skip_unsupported_actions(
+    plan: &mut Plan,
+    cluster: &Cluster,
+    version: Version,
+) -> Vec<Unreproducible> {
+    let mut found = Vec::new();
     for step in &mut plan.steps {
         let of_targets = selector_problem(&step.action.targets);
         let of_peers = step.action.peers.as_ref().and_then(selector_problem);
         let of_action = action_problem(&step.action.kind, cluster, version);
         let of_change = step.action.change.as_deref().and_then(change_problem);
         let Some(why) = of_action.or(of_targets).or(of_peers).or(of_change) else { continue };
+
         // The step still fires, as a no-op, so that other steps keep their times.
         if !plan.left_out.contains(&step.id) {
             let action = step.action.kind.to_string();
@@ -158,6 +179,11 @@ pub fn remove_unreproducible(
             }
         }
     }
+    found
+}
+
+fn remove_unobservable_expectations(plan: &mut Plan) -> Vec<Unreproducible> {
+    let mut found = Vec::new();
     let expect = &mut plan.expectations;
     let mut keep = |stated: &PlannedCondition, is_final: bool| {
         let Some(why) = condition_problem(&stated.condition, is_final) else { return true };
@@ -168,6 +194,7 @@ pub fn remove_unreproducible(
         windowed.retain(|(stated, _)| keep(stated, false));
     }
     expect.finally.retain(|stated| keep(stated, true));
+
     // `sometimes` expectations are meaningful only across many runs.
     expect.sometimes.clear();
     found
@@ -191,6 +218,7 @@ fn remove_data_and_limits(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unrepro
         }
         found.push(Unreproducible::new("the `size` of topics", "real topics start empty"));
     }
+
     if cluster.hardware.host_speed.take().is_some() {
         found.push(Unreproducible::new(
             "`host-speed`",
@@ -223,12 +251,14 @@ fn remove_small_segments(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unreprod
         }
         !is_small
     };
+
     for topic in &mut plan.topics {
         topic.config.retain(|key, value| keep(key, value));
     }
     for node in cluster.brokers.iter_mut().chain(&mut cluster.controllers) {
         node.properties.retain(|property| keep(&property.key, &property.value));
     }
+
     let why = "Kafka 4 requires segments of at least 1 MiB";
     settings.into_iter().map(|what| Unreproducible::new(what, why)).collect()
 }
@@ -318,6 +348,7 @@ fn admin_problem(admin: &AdminAction, cluster: &Cluster, version: Version) -> Op
 
 fn selector_problem(selector: &Selector) -> Option<&'static str> {
     let mut problem = None;
+    // `map` only serves to visit the parts: nothing is replaced.
     selector.map(&mut |part| {
         problem = problem.or(match part {
             Selector::Role { seen_by: Some(_), .. } | Selector::ServerOf(_) => Some(INTERNAL_STATE),
@@ -400,8 +431,10 @@ fn number_problem(number: &NumericExpr, is_final: bool) -> Option<&'static str> 
 /// processes.
 pub fn needs_relays(plan: &Plan) -> bool {
     use ActionKind::*;
-    let mut steps = plan.steps.iter().filter(|step| !plan.left_out.contains(&step.id));
-    steps.any(|step| matches!(step.action.kind, Partition { .. } | Isolate | Latency { .. }))
+    plan.steps
+        .iter()
+        .filter(|step| !plan.left_out.contains(&step.id))
+        .any(|step| matches!(step.action.kind, Partition { .. } | Isolate | Latency { .. }))
 }
 
 #[cfg(test)]

@@ -29,21 +29,26 @@ pub fn side_by_side(
     let comparison = compare(&[&real.run], simulated);
     let found = &comparison.matches[0];
     let closest: Vec<_> = found.closest.iter().map(|index| &simulated[*index]).collect();
+
     let mut text = headline(real, &comparison, &closest, simulated.len(), style);
     text += &style.wrap_after("  real       ", &verdict(&[&real.run]));
     text += &style.wrap_after("  simulated  ", &verdict(&closest));
+
     if !found.differences.is_empty() {
         text += "\nFirst differences\n";
         let rows = found.differences.iter().take(ROWS_MAX).map(difference_row).collect();
         text += &table(["", "real", "simulated"], rows, style);
     }
+
     text += "\nEvents, timed from the preceding step\n";
     text += &table(["", "", "real", "simulated", ""], time_rows(&real.run, &comparison), style);
+
     let records = record_rows(&real.run, &closest);
     if !records.is_empty() {
         text += "\nRecords\n";
         text += &table(["", "", "real", "simulated"], records, style);
     }
+
     text += "\n";
     for remark in remarks(real) {
         text += &style.wrap_after("", &remark);
@@ -68,6 +73,7 @@ fn headline(
         real.run.verdict == Verdict::Fail && closest.iter().any(|run| run.verdict == Verdict::Fail);
     let times =
         if comparison.agreement == Agreement::Same { "" } else { ", but the timing differs" };
+
     let (word, paint, text) = match comparison.agreement {
         Agreement::OtherOrder if both_fail => (
             "BOTH FAIL",
@@ -105,6 +111,8 @@ fn headline(
         ),
         _ => ("SAME", Paint::Bold, format!("Real Kafka {kafka} behaves like {these}{times}.")),
     };
+
+    // Colour codes have no width, so they are added after wrapping.
     let line = style.wrap_after(&format!("{word}  "), &text);
     line.replacen(word, &style.paint(paint, word), 1)
 }
@@ -120,10 +128,11 @@ pub fn verdict(runs: &[&Observation]) -> String {
             _ => format!("INCONCLUSIVE: {}", worst.inconclusive_reasons.join("; ")),
         };
     };
-    let alike = runs
+
+    let count = runs
         .iter()
-        .filter(|run| run.failures.iter().any(|other| other.invariant == failure.invariant));
-    let count = alike.count();
+        .filter(|run| run.failures.iter().any(|other| other.invariant == failure.invariant))
+        .count();
     let share = if count < runs.len() {
         format!(" in {count} of {} runs", runs.len())
     } else {
@@ -204,6 +213,7 @@ fn rows_of_step(step: Option<(String, usize)>, comparison: &Comparison) -> Vec<V
         // Not all rows fit, so prefer outages, and then times that differ.
         times.sort_by_key(|time| (time.measure != Measure::Outage, time.agrees()));
     }
+
     for time in times.into_iter().take(ROWS_MAX) {
         let mark = if time.agrees() { "" } else { "differs" };
         rows.push(time_cells(time).into_iter().chain([mark.to_owned()]).collect());
@@ -227,6 +237,7 @@ fn record_rows(real: &Observation, simulated: &[&Observation]) -> Vec<Vec<String
         Row { label: "duplicated", count: |client| client.duplicated, shows_zero: false },
         Row { label: "read", count: |client| client.read, shows_zero: false },
     ];
+
     let mut rows = Vec::new();
     for (index, client) in real.clients.iter().enumerate() {
         for &Row { label, count, shows_zero } in &kinds {
@@ -264,6 +275,7 @@ fn remarks(real: &RealRecording) -> Vec<String> {
             ALL_INVARIANTS.len()
         )
     };
+
     let mut remarks = vec![method];
     for message in &real.run.unmet {
         remarks.push(format!(

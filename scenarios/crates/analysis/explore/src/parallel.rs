@@ -39,6 +39,7 @@ pub fn for_each<J>(threads: usize, jobs: impl Iterator<Item = J> + Send, work: i
     if cfg!(target_family = "wasm") {
         return jobs.for_each(work);
     }
+
     let queue = Mutex::new(jobs.fuse());
     // The lock is released when this returns, so it is not held while a job runs.
     let next = || queue.lock().expect("the iterator has not panicked").next();
@@ -63,6 +64,7 @@ pub fn map<T: Send>(threads: usize, count: usize, work: impl Fn(usize) -> T + Sy
         let result = work(index);
         results.lock().expect("inserting does not panic").insert(index, result);
     });
+
     let results = results.into_inner().expect("inserting does not panic");
     assert_eq!(results.len(), count, "every job has a result");
     results.into_values().collect()

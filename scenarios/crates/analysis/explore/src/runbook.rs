@@ -228,6 +228,7 @@ impl Runbook<'_> {
         if !self.cluster.is_migrating() || !self.has(Safeguard::NoWriteLag) {
             return Vec::new();
         }
+
         let restart =
             build::stop(Selector::role(Role::KRaftLeader)).lasting(Duration::from_secs(6));
         let all_registered = ZK_BROKERS.equals(self.cluster.brokers.len() as u64);
@@ -236,6 +237,7 @@ impl Runbook<'_> {
         let falls_behind = Condition::Migration(MigrationPhase::DualWrite)
             .and(ZK_WRITE_LAG.exceeds(ZK_WRITE_LAG_MAX))
             .and(Condition::Quorum(QuorumName::Zk));
+
         let steps = [
             build::nothing().id("overdue").when(all_registered).after(Duration::from_secs(120)),
             restart.clone().id("wake-driver").when(has_not_begun),
@@ -288,6 +290,8 @@ impl Runbook<'_> {
                 })
             }
         };
+
+        // A rollback goes in the opposite order: the brokers, then the controllers.
         stages.reverse();
         Some(stages)
     }
@@ -363,6 +367,7 @@ impl Runbook<'_> {
         if self.cluster.is_kraft() {
             step
         } else {
+            // The protocol stays at the old version until the final stage raises it.
             step.kafka_config(PROTOCOL_VERSION, self.cluster.brokers[0].release.name())
         }
     }
@@ -404,6 +409,8 @@ impl Runbook<'_> {
         if !is_dynamic_voter {
             return vec![replace];
         }
+
+        // A dynamic quorum identifies a voter by its directory id too, which a new disk changes.
         vec![
             Stage::new(
                 "remove",
@@ -433,9 +440,11 @@ impl Runbook<'_> {
             let step = build::reassign_partitions(&topic.name, moved).admin_client(true);
             steps.push(step.timeout(TOOL_TIMEOUT).general());
         }
+        // Callers rely on a first stage, even if there is no topic.
         if steps.is_empty() {
             steps.push(build::nothing());
         }
+
         let mut stages = Vec::new();
         for (number, step) in (1..).zip(steps) {
             let title = if number == 1 { title } else { "" };
@@ -448,8 +457,11 @@ impl Runbook<'_> {
 
     fn addition(&self, names: &[String]) -> Vec<Stage> {
         let Cluster { brokers, new_nodes, .. } = self.cluster;
-        let receivers = brokers.iter().filter(|broker| names.contains(&broker.name));
-        let receivers: Vec<i32> = receivers.filter_map(Broker::id).collect();
+        let receivers: Vec<i32> = brokers
+            .iter()
+            .filter(|broker| names.contains(&broker.name))
+            .filter_map(Broker::id)
+            .collect();
         // Each partition gives up a different replica, so that both leaders and followers move.
         let mut stages = self.reassignment("Rebalance the replicas", &|number, replicas| {
             let mut target = replicas.to_vec();
@@ -460,12 +472,14 @@ impl Runbook<'_> {
             target
         });
         stages[0].safeguards.push(Safeguard::InSync);
+
         if !new_nodes.is_empty() {
             let new = Selector::nodes(new_nodes.iter());
             stages[0].condition = Some(new.clone().is(NodeState::Registered));
             let start = Stage::new("start-brokers", "Start the new brokers", build::start(new));
             stages.insert(0, start.does(StageAction::StartBrokers));
         }
+
         let is_moved = NumericExpr::ReassigningPartitions.equals(0);
         stages.push(Stage::new("moved", "", build::nothing()).once(is_moved));
         stages
@@ -492,6 +506,7 @@ impl Runbook<'_> {
                     .filter_map(|id| if Some(*id) == removed.id() { heir } else { Some(*id) })
                     .collect()
             });
+
         stages.push(
             Stage::new("stop", &format!("Stop {name}"), build::stop(Selector::node(name)))
                 .does(StageAction::Decommission(name.to_owned()))
@@ -521,6 +536,7 @@ impl Runbook<'_> {
                 .does(StageAction::StartControllers);
             stages.push(start.guarded_by(Safeguard::ControllerFlag));
         }
+
         let title = "Restart the brokers in migration mode";
         if let Some(stage) = self.advance_to(TO_MIGRATION, title, brokers, MetadataMode::Migration)
         {
@@ -531,10 +547,12 @@ impl Runbook<'_> {
                 .does(StageAction::AwaitCopy);
             stages.push(copy);
         }
+
         let title = "Restart the brokers in KRaft mode";
         if let Some(stage) = self.advance_to(TO_KRAFT, title, brokers, MetadataMode::KRaft) {
             stages.push(stage.guarded_by(Safeguard::Copied));
         }
+
         let wait = Stage::new(DUAL_WRITE, "Wait in dual-write mode", build::nothing());
         stages.push(wait.does(StageAction::AwaitDualWrite));
         if let Some(stage) = self.advance_to(FINALIZE, "Finalize", controllers, MetadataMode::KRaft)
@@ -563,6 +581,7 @@ impl Runbook<'_> {
                 MetadataMode::Migration,
             ));
         }
+
         stages.push(
             Stage::new(
                 "stop-controllers",
@@ -572,9 +591,11 @@ impl Runbook<'_> {
             .does(StageAction::StopControllers)
             .guarded_by(Safeguard::NoWriteLag),
         );
+        // No broker has been in migration mode yet, so there is nothing more to undo.
         if stage == START_CONTROLLERS {
             return stages;
         }
+
         if self.has(Safeguard::RaisedEpoch) {
             stages.push(
                 Stage::new(
@@ -591,6 +612,7 @@ impl Runbook<'_> {
         if self.has(Safeguard::ForgottenMigration) {
             stages.push(znode_deletion("delete-migration", "/migration"));
         }
+
         let formatted = brokers.iter().filter(|broker| {
             Some(&*broker.name) == formatted_broker && self.has(Safeguard::OldDiskFormat)
         });
@@ -609,6 +631,7 @@ impl Runbook<'_> {
             )
             .guarded_by(Safeguard::OldDiskFormat),
         );
+
         stages.push(
             Stage::new(
                 "remove-controllers",

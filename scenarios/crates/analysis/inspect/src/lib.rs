@@ -35,31 +35,40 @@ pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
         ignored_settings: setting_origins::ignored_settings(cluster),
         remarks: probe.remarks(),
     };
+
+    inspection.summary = summary(&inspection, cluster);
+    inspection
+}
+
+/// The paragraphs that describe the simulated cluster.
+fn summary(inspection: &Inspection, cluster: &Cluster) -> Vec<String> {
+    let mut summary = Vec::new();
     if cluster.is_kraft() {
-        inspection.summary.push(describe_kraft_quorum(&inspection.controllers));
+        summary.push(describe_kraft_quorum(&inspection.controllers));
         if !inspection.brokers.is_empty() {
-            inspection.summary.push(describe_kraft_brokers(&inspection));
+            summary.push(describe_kraft_brokers(inspection));
         }
     } else {
-        inspection.summary.push(describe_zookeeper(&inspection.ensembles));
-        if let Some(leader) = migration_leader(&inspection) {
-            inspection.summary.push(describe_migration(leader, &inspection));
+        summary.push(describe_zookeeper(&inspection.ensembles));
+        if let Some(leader) = migration_leader(inspection) {
+            summary.push(describe_migration(leader, inspection));
         } else if !inspection.brokers.is_empty() {
-            inspection.summary.push(describe_kafka(&inspection));
+            summary.push(describe_kafka(inspection));
         }
     }
+
     if let Some(text) = describe_routes(&inspection.broker_routes) {
-        inspection.summary.push(text);
+        summary.push(text);
     }
     if inspection.cluster_splits.len() > 1 {
-        inspection.summary.push(describe_cluster_splits(&inspection));
+        summary.push(describe_cluster_splits(inspection));
     }
     if cluster.platform.has_generated_addresses {
         let text = "The listeners, ports and software versions below are those of the simulation; \
              the real listeners are not checked.";
-        inspection.summary.push(text.to_owned());
+        summary.push(text.to_owned());
     }
-    inspection
+    summary
 }
 
 /// Formats a count: `one broker`, `3 brokers`.
@@ -118,9 +127,14 @@ fn describe_kraft_brokers(inspection: &Inspection) -> String {
             clusters.push(brokers);
         }
     }
+
     let members = clusters.iter().map(|all| join_names(all)).collect::<Vec<_>>().join("; ");
-    let missing = inspection.brokers.iter().filter(|broker| broker.session.is_none());
-    let missing: Vec<&str> = missing.map(|broker| &*broker.name).collect();
+    let missing: Vec<&str> = inspection
+        .brokers
+        .iter()
+        .filter(|broker| broker.session.is_none())
+        .map(|broker| &*broker.name)
+        .collect();
     let missing = labelled_list("Not serving", &missing);
     match &clusters[..] {
         [] => "No broker is serving clients, so there is no Kafka cluster.".to_owned(),
@@ -139,8 +153,12 @@ fn describe_kraft_brokers(inspection: &Inspection) -> String {
 /// The KRaft controller that is registered in the `/controller` znode.
 fn migration_leader(inspection: &Inspection) -> Option<&KRaftController> {
     inspection.controllers.iter().find(|controller| {
-        let mut clusters = inspection.ensembles.iter().flat_map(|ensemble| &ensemble.clusters);
-        controller.id.is_some() && clusters.any(|cluster| cluster.controller == controller.id)
+        controller.id.is_some()
+            && inspection
+                .ensembles
+                .iter()
+                .flat_map(|ensemble| &ensemble.clusters)
+                .any(|cluster| cluster.controller == controller.id)
     })
 }
 
@@ -183,10 +201,14 @@ fn describe_zookeeper(ensembles: &[Ensemble]) -> String {
             format!("ZooKeeper runs as {} {kind}: {}.", several.len(), join_names(&names))
         }
     };
+
     let works = [ServerState::Leader, ServerState::Follower, ServerState::Standalone];
-    let servers = ensembles.iter().flat_map(|ensemble| &ensemble.servers);
-    let down = servers.filter(|server| !works.contains(&server.state));
-    let down: Vec<&str> = down.map(|server| server.name.as_str()).collect();
+    let down: Vec<&str> = ensembles
+        .iter()
+        .flat_map(|ensemble| &ensemble.servers)
+        .filter(|server| !works.contains(&server.state))
+        .map(|server| server.name.as_str())
+        .collect();
     text + &labelled_list("Not working", &down)
 }
 
@@ -206,6 +228,7 @@ fn describe_kafka(inspection: &Inspection) -> String {
         .flat_map(|ensemble| ensemble.clusters.iter().map(move |cluster| (ensemble, cluster)))
         .filter(|(_, cluster)| !cluster.registered_brokers.is_empty())
         .collect();
+
     let text = match clusters.as_slice() {
         [] => return "No broker is registered, so there is no Kafka cluster.".to_owned(),
         [(_, only)] => {
@@ -237,6 +260,7 @@ fn describe_kafka(inspection: &Inspection) -> String {
             format!("The brokers form {} separate clusters: {}.", clusters.len(), all.join("; "))
         }
     };
+
     let mut missing = Vec::new();
     for broker in &inspection.brokers {
         let mut registered = clusters.iter().flat_map(|(_, cluster)| &cluster.registered_brokers);
@@ -251,6 +275,7 @@ fn describe_routes(routes: &[Route]) -> Option<String> {
     let failed = routes.iter().filter(|route| !route.is_reachable);
     let (to_self, others): (Vec<&Route>, Vec<&Route>) =
         failed.partition(|route| route.from == route.to);
+
     let mut sentences = Vec::new();
     if let Some(Route { from, to, address, found, finds_broker, .. }) = others.first() {
         let all = routes.iter().filter(|route| route.from != route.to).count();
@@ -270,6 +295,7 @@ fn describe_routes(routes: &[Route]) -> Option<String> {
         sentences
             .push(format!("{summary}{link} {from} tries to reach {to} at {address} but {result}."));
     }
+
     if !to_self.is_empty() {
         let names: Vec<&str> = to_self.iter().map(|route| route.from.as_str()).collect();
         let names = join_names(&names);
@@ -282,6 +308,7 @@ fn describe_routes(routes: &[Route]) -> Option<String> {
             }
         ));
     }
+
     if sentences.is_empty() { None } else { Some(sentences.join(" ")) }
 }
 

@@ -65,6 +65,7 @@ impl<'c> ClusterProbe<'c> {
         };
         let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
         let plan = idle_plan(cluster, seed);
+
         // Disable container restarts, so that the report can show why a node exited.
         let mut simulated = cluster.clone();
         for server in &mut simulated.zookeepers {
@@ -73,6 +74,7 @@ impl<'c> ClusterProbe<'c> {
         for broker in simulated.kafka_nodes_mut() {
             broker.container = None;
         }
+
         let (run, deployment) = runner::run_for_final_state(&plan, &simulated, &mut observer);
         Self { cluster, deployment, run, sessions, elections }
     }
@@ -130,9 +132,10 @@ impl<'c> ClusterProbe<'c> {
     pub fn leader_of(&self, node: &cluster::Broker) -> Option<&'c str> {
         let (_, election) = self.election_of(node)?;
         let leader = election.leader?;
+
         // Independent clusters may use the same node ids.
-        let mut clusters = self.cluster.kafka_clusters.iter();
-        let members = clusters.find(|members| members.contains(&node.name));
+        let members =
+            self.cluster.kafka_clusters.iter().find(|members| members.contains(&node.name));
         let found = self.cluster.all_controllers().find(|controller| {
             controller.id() == Some(leader.0)
                 && matches!(self.election_of(controller), Some((ControllerState::Leader, _)))
@@ -160,15 +163,20 @@ impl<'c> ClusterProbe<'c> {
     }
 
     pub fn ensembles(&self) -> Vec<Ensemble> {
-        let servers = self.cluster.zookeepers.iter();
-        let numbers: SortedSet<usize> = servers.map(|server| self.ensemble_of(server)).collect();
+        let numbers: SortedSet<usize> =
+            self.cluster.zookeepers.iter().map(|server| self.ensemble_of(server)).collect();
         numbers.into_iter().map(|number| self.describe_ensemble(number)).collect()
     }
 
     fn describe_ensemble(&self, number: usize) -> Ensemble {
-        let servers = self.cluster.zookeepers.iter();
-        let servers: Vec<&ZooKeeper> =
-            servers.filter(|server| self.ensemble_of(server) == number).collect();
+        let servers: Vec<&ZooKeeper> = self
+            .cluster
+            .zookeepers
+            .iter()
+            .filter(|server| self.ensemble_of(server) == number)
+            .collect();
+
+        // Followers may lag, so read the znodes from the server that is furthest ahead.
         let serving = servers.iter().filter(|server| self.is_serving(server));
         let newest = serving.max_by_key(|server| self.observed(server).last_processed);
         let machine =
@@ -177,6 +185,7 @@ impl<'c> ClusterProbe<'c> {
             Some(Node::ZooKeeper(server)) => server.tree(),
             _ => None,
         };
+
         Ensemble {
             number,
             servers: servers.iter().map(|server| self.describe_server(server)).collect(),
@@ -225,6 +234,7 @@ impl<'c> ClusterProbe<'c> {
         });
         let mut registered_brokers: Vec<_> = registered.collect();
         registered_brokers.sort_by_key(|broker| broker.id);
+
         let controller = tree
             .get(&format!("{chroot}/controller"))
             .and_then(|node| znode::controller_from_json(node.data()?));
@@ -234,13 +244,18 @@ impl<'c> ClusterProbe<'c> {
 
     /// The broker registered with this id in this ensemble.
     fn registered_broker(&self, ensemble: usize, id: BrokerId) -> Option<String> {
-        let mut brokers = self.cluster.brokers.iter().map(|broker| &broker.name);
-        let found = brokers.find(|name| {
-            let view = self.broker_view(name);
-            view.is_some_and(|view| view.id == id && view.broker_epoch.is_some())
-                && self.session_of(name).is_some_and(|server| self.ensemble_of(server) == ensemble)
-        });
-        found.cloned()
+        self.cluster
+            .brokers
+            .iter()
+            .map(|broker| &broker.name)
+            .find(|name| {
+                let view = self.broker_view(name);
+                view.is_some_and(|view| view.id == id && view.broker_epoch.is_some())
+                    && self
+                        .session_of(name)
+                        .is_some_and(|server| self.ensemble_of(server) == ensemble)
+            })
+            .cloned()
     }
 
     /// The state of a broker, if it is running.
@@ -270,6 +285,7 @@ impl<'c> ClusterProbe<'c> {
         };
         let session = self.session_of(&broker.name);
         let leader = if is_serving { self.leader_of(broker) } else { None };
+
         let mut id = broker.id();
         let mut listeners = Vec::new();
         let mut advertised_listeners = Vec::new();
@@ -281,6 +297,7 @@ impl<'c> ClusterProbe<'c> {
             advertised_listeners =
                 config.advertised_listeners.iter().map(ToString::to_string).collect();
         }
+
         let alive = view.map(|view| view.live_brokers.iter().map(|id| id.0).collect());
         inspect::Broker {
             name: broker.name.clone(),
@@ -298,15 +315,16 @@ impl<'c> ClusterProbe<'c> {
     pub fn exits(&self) -> Vec<ExitedNode> {
         let servers = self.cluster.zookeepers.iter().map(|server| &server.name);
         let names = servers.chain(self.cluster.kafka_nodes().map(|broker| &broker.name));
-        let exits = names.filter_map(|name| {
-            let (code, reason) = self.deployment.world.exit_of(self.node(name))?;
-            // A node's exit is its last entry in the timeline.
-            let last = run_data::timeline(&self.run).iter().rfind(|entry| entry.node == *name);
-            let name = name.clone();
-            let at = last.map_or(0, |entry| entry.at);
-            Some(ExitedNode { name, at, code, reason: reason.to_owned() })
-        });
-        exits.collect()
+        names
+            .filter_map(|name| {
+                let (code, reason) = self.deployment.world.exit_of(self.node(name))?;
+                // A node's exit is its last entry in the timeline.
+                let last = run_data::timeline(&self.run).iter().rfind(|entry| entry.node == *name);
+                let name = name.clone();
+                let at = last.map_or(0, |entry| entry.at);
+                Some(ExitedNode { name, at, code, reason: reason.to_owned() })
+            })
+            .collect()
     }
 
     /// Invariant violations, and notes that appear nowhere else in the report.
@@ -344,6 +362,7 @@ fn idle_plan(cluster: &Cluster, seed: u64) -> Plan {
     let brokers: Vec<String> = cluster.brokers.iter().map(|broker| broker.name.clone()).collect();
     let names = servers.iter().chain(&brokers);
     let hosts = names.map(|name| (name.clone(), vec![name.clone()])).collect();
+
     Plan {
         scenario: "inspection".to_owned(),
         description: String::new(),

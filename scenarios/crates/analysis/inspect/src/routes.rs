@@ -73,6 +73,7 @@ pub(super) fn broker_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
             kraft_leader: probe.leader_of(broker.broker),
         })
         .collect();
+
     let mut routes = Vec::new();
     for (from, cluster) in running.iter().zip(&clusters) {
         let members = running.iter().zip(&clusters).filter(|(_, other)| *other == cluster);
@@ -98,6 +99,7 @@ fn route_between(
             (address, found)
         }
     };
+
     let finds_broker = found.is_ok();
     let (is_reachable, found) = match found {
         Ok(name) if name == to.name() => (true, name),
@@ -125,6 +127,7 @@ fn broker_at(
     let Some((host, port)) = world.resolve(from.host, address) else {
         return Err("no such host on its networks".to_owned());
     };
+
     let name = address.rsplit_once(':').map_or(address, |(name, _)| name);
     for broker in running.iter().filter(|broker| broker.host == host) {
         for bound in broker.config.listeners.iter().filter(|bound| bound.port == port) {
@@ -134,6 +137,7 @@ fn broker_at(
             }
         }
     }
+
     let place = if host == from.host { " in its own container" } else { "" };
     Err(format!("no listener{place}"))
 }
@@ -144,6 +148,7 @@ pub(super) fn client_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
     if ports_of_docker_host(probe).next().is_none() {
         return Vec::new();
     }
+
     let running = running_brokers(probe);
     let mut routes = Vec::new();
     for running_broker in &running {
@@ -171,8 +176,7 @@ pub(super) fn client_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
 fn ports_of_docker_host<'c>(
     probe: &ClusterProbe<'c>,
 ) -> impl Iterator<Item = &'c PublishedPort> + use<'c> {
-    let published = probe.cluster.published_ports.iter();
-    published.filter(|port| port.published_by == DOCKER_HOST)
+    probe.cluster.published_ports.iter().filter(|port| port.published_by == DOCKER_HOST)
 }
 
 /// The broker listening behind a Docker host port, or the reason why there is none.
@@ -183,13 +187,16 @@ fn broker_at_published_port(
     port: u16,
 ) -> Result<String, String> {
     let is_container = probe.cluster.hosts.iter().any(|host| {
-        let mut aliases = host.networks.iter().flat_map(|network| &network.aliases);
         let runs_container = running.iter().any(|broker| broker.broker.container.is_some());
-        runs_container && host.name != DOCKER_HOST && aliases.any(|alias| alias == name)
+        runs_container
+            && host.name != DOCKER_HOST
+            && host.networks.iter().flat_map(|network| &network.aliases).any(|alias| alias == name)
     });
     if is_container {
         return Err("the name only resolves in containers".to_owned());
     }
+
+    // A broker that runs on the Docker host itself needs no published port.
     if let Some(found) = listener_on(running, DOCKER_HOST, port, true) {
         return Ok(found);
     }
@@ -245,6 +252,7 @@ pub(super) fn cluster_splits(probe: &ClusterProbe<'_>) -> Vec<ClusterSplit> {
     if choices.is_empty() || total_cases > ASSIGNMENTS_MAX {
         return Vec::new();
     }
+
     let mut counts: SortedMap<usize, u64> = SortedMap::new();
     for case in 0..total_cases {
         // `case` is a mixed-radix number with one digit per broker.
@@ -257,6 +265,7 @@ pub(super) fn cluster_splits(probe: &ClusterProbe<'_>) -> Vec<ClusterSplit> {
         assert_eq!(rest, 0, "each case number stands for exactly one combination");
         *counts.entry(clusters.len()).or_default() += 1;
     }
+
     counts
         .into_iter()
         .map(|(clusters, cases)| ClusterSplit { clusters, cases, total_cases })

@@ -27,8 +27,10 @@ pub fn render(inspection: &Inspection, detail: SettingsDetail, style: &Style) ->
         image: None,
         text: String::new(),
     };
+
     page.verdict(inspection);
     page.findings(&inspection.findings);
+
     let conditions = format!("{} s without faults, seed {}", inspection.seconds, inspection.seed);
     page.heading("Simulated cluster", &conditions);
     page.paragraphs("  ", &inspection.summary);
@@ -40,6 +42,7 @@ pub fn render(inspection: &Inspection, detail: SettingsDetail, style: &Style) ->
     page.broker_routes(&inspection.broker_routes);
     page.client_routes(&inspection.client_routes);
     page.exits(&inspection.exits);
+
     page.section("Not simulated", "  ", &inspection.not_deployed);
     page.settings(inspection, detail);
     page.section("Notes", "  - ", &inspection.remarks);
@@ -93,8 +96,12 @@ impl InspectionReport<'_> {
     /// Formats a table with only those columns that are marked as shown.
     fn table<const N: usize>(&mut self, columns: [(&str, bool); N], rows: Vec<[String; N]>) {
         let shown = |cells: [String; N]| -> Vec<String> {
-            let cells = cells.iter().zip(&columns).filter(|(_, (_, is_shown))| *is_shown);
-            cells.map(|(cell, _)| escape_control_chars(cell)).collect()
+            cells
+                .iter()
+                .zip(&columns)
+                .filter(|(_, (_, is_shown))| *is_shown)
+                .map(|(cell, _)| escape_control_chars(cell))
+                .collect()
         };
         let header = shown(columns.map(|(name, _)| name.to_owned()));
         let rows = rows.into_iter().map(shown).collect();
@@ -108,13 +115,20 @@ impl InspectionReport<'_> {
             0 => ("OK: no errors found".to_owned(), Paint::Success),
             count => (format!("{} found", pluralize(count, "error", "errors")), Paint::Failure),
         };
-        let names = inspection.files.iter().map(|file| &file[self.directory.len()..]);
-        let names = names.collect::<Vec<_>>().join(", ");
+
+        let names = inspection
+            .files
+            .iter()
+            .map(|file| &file[self.directory.len()..])
+            .collect::<Vec<_>>()
+            .join(", ");
         let files = match self.only_file {
             Some(file) => file.to_owned(),
             None if self.directory.is_empty() => names,
             None => format!("{}: {names}", self.directory),
         };
+
+        // Colour codes have no width, so they are added after wrapping.
         let line = self.style.wrap_after(&format!("{verdict}  "), &files);
         self.text.push_str(&line.replacen(&verdict, &self.style.paint(paint, &verdict), 1));
     }
@@ -162,6 +176,7 @@ impl InspectionReport<'_> {
         if ensembles.is_empty() {
             return;
         }
+
         let is_split = ensembles.len() > 1;
         self.heading("ZooKeeper", "");
         let rows = ensembles.iter().flat_map(|ensemble| {
@@ -200,6 +215,7 @@ impl InspectionReport<'_> {
                 }
             }
         }
+
         if !rows.is_empty() {
             self.heading("Kafka, as registered in ZooKeeper", "");
             let columns = [
@@ -242,6 +258,7 @@ impl InspectionReport<'_> {
         let alive = "`alive` lists the live brokers in each broker's metadata".to_owned();
         let remark = if has_versions { alive } else { format!("Kafka {}; {alive}", first.version) };
         self.heading("Brokers", &remark);
+
         let rows = brokers.iter().map(|broker| {
             [
                 broker.name.clone(),
@@ -305,6 +322,7 @@ impl InspectionReport<'_> {
             let text = format!("yes: {}", addresses.join(", "));
             return self.text.push_str(&self.style.wrap_after("  ", &text));
         }
+
         let rows = routes.iter().filter(|route| shows_all || !route.is_reachable).map(|route| {
             let found = &route.found;
             let result = if route.is_reachable {
@@ -347,6 +365,7 @@ impl InspectionReport<'_> {
             let hint = format!("{ignored}--settings shows all values and where they come from.");
             return self.section("Settings", "  ", &[hint]);
         }
+
         for group in &inspection.settings {
             self.settings_group(group, detail == SettingsDetail::All);
         }
@@ -360,6 +379,7 @@ impl InspectionReport<'_> {
             remarks.push(format!("image {image}"));
         }
         self.heading(&format!("Settings for {}", group.version), &remarks.join(", "));
+
         let (shown, hidden): (Vec<&InspectedSetting>, Vec<_>) = group
             .settings
             .iter()
@@ -370,6 +390,7 @@ impl InspectionReport<'_> {
             let modelled = modelled_text(setting, &mut limitations);
             rows.extend(self.setting_rows(setting, group, modelled));
         }
+
         let rows = rows.into_iter().map(|cells| {
             let [key, value, origin, modelled] = cells.map(|cell| escape_control_chars(&cell));
             let key = break_after(&key, '.', KEY_MAX);
@@ -378,10 +399,12 @@ impl InspectionReport<'_> {
         });
         let columns = ["setting", "value", "from", "modelled"].map(str::to_owned).to_vec();
         self.text.push_str(&table_with_fixed_ends(columns, rows.collect(), self.style));
+
         for (index, limitation) in limitations.into_iter().enumerate() {
             let first = pad_to(&format!("  [{}]", index + 1), 7);
             self.text.push_str(&self.style.wrap_after(&first, limitation));
         }
+
         if !hidden.is_empty() {
             let limited =
                 hidden.iter().filter(|setting| setting.modelled != Modelled::Fully).count();
@@ -424,6 +447,7 @@ impl InspectionReport<'_> {
         {
             return format!("*/{}:{}", file_name(first), first.line);
         }
+
         let mut parts: Vec<String> = Vec::new();
         let mut path = "";
         for origin in origins {
@@ -452,6 +476,7 @@ impl InspectionReport<'_> {
             return;
         }
         self.heading("Settings that are unused or not simulated", "");
+
         let mut groups: Vec<Vec<&IgnoredSetting>> = Vec::new();
         for entry in ignored {
             let same_setting = groups.iter_mut().find(|group| {
@@ -465,6 +490,7 @@ impl InspectionReport<'_> {
                 None => groups.push(vec![entry]),
             }
         }
+
         let rows = groups.iter().map(|group| {
             let IgnoredSetting { name, value, reason, .. } = group[0];
             let value = if value.is_empty() { "…" } else { value };

@@ -46,6 +46,7 @@ impl<'a> Examiner<'a> {
 
     fn condition(&self, words: &str) -> Result<Condition, ScenarioError> {
         let Playground { scenario, cluster, .. } = self.playground;
+        // Planning the condition as a `finally` expectation resolves the names in it.
         let scenario = scenario.with_condition(words, cluster)?;
         let stated = plan::make_plan(&scenario, cluster, self.seed).expectations.finally.pop();
         Ok(stated.expect("the condition was just added").condition)
@@ -90,6 +91,7 @@ impl<'a> Examiner<'a> {
                         "no client performs `{operation}`; expected one of: {all}"
                     )));
                 };
+
                 let at = at.as_micros();
                 let earlier = at.saturating_sub(WORKS_WITHIN.as_micros());
                 Ok(client.done.at(&recording.samples, at)

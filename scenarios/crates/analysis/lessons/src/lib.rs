@@ -78,6 +78,7 @@ impl Lesson {
         })?;
         let name = scenario::parse(&source.scenario.text, &source.scenario.name)?.name.value;
         let lesson = Self { name, file, source: source.clone() };
+
         let file = &lesson.file;
         if file.steps.is_empty() || file.title.is_empty() {
             return Err(lesson.error("a lesson needs a title and at least one step"));
@@ -110,6 +111,7 @@ impl Lesson {
             let patch = variants.and_then(|all| all.get(name.as_str())?.get_ref().as_table());
             patches.push(patch.ok_or_else(|| self.error(format!("no [variants.{name}]")))?);
         }
+
         let Source { name, text } = &self.source.scenario;
         Playground::new(scenario::parse_with_patches(text, name, &patches)?)
     }
@@ -126,6 +128,7 @@ impl Lesson {
     ) -> Result<(Run, Vec<Scene>), PlaygroundError> {
         let playground = self.variant(variant)?;
         let seed = playground.scenario.seed.unwrap_or(seed);
+
         let traffic = Some(TrafficWindow::complete(Instant::ZERO));
         let mut observer =
             RunObserver { builds_recording: true, traffic, ..RunObserver::default() };
@@ -137,6 +140,7 @@ impl Lesson {
         let (run, _) = playground.run(&Fork::default(), seed, &mut observer)?;
         let traffic = run_data::recording(&run).and_then(|recording| recording.traffic.as_ref());
         let end = Instant::from_micros(traffic.expect("the run was recorded").until);
+
         let mut examiner = Examiner::new(&playground, seed);
         let mut scenes = Vec::new();
         let mut previous_end = Instant::ZERO;
@@ -167,6 +171,7 @@ impl Lesson {
             let found = examiner.first_time(words, from, end)?;
             found.ok_or_else(|| error(format!("`{words}` is never true after {from}")))
         };
+
         let mut from = previous_end;
         if let Some(time) = &step.from {
             from = parse_time(time, from).map_err(error)?;
@@ -174,6 +179,7 @@ impl Lesson {
         if let Some(condition) = &step.skip_until {
             from = wait_for(condition, from)?;
         }
+
         let mut to = from;
         if let Some(condition) = &step.until {
             to = wait_for(condition, to)?;
@@ -181,6 +187,7 @@ impl Lesson {
         if let Some(time) = &step.to {
             to = parse_time(time, to).map_err(error)?;
         }
+
         if to > end {
             Err(error(format!("{to} is after the end of the recorded traffic at {end}")))
         } else if to <= from {
@@ -226,10 +233,12 @@ impl Lesson {
         let given = self.challenge_with(options)?;
         let seed = given.scenario.seed.unwrap_or(seed);
         let attempt = Playground { scenario: given.scenario_with(fork)?, ..given };
+
         let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
         let (run, _) = attempt.run(&Fork::default(), seed, &mut observer)?;
         let end =
             Instant::from_micros(run_data::recording(&run).expect("the run was recorded").end);
+
         let mut examiner = Examiner::new(&attempt, seed);
         let mut goals = Vec::new();
         for goal in &challenge.goals {
@@ -256,6 +265,7 @@ impl Lesson {
         }
         scenes.sort_by_key(|scene| scene.step);
         assert_eq!(scenes.len(), self.file.steps.len(), "every step has one scene");
+
         let mut mismatches = Vec::new();
         for (step, scene) in self.file.steps.iter().zip(&scenes) {
             if let Some(prediction) = &step.prediction
@@ -266,6 +276,7 @@ impl Lesson {
                     .push(format!("the answer to `{}` is {answer}", quoted(&prediction.question)));
             }
         }
+
         if let Some(challenge) = &self.file.challenge {
             mismatches.extend(self.check_challenge(challenge, seed)?);
         }
@@ -282,6 +293,7 @@ impl Lesson {
             let at = what_if::parse_duration(at).map_err(|message| self.error(message))?;
             solution.actions.push((at.as_micros(), action.clone()));
         }
+
         let result = self.grade(&challenge.solution.choices, &solution, seed)?;
         Ok(if let Some(missed) = result.goals.iter().position(|is_reached| !is_reached) {
             Some(format!(

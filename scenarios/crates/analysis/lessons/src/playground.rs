@@ -92,6 +92,7 @@ impl Playground {
             Some(_) if brokers == 0 || own_topic.is_some() => build::cluster().from_files(names),
             Some(_) => build::cluster().from_files(names).topic(orders),
         };
+
         let topic = own_topic.map_or("orders", |topic| &topic.name);
         let builder =
             Builder::new("playground").duration(Duration::from_secs(120)).cluster(section);
@@ -103,6 +104,7 @@ impl Playground {
                 .client(client("p1").does(produce(topic).rate(5)))
                 .client(client("c1").does(consume(topic))),
         };
+
         let scenario = builder.try_into()?;
         let cluster = imported.map(TargetCluster::from).unwrap_or_default().resolve(&scenario)?;
         Ok(Self { scenario, cluster, imported: Vec::new() })
@@ -188,19 +190,22 @@ impl Playground {
         if fork.extra_minutes > EXTRA_MINUTES_MAX {
             return Err(PlaygroundError::ExtensionTooLong { minutes_max: EXTRA_MINUTES_MAX });
         }
+
         let duration = self.scenario.duration.value + Duration::from_secs(60 * fork.extra_minutes);
         let mut base = record::portable(&self.scenario, &self.cluster, &self.imported);
         reject_application(&base)?;
         pin_steps(&mut base);
-        let numbered = (1..).map(|number| format!("you-{number}"));
-        let mut free_ids =
-            numbered.filter(|id| self.scenario.clients.iter().all(|client| *client.id != *id));
+
+        let mut free_ids = (1..)
+            .map(|number| format!("you-{number}"))
+            .filter(|id| self.scenario.clients.iter().all(|client| *client.id != *id));
         let mut builder = Builder::from(base)
             .description(&format!(
                 "{} with actions added in the playground.",
                 self.scenario.name.value
             ))
             .duration(duration);
+
         for (at, action) in &fork.actions {
             let at = Duration::from_micros(*at);
             let mut next_client =
@@ -234,6 +239,7 @@ impl Playground {
                 ManualAction::Consume(topic) => builder.client(next_client().does(consume(topic))),
             };
         }
+
         let scenario = without_expectations(builder.try_into()?)?;
         let problems = scenario.check(&self.cluster);
         if problems.is_empty() {
@@ -249,6 +255,7 @@ impl Playground {
     fn expire_session(&self, name: &str) -> Option<Step> {
         let Cluster { brokers, zookeepers, .. } = &self.cluster;
         let broker = brokers.iter().find(|broker| broker.name == name)?;
+
         if let Some(controller) =
             self.cluster.controllers.iter().chain(brokers).find(|node| node.is_controller())
         {
@@ -261,6 +268,7 @@ impl Playground {
             // If a combined node is the active controller, a controller failover must happen first.
             return Some(step.lasting(timeout + Duration::from_secs(6)));
         }
+
         let timeout = broker.config(broker.mechanisms()).ok()?.0.zookeeper_session_timeout;
         let configs = zookeepers
             .iter()
@@ -316,10 +324,12 @@ fn without_expectations(mut scenario: Scenario) -> Result<Scenario, ScenarioErro
             step.is_best_effort = true;
         }
     }
+
     let Expectations { allowed_losses, allows_metadata_loss, .. } =
         std::mem::take(&mut scenario.expect);
     scenario.expect =
         Expectations { allowed_losses, allows_metadata_loss, ..Expectations::default() };
+
     // A student may leave the cluster broken at the end.
     let mut works = SortedSet::new();
     for client in &scenario.clients {

@@ -103,6 +103,7 @@ impl AlertReport {
         let tested: Vec<_> = outages.clone().filter(|outage| outage.is_tested).collect();
         let untested = outages.count() - tested.len();
         let silent = tested.iter().filter(|outage| outage.alerts.is_empty()).count();
+
         let mut sentences = vec![match (silent, tested.len()) {
             _ if self.evaluated.is_empty() => "No rule could be evaluated.".to_owned(),
             (_, 0) if untested > 0 => "No run has an outage.".to_owned(),
@@ -113,6 +114,7 @@ impl AlertReport {
             (1, all) => format!("1 of {all} outages raises no alert."),
             (silent, all) => format!("{silent} of {all} outages raise no alert."),
         }];
+
         if untested > 0 {
             let outages = pluralize(untested as u64, "outage", "outages");
             sentences.push(format!("{outages} could not be tested."));
@@ -146,11 +148,13 @@ impl AlertReport {
             format_length(self.scrape_interval)
         );
         text += &style.wrap_after("  ", &setup);
+
         if !self.evaluated.is_empty() {
             for case in &self.cases {
                 text += &heading(&case.name, style);
                 text += &self.render_case(case, style);
             }
+
             let title = match self.healthy[..] {
                 [] => "Healthy cluster",
                 _ => "Healthy cluster (these alerts are not listed or counted elsewhere)",
@@ -160,12 +164,14 @@ impl AlertReport {
             text += &heading("Rolling restart (each node is down for 30 s)", style);
             text += &render_firings(&self.caused_by_restart(), None, style);
         }
+
         if !self.not_evaluated.is_empty() {
             text += &heading("Not evaluated", style);
             for rule in &self.not_evaluated {
                 text += &style.wrap_after("  - ", &format!("{}: {}", rule.alert, rule.reason));
             }
         }
+
         if !self.notes.is_empty() {
             text += &heading("Notes", style);
             for note in &self.notes {
@@ -179,6 +185,7 @@ impl AlertReport {
         let mut outages = Vec::from_iter(&case.outages);
         // Untested and silent outages come first, because the list may be cut short.
         outages.sort_by_key(|outage| (outage.is_tested, !outage.alerts.is_empty()));
+
         let mut text = String::new();
         for outage in outages.iter().take(OUTAGES_MAX) {
             let (paint, label) = outage.label();
@@ -190,6 +197,7 @@ impl AlertReport {
             text +=
                 &style.wrap_labelled("  ", Paint::Plain, "", LABEL_WIDTH, &format!("and {more}"));
         }
+
         let firings: Vec<Firing> =
             case.firings.iter().filter(|firing| !self.is_noise(firing)).cloned().collect();
         text + &render_firings(&firings, Some(case), style)
@@ -228,6 +236,7 @@ impl OutageAlerts {
                 self.operation
             );
         }
+
         let from = format_length(self.from);
         let period = match self.to {
             Some(to) => format!("for {} from {from}", format_length(to - self.from)),
@@ -248,6 +257,7 @@ fn describe(firings: &[&Firing], case: Option<&AlertCase>) -> String {
     let severity = first.severity.as_ref().map(|severity| format!(" ({severity})"));
     let mut text =
         format!("{}{} at {}", first.alert, severity.unwrap_or_default(), format_length(first.from));
+
     if let Some(delay) = case.and_then(|case| first.from.checked_sub(case.first_fault?)) {
         text += &format!(", {} after the first fault", format_length(delay));
     }

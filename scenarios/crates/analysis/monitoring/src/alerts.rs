@@ -97,24 +97,25 @@ impl<'a> AlertTester<'a> {
 
     /// The longest time from a change to the rule's alert.
     fn delay_of(&self, index: usize) -> Duration {
-        let rules = self.with_dependencies(index);
-        rules
+        self.with_dependencies(index)
             .iter()
             .fold(Duration::ZERO, |sum, rule| sum + rule.pending_time + rule.selection.lookback)
     }
 
     /// How far into the past a rule and its dependencies look.
     fn lookback_of(&self, index: usize) -> Duration {
-        let rules = self.with_dependencies(index);
-        rules.iter().fold(Duration::ZERO, |sum, rule| sum + rule.selection.lookback)
+        self.with_dependencies(index)
+            .iter()
+            .fold(Duration::ZERO, |sum, rule| sum + rule.selection.lookback)
     }
 
     /// The selectors of scraped series that a rule depends on.
     fn inputs_of(&self, index: usize) -> impl Iterator<Item = &'a SeriesSelector> {
-        let rules = self.with_dependencies(index).into_iter();
         let all = self.rules;
-        let selectors = rules.flat_map(|rule| &rule.selection.selectors);
-        selectors.filter(move |selector| !all.iter().any(|rule| rule.records(&selector.name)))
+        self.with_dependencies(index)
+            .into_iter()
+            .flat_map(|rule| &rule.selection.selectors)
+            .filter(move |selector| !all.iter().any(|rule| rule.records(&selector.name)))
     }
 
     fn obstacle(&self, index: usize) -> Option<String> {
@@ -122,15 +123,17 @@ impl<'a> AlertTester<'a> {
         if let Some(setting) = rules.iter().find_map(|rule| rule.unsupported_setting) {
             return Some(format!("`{setting}` on a group is not supported"));
         }
+
         let naming = self.exporter.naming;
-        let mut inputs = self.inputs_of(index);
-        let Some(missing) = inputs.find(|selector| self.metric_named(&selector.name).is_none())
+        let Some(missing) =
+            self.inputs_of(index).find(|selector| self.metric_named(&selector.name).is_none())
         else {
             if self.delay_of(index) > DELAY_MAX {
                 return Some("its ranges and `for` add up to more than an hour".to_owned());
             }
             return None;
         };
+
         let name = &missing.name;
         let other = if naming == Naming::Strimzi { Naming::Confluent } else { Naming::Strimzi };
         Some(if name.is_empty() {
@@ -162,9 +165,10 @@ impl<'a> AlertTester<'a> {
     /// The distinct selectors that must match a series for their rules to be evaluated. Kafka
     /// creates an error count only when the error first occurs, so those are exempt.
     fn required_selectors(&self) -> Vec<&'a str> {
-        let inputs = self.usable_rules().flat_map(|index| self.inputs_of(index));
-        let inputs =
-            inputs.filter(|selector| self.metric_named(&selector.name) != Some(Metric::Errors));
+        let inputs = self
+            .usable_rules()
+            .flat_map(|index| self.inputs_of(index))
+            .filter(|selector| self.metric_named(&selector.name) != Some(Metric::Errors));
         Vec::from_iter(BTreeSet::from_iter(inputs.map(|selector| &*selector.text)))
     }
 
@@ -178,9 +182,12 @@ impl<'a> AlertTester<'a> {
         healthy: Option<&Metrics>,
         on_progress: &mut dyn FnMut(Instant),
     ) -> Result<ScrapedRun, AlertError> {
-        let inputs = self.usable_rules().flat_map(|index| self.inputs_of(index));
-        let needed =
-            BTreeSet::from_iter(inputs.filter_map(|selector| self.metric_named(&selector.name)));
+        let needed = BTreeSet::from_iter(
+            self.usable_rules()
+                .flat_map(|index| self.inputs_of(index))
+                .filter_map(|selector| self.metric_named(&selector.name)),
+        );
+
         let delay = self.usable_rules().map(|index| self.delay_of(index)).max().unwrap_or_default();
         let interval = self.scrape_interval;
         let options = ScrapeOptions { interval, skips_startup: true, has_partitions: true };
@@ -194,6 +201,8 @@ impl<'a> AlertTester<'a> {
         if metrics.scrapes == 0 {
             return Err(AlertError::ClusterNeverStarts);
         }
+
+        // Make the series look like those of a cluster that has been running for a long time.
         let startup = CLIENT_START_TIME.as_micros().div_ceil(interval.as_micros()) as u32;
         let original = metrics.clone();
         hide_startup_errors(&mut metrics, healthy.unwrap_or(&original), startup);
@@ -201,6 +210,8 @@ impl<'a> AlertTester<'a> {
             self.usable_rules().map(|index| self.lookback_of(index)).max().unwrap_or_default();
         let past_scrapes = lookback.as_micros().div_ceil(interval.as_micros()) as u32;
         let extended = with_history(&metrics, healthy.unwrap_or(&metrics), past_scrapes);
+
+        // `promtool` gets only the series that some rule needs.
         let mut input = Vec::new();
         for series in &extended.series {
             let metric = Metric::named(series.metric).filter(|metric| needed.contains(metric));
@@ -208,10 +219,13 @@ impl<'a> AlertTester<'a> {
                 input.push((series_id(&name, &self.exporter.labels_of(series)), series));
             }
         }
+
+        // The user's labels can override those that tell two series apart.
         let mut ids = BTreeSet::new();
         if let Some((id, _)) = input.iter().find(|(id, _)| !ids.insert(id)) {
             return Err(AlertError::DuplicateSeries { id: id.clone() });
         }
+
         let rules = Vec::from_iter(self.usable_rules().map(|index| (index, &self.rules[index])));
         let mut evaluation =
             promtool::evaluate(&rules, &self.required_selectors(), &input, &extended)?;
@@ -239,6 +253,7 @@ impl<'a> AlertTester<'a> {
         if scenario.application.is_some() {
             return Err(AlertError::HasApplication);
         }
+
         let observe = |name: &str, scenario, cluster, seed, healthy: Option<&Metrics>| {
             self.observe(scenario, cluster, seed, healthy, &mut |at| on_progress(name, at))
         };
@@ -248,6 +263,7 @@ impl<'a> AlertTester<'a> {
         let mut observed = vec![observe("healthy cluster", &healthy, cluster, run.seed, None)?];
         let past = Some(&observed[0].metrics);
         observed.push(observe("rolling restart", &restart, cluster, run.seed, past)?);
+
         for FaultCase { name, scenario, cluster, run: faulted, .. } in cases {
             // Another seed may place the replicas differently, so it needs its own past.
             let past = if faulted.seed == run.seed {
@@ -258,7 +274,9 @@ impl<'a> AlertTester<'a> {
             observed.push(observe(name, scenario, cluster, faulted.seed, Some(&past.metrics))?);
         }
 
+        // `observed` holds the healthy run, the rolling restart, and then the cases.
         let obstacles = self.obstacles_after(&observed);
+        assert_eq!(observed.len(), 2 + cases.len(), "every case has one run");
         let healthy = self.firings_in(&observed[0], &obstacles);
         let rolling_restart = self.firings_in(&observed[1], &obstacles);
         let mut results = Vec::new();
@@ -266,6 +284,7 @@ impl<'a> AlertTester<'a> {
             let firings = self.firings_in(seen, &obstacles);
             results.push(self.evaluate_case(case, &seen.outages, firings, &healthy));
         }
+
         let mut evaluated = Vec::new();
         let mut not_evaluated = Vec::new();
         for (rule, obstacle) in self.rules.iter().zip(&obstacles).filter(|(rule, _)| rule.is_alert)
@@ -276,6 +295,7 @@ impl<'a> AlertTester<'a> {
                 None => evaluated.push(alert),
             }
         }
+
         Ok(AlertReport {
             naming: self.exporter.naming,
             scrape_interval: duration(self.scrape_interval.as_micros()),
@@ -320,6 +340,7 @@ impl<'a> AlertTester<'a> {
                 alerts: self.alerts_between(outage.from, outage.to, &firings, healthy),
             });
         }
+
         for outage in case.inferred_outages {
             let alerts = if outage.is_reproduced {
                 self.alerts_between(outage.from, outage.to, &firings, healthy)
@@ -334,6 +355,7 @@ impl<'a> AlertTester<'a> {
                 alerts,
             });
         }
+
         let first_fault = case.run.steps.iter().find(|step| step.had_effect()).map(|step| step.at);
         AlertCase { name: case.name.clone(), first_fault, end, outages, firings }
     }
@@ -371,6 +393,7 @@ impl<'a> AlertTester<'a> {
                 unmatched.insert(selector);
             }
         }
+
         let mut obstacles = self.obstacles.clone();
         for index in self.usable_rules() {
             if let Some(selector) =
@@ -449,6 +472,7 @@ fn rolling_restart(healthy: &Scenario, cluster: &Cluster) -> Result<Scenario, Sc
     let servers = cluster.zookeepers.iter().map(|server| &server.name);
     let nodes = servers.chain(cluster.kafka_nodes().map(|node| &node.name));
     let mut scenario = Builder::from(healthy.clone());
+
     let hardware = &cluster.hardware;
     let start_times =
         [hardware.zookeeper_start_time, hardware.controller_start_time, hardware.broker_start_time];
@@ -456,6 +480,7 @@ fn rolling_restart(healthy: &Scenario, cluster: &Cluster) -> Result<Scenario, Sc
     for StartTime::Always(_, max) | StartTime::Restarts(_, max) in start_times {
         start_time = start_time.max(max);
     }
+
     // A start has no effect on a broker that is still stopping.
     let until_start = hardware.broker_stop_time + RESTART_DOWNTIME;
     let mut at = RESTART_PAUSE + start_time + hardware.start_spread;

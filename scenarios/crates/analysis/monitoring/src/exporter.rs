@@ -120,6 +120,7 @@ impl Exporter {
         } else {
             self.target_labels(&series.node)
         };
+
         if matches!(metric, Metric::ZooKeeperUp | Metric::ZooKeeperLeader) {
             labels.insert("zk_host".to_owned(), format!("{}:2181", series.node));
         }
@@ -138,6 +139,7 @@ impl Exporter {
             _ if self.controllers.iter().any(|name| name == node) => ("kafka", "kafka-controller"),
             _ => ("kafka", "kafka-broker"),
         };
+
         let strimzi_name = format!("{}-{component}", self.cluster_name);
         let defaults = match self.naming {
             Naming::Strimzi => {
@@ -164,6 +166,7 @@ impl Exporter {
                 ]
             }
         };
+
         let mut labels: BTreeMap<_, _> =
             defaults.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         let node = if node.is_empty() { job } else { node };

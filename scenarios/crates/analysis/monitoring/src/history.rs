@@ -20,6 +20,7 @@ pub(crate) fn with_history(run: &Metrics, healthy: &Metrics, scrapes: u32) -> Me
                 growth = past.value_at(scrapes).unwrap_or(0) - past.value_at(0).unwrap_or(0);
             }
         }
+
         for (at, value) in &series.changes {
             changes.push((at + scrapes, value.map(|value| value + growth)));
         }
@@ -41,10 +42,12 @@ pub(crate) fn hide_startup_errors(run: &mut Metrics, healthy: &Metrics, scrapes:
         if series.label("error") == Some("NONE") {
             continue;
         }
+
         let baseline = healthy.series.iter().find(|other| identity(other) == identity(series));
         let Some(settled) = baseline.and_then(|baseline| baseline.value_at(scrapes)) else {
             continue;
         };
+
         let count = series
             .changes
             .iter()

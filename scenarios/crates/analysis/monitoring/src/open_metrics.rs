@@ -52,6 +52,7 @@ pub fn current_samples(nodes: &[(String, Vec<Sample>)], naming: Naming) -> Strin
             families.entry(sample.metric).or_default().push((node, sample));
         }
     }
+
     let mut text = String::new();
     for (metric, samples) in families {
         let Some(name) = naming.name_of(metric) else { continue };

@@ -36,6 +36,7 @@ fn run(arguments: [&str; 3], files: &[(&str, Value)]) -> Result<(Output, String)
         std::fs::write(directory.path().join(name), content.to_string())
             .map_err(AlertError::TemporaryFile)?;
     }
+
     let output = Command::new(PROGRAM).args(arguments).current_dir(directory.path()).output();
     let output = output.map_err(|error| match error.kind() {
         ErrorKind::NotFound => AlertError::PromtoolNotFound,
@@ -78,6 +79,7 @@ fn rejection(rules: &[(usize, &PrometheusRule)]) -> Result<Option<String>, Alert
 pub(crate) fn check(rules: &[PrometheusRule]) -> Result<(), AlertError> {
     let all = Vec::from_iter(rules.iter().enumerate());
     let Some(text) = rejection(&all)? else { return Ok(()) };
+
     // Check the rules one by one, so that the error can point into the user's file.
     for (index, rule) in all {
         if let Some(text) = rejection(&[(index, rule)])? {
@@ -98,6 +100,7 @@ fn values_of(series: &Series, scrapes: u32) -> String {
     let first_scrape = series.changes.first().map_or(0, |(first, _)| *first);
     // `_` stands for a scrape without a sample.
     let mut words = vec!["_".to_owned(); first_scrape as usize];
+
     let ends = series.changes.iter().skip(1).map(|(from, _)| *from).chain([scrapes]);
     for ((from, value), end) in series.changes.iter().zip(ends) {
         let count = (end - from) as usize;
@@ -133,6 +136,8 @@ pub(crate) fn evaluate(
     assert!(metrics.scrapes > 0, "rules cannot be evaluated without a scrape");
     let interval = Duration::from_micros(metrics.interval);
     let time_of = |scrape: u32| milliseconds(interval.saturating_mul(scrape.into()));
+
+    // One query per scrape for the firing alerts, and a last one for the selectors that match.
     let firing = format!("count by ({INDEX_LABEL}) (ALERTS{{alertstate=\"firing\"}}) or ");
     let mut queries =
         Vec::from_iter((0..metrics.scrapes).map(|scrape| query(&firing, &time_of(scrape))));
@@ -141,6 +146,7 @@ pub(crate) fn evaluate(
         with_index(&count, &index.to_string()) + " or "
     });
     queries.push(query(&matches.collect::<String>(), &time_of(metrics.scrapes - 1)));
+
     let series = input
         .iter()
         .map(|(id, series)| json!({ "series": id, "values": values_of(series, metrics.scrapes) }));
@@ -154,7 +160,9 @@ pub(crate) fn evaluate(
             "promql_expr_test": queries,
         }],
     });
+
     let files = [("rules.yml", rule_file(rules)), ("test.yml", test)];
+    // The tests are meant to fail, so the exit status says nothing.
     let (_, text) = run(["test", "rules", "test.yml"], &files)?;
     if let Some(mut results) = read_results(&text)
         && results.len() == query_count
@@ -162,6 +170,7 @@ pub(crate) fn evaluate(
         let matched = results.pop().expect("the last query is about the selectors");
         return Ok(RuleResults { firing: results, matched });
     }
+
     let start = Vec::from_iter(text.lines().map(str::trim).take(5)).join(" ");
     Err(AlertError::EvaluationFailed { output: start })
 }

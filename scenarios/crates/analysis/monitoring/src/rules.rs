@@ -74,6 +74,7 @@ impl Rules {
                 let span = invalid.offset..invalid.offset;
                 error(file.clone(), &span, format!("invalid YAML: {}", invalid.message), Some(help))
             })?;
+
             let before = rules.len();
             let items = documents.iter().flat_map(|document| document.items_of("items"));
             for document in documents.iter().chain(items) {
@@ -89,6 +90,7 @@ impl Rules {
                     }
                 }
             }
+
             if rules.len() == before {
                 let help = "expected a Prometheus rule file with `groups`, or a `PrometheusRule`";
                 return Err(error(file, &(0..0), "this file has no rules".to_owned(), Some(help)));
@@ -99,11 +101,11 @@ impl Rules {
 
     /// The naming that the rules imply: Confluent's, if they use a name that only it has.
     pub fn implied_naming(&self) -> Naming {
-        let mut selectors = self.0.iter().flat_map(|rule| &rule.selection.selectors);
-        let is_confluent = selectors.any(|selector| {
-            Naming::Confluent.metric_named(&selector.name).is_some()
-                && Naming::Strimzi.metric_named(&selector.name).is_none()
-        });
+        let is_confluent =
+            self.0.iter().flat_map(|rule| &rule.selection.selectors).any(|selector| {
+                Naming::Confluent.metric_named(&selector.name).is_some()
+                    && Naming::Strimzi.metric_named(&selector.name).is_none()
+            });
         if is_confluent { Naming::Confluent } else { Naming::Strimzi }
     }
 }
@@ -137,9 +139,11 @@ fn read_rule(node: &YamlNode, file: &(&str, Arc<str>)) -> Result<PrometheusRule,
         alert.or(node.get_text("record")).ok_or_else(|| incomplete("`alert` or `record`"))?;
     let expression = node.get("expr").ok_or_else(|| incomplete("`expr`"))?;
     let text = expression.text().ok_or_else(|| incomplete("text in `expr`"))?;
-    let labels = node.entries_of("labels").iter();
-    let labels =
-        labels.filter_map(|(name, value)| Some((name.text.to_string(), value.text()?.to_owned())));
+
+    let labels = node
+        .entries_of("labels")
+        .iter()
+        .filter_map(|(name, value)| Some((name.text.to_string(), value.text()?.to_owned())));
     Ok(PrometheusRule {
         name: name.to_owned(),
         is_alert: alert.is_some(),

@@ -40,6 +40,7 @@ fn string_length(text: &str, quote: char) -> usize {
         if symbol == quote {
             return at + 1;
         }
+        // Backticks delimit raw strings, which have no escapes.
         if symbol == '\\' && quote != '`' {
             symbols.next();
         }
@@ -67,6 +68,7 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
     if rest == "0" {
         return Some(Duration::ZERO);
     }
+
     loop {
         let (number, tail) = rest.split_at(rest.find(|symbol: char| !symbol.is_ascii_digit())?);
         let unit_length = tail.find(|symbol: char| symbol.is_ascii_digit()).unwrap_or(tail.len());
@@ -102,6 +104,7 @@ pub fn analyse(expression: &str) -> Selection {
         let is_keyword =
             KEYWORDS.split_whitespace().any(|keyword| keyword.eq_ignore_ascii_case(word));
         let skipped = rest.len() - after_word.len();
+
         let length = match first {
             '"' | '\'' | '`' => string_length(rest, first),
             '#' => rest.find('\n').unwrap_or(rest.len()),
@@ -139,11 +142,13 @@ pub fn analyse(expression: &str) -> Selection {
                 length
             }
         };
+
         if !word.is_empty() {
             previous_word = word;
         }
         rest = &rest[length..];
     }
+
     selection.lookback = selection.lookback + longest_range;
     selection
 }

@@ -38,8 +38,12 @@ impl CapacityReport {
 
 /// The failure of each running broker that `is_included` accepts.
 fn single_losses(cluster: &Cluster, is_included: impl Fn(&str) -> bool) -> Vec<(&str, Vec<i32>)> {
-    let brokers = cluster.brokers.iter().filter(|broker| is_included(&broker.name));
-    brokers.map(|broker| (&*broker.name, Vec::from_iter(broker.id()))).collect()
+    cluster
+        .brokers
+        .iter()
+        .filter(|broker| is_included(&broker.name))
+        .map(|broker| (&*broker.name, Vec::from_iter(broker.id())))
+        .collect()
 }
 
 /// `stopped` lists the nodes that the operation restarts.
@@ -59,6 +63,7 @@ pub fn check(
     let before = LoadModel::new(cluster, &options.capacity, &[])?;
     let after = LoadModel::new(last, &options.capacity, &[])?;
     let mut report = CapacityReport::default();
+
     let moves = states.moves();
     if !moves.is_empty() {
         // The tool cannot set a throttle on a broker that is down (KAFKA-13392).
@@ -78,6 +83,7 @@ pub fn check(
         }
         report.copy = Some(copy);
     }
+
     if !before.is_informative() {
         findings.notes.push(
             "capacity is not checked; use a snapshot, or pass `--write-rate`, `--network` and \
@@ -86,13 +92,16 @@ pub fn check(
         );
         return Ok(report);
     }
+
     if let PlanRequest::Replace(name) = request {
         report.copy = before.estimate_refill(name);
     }
+
     let restarted = single_losses(cluster, |name| stopped.iter().any(|node| node == name));
     if let Some(found) = before.worst_network(&restarted, &|name| format!("while {name} is down")) {
         report.findings.push(found);
     }
+
     let disks_before = before.disks("now");
     if states.moved.is_some() {
         let no_failure = [("", Vec::new())];
@@ -101,6 +110,7 @@ pub fn check(
         {
             report.findings.push(found);
         }
+
         let situation = |name: &str| format!("if {name} fails afterwards");
         let survived = before.worst_network(&single_losses(cluster, |_| true), &situation);
         let failure =
@@ -111,6 +121,7 @@ pub fn check(
             report.findings.push(failure);
         }
     }
+
     let situation = if states.after.is_some() { "afterwards" } else { "now" };
     if let Some(mut disks) = after.disks(situation) {
         let filled_in = disks_before.and_then(|before| before.full_in);
@@ -119,6 +130,7 @@ pub fn check(
         }
         report.findings.push(disks);
     }
+
     findings.notes.extend(before.assumptions());
     Ok(report)
 }
@@ -148,8 +160,13 @@ pub fn describe_grace_period(cluster: &Cluster, tool: Tool) -> Option<String> {
     if !tool.needs_kubernetes() {
         return None;
     }
-    let containers = cluster.brokers.iter().filter_map(|broker| broker.container);
-    let stated = containers.map(|container| container.stop_grace_period).min();
+
+    let stated = cluster
+        .brokers
+        .iter()
+        .filter_map(|broker| broker.container)
+        .map(|container| container.stop_grace_period)
+        .min();
     let period = stated.unwrap_or(scenario::roll::Roll::by(tool.model()).default_grace_period);
     let speed = cluster.hardware.disk_speed;
     let amount = match most_unflushed_bytes(cluster) {
@@ -161,6 +178,7 @@ pub fn describe_grace_period(cluster: &Cluster, tool: Tool) -> Option<String> {
         ),
         _ => String::new(),
     };
+
     Some(format!(
         "a broker that needs more than its grace period of {} to stop is killed, and must then \
          recover its logs{amount}",

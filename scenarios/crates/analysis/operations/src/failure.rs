@@ -128,6 +128,8 @@ impl Failure {
         let name = &victim.name;
         let secs = Duration::from_secs;
         let later = |seconds| time_of(FAILURE) + secs(seconds);
+
+        // In a rolling restart, the failure strikes while another node is stopping or down.
         let is_done = Condition::done(&stage.id);
         let has_begun = NumericExpr::Size(Selector::victims(&stage.id)).exceeds(0);
         let moment = if stage.id == COPY {
@@ -141,6 +143,7 @@ impl Failure {
             is_done.clone()
         };
         let at_worst = |step: Step| at.delay(step.id(FAILURE).when(moment.clone()));
+
         let mut healed = build::start(Selector::victims(FAILURE));
         let (mut steps, seconds, description) = match self {
             Self::None => (vec![at_worst(build::nothing())], 0, "nothing fails".to_owned()),
@@ -223,6 +226,7 @@ impl Failure {
                     at_worst(build::kill(Selector::node(name))),
                     build::start(Selector::node(name)).at(later(1)).mode(mode).general(),
                 ];
+                // Keep stopping any other leader, so that this node can win an election.
                 let other_leader = Selector::role(Role::KRaftLeader).without(Selector::node(name));
                 let elsewhere = build::stop(other_leader).every(secs(12)).times(8);
                 steps.push(elsewhere.starting(later(12)).lasting(secs(4)));
@@ -256,8 +260,10 @@ impl Failure {
                 )
             }
         };
+
         let healed = if seconds == 0 { build::nothing() } else { healed.general() };
         steps.push(healed.at(later(seconds)));
+
         // Some processes exit when they start without their quorum.
         let stays = cluster
             .kafka_nodes()
@@ -281,6 +287,7 @@ pub fn weakest_pair<'c>(runbook: &Runbook<'c>, stage: &Stage) -> (&'c Broker, &'
         stage.rolled.contains(&node.name)
             || *runbook.operation == Operation::Remove(node.name.clone())
     };
+
     let mut pairs = Vec::new();
     for topic in &cluster.topics {
         for replicas in topic.assignment.values() {
@@ -296,6 +303,7 @@ pub fn weakest_pair<'c>(runbook: &Runbook<'c>, stage: &Stage) -> (&'c Broker, &'
             }
         }
     }
+
     match pairs.into_iter().min_by_key(|((first, _), spare)| (!is_affected(first), *spare)) {
         Some((pair, _)) => pair,
         None => (&cluster.brokers[0], &cluster.brokers[cluster.brokers.len() - 1]),

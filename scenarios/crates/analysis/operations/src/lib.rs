@@ -96,6 +96,7 @@ pub fn rehearse(
     }
     let (base, cluster) = starting_point(&source, request, options)?;
     let operation = request.to_operation(&cluster)?;
+
     let platform = &cluster.platform;
     // An operator adds, replaces or removes a node by hand on every platform.
     let implied = if request.is_rolling() { Tool::of(platform) } else { Tool::Runbook };
@@ -104,6 +105,7 @@ pub fn rehearse(
     preflight::check(request, &cluster, tool, &mut findings);
     // A parallel deployment is a blocker, so the runs show the operation once that is fixed.
     let tool = if tool.restarts_all_at_once(request) { Tool::CpAnsibleRolling } else { tool };
+
     let procedure = Procedure::new(request, &operation, &cluster, tool);
     let states = States::new(&source, &cluster, &operation);
     let stages = procedure.stages(&procedure.runbook(&cluster, tool, &Safeguard::ALL));
@@ -112,6 +114,7 @@ pub fn rehearse(
     if request.is_rolling() {
         findings.notes.extend(capacity::describe_grace_period(&cluster, tool));
     }
+
     let subject = match &operation {
         Operation::Add(receivers) if cluster.new_nodes.is_empty() => Some(&*receivers[0]),
         _ => request.subject(),
@@ -124,17 +127,20 @@ pub fn rehearse(
     let known_time = Some(cluster.hardware.catch_up_time).filter(|time| *time > Duration::ZERO);
     let catch_up_time = options.catch_up_time.or(known_time);
     let planner = Planner::new(&trials, tool, catch_up_time.unwrap_or_default(), options);
+
     let runbook_tool = match request {
         _ if !request.is_rolling() => implied,
         // cp-ansible's own migration playbook is not simulated.
         PlanRequest::Migrate { .. } if Tool::of(platform) != Tool::Strimzi => Tool::Runbook,
         _ => tool.for_runbook(platform),
     };
+    // Tools that share a model would give the same result, so each model is compared once.
     let mut tools = vec![tool];
     if options.compares_tools {
         tools.extend(Tool::ALL.into_iter().filter(|other| other.name() == other.model()));
     }
     tools.push(runbook_tool);
+
     let writer =
         Writer::new(request, &cluster, runbook_tool, states.moves(), capacity.copy.clone());
     let mut report = OperationReport {
@@ -149,6 +155,7 @@ pub fn rehearse(
         gates: Vec::new(),
         runbook: write_runbook(writer, &procedure, &cluster, runbook_tool),
     };
+
     report.review_unknown_times();
     if options.injects_failures && report.fault_free().stops.is_none() {
         report.rows = planner.rows();
@@ -171,6 +178,7 @@ fn starting_point(
     base.duration = Duration::from_secs(1).into();
     // Failures are injected into individual nodes, even if nodes share a machine.
     base.hosts.clear();
+
     // The notes report it if this Kafka version is only approximated.
     let approximated = base.source.take_approximated_kafka();
     let requested = options.kafka_version.map(|(version, _)| version).or(approximated);
@@ -179,6 +187,7 @@ fn starting_point(
     let is_in_table = source.imported.is_none()
         || section.kafka_version.is_some()
         || section.kafka_variant.is_some();
+
     let mut cluster = source.cluster.clone();
     if let PlanRequest::Migrate { controllers } = request
         && cluster.all_controllers().next().is_none()
@@ -186,6 +195,7 @@ fn starting_point(
         section.migrate_to = Some((*controllers, ControllerLayout::default()).into());
         cluster = base.build_cluster(source.imported.clone()).expect("it was built before");
     }
+
     if let PlanRequest::Add(count @ 1..) = request {
         if !cluster.new_nodes.is_empty() {
             return Err(PlanError::HasUnstartedNodes);
@@ -196,6 +206,7 @@ fn starting_point(
         let surplus = cluster.new_nodes.iter().skip(SIMULATED_NEW_BROKERS);
         section.left_out.extend(surplus.cloned().map(Into::into));
     }
+
     let of_brokers = cluster.brokers.first().and_then(|broker| broker.stated_version);
     let new_nodes = cluster.new_nodes.clone();
     for node in cluster.kafka_nodes_mut() {
@@ -215,6 +226,7 @@ fn write_runbook(
 ) -> Runbook {
     let runbook = procedure.runbook(cluster, tool, &Safeguard::ALL);
     let stages = procedure.stages(&runbook);
+
     let reversible = if procedure.is_irreversible() {
         0
     } else {

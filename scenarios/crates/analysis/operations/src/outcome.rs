@@ -124,6 +124,7 @@ impl TrialOutcome {
             }
             WorstImpact::LostRecords => Some(format!("{partition} loses acknowledged records")),
         });
+
         if self.stays_unavailable {
             parts.push("producers do not recover".to_owned());
         } else if self.longest_outage > Duration::ZERO {

@@ -105,6 +105,7 @@ impl OperationReport {
                 findings.inconclusive.push(text);
             }
         }
+
         let ToolResult { tool, depends_on_catch_up, safe_up_to_seconds, outcome, .. } =
             &self.tools[0];
         if self.catch_up_ms.is_none() && outcome.is_safe() && *depends_on_catch_up {

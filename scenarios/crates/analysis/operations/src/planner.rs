@@ -52,6 +52,7 @@ impl<'a> Planner<'a> {
             dns_cache: dns_cache.unwrap_or_default(),
             seed: options.seed,
         };
+
         let stages = trials.procedure.stages(&trials.runbook(&fault_free));
         Self { trials, stages, fault_free, is_dns_cache_known: dns_cache.is_some(), options }
     }
@@ -95,6 +96,7 @@ impl<'a> Planner<'a> {
             safe_up_to_seconds: None,
             with_stale_dns: None,
         };
+
         if self.trials.procedure.has_pods && !self.is_dns_cache_known && result.outcome.is_safe() {
             let dns_cache = self.trials.cluster.hardware.dns_cache;
             let stale = self.worst_of_seeds(&Trial { dns_cache, ..trial.clone() });
@@ -103,6 +105,7 @@ impl<'a> Planner<'a> {
                 result.with_stale_dns = Some(named(&format!("{name}--stale-dns"), stale));
             }
         }
+
         if !tool.waits_for_replicas() {
             result.safe_up_to_seconds = self.longest_safe_catch_up(&trial);
             result.depends_on_catch_up = result
@@ -122,8 +125,11 @@ impl<'a> Planner<'a> {
         if is_safe(longest) {
             return Some(*longest);
         }
-        let candidates = shorter[..shorter.partition_point(is_safe)].iter();
-        candidates.copied().rfind(|seconds| self.worst_of_seeds(&taking(seconds)).is_safe())
+
+        shorter[..shorter.partition_point(is_safe)]
+            .iter()
+            .copied()
+            .rfind(|seconds| self.worst_of_seeds(&taking(seconds)).is_safe())
     }
 
     pub fn rows(&self) -> Vec<StepRow> {
@@ -133,6 +139,7 @@ impl<'a> Planner<'a> {
             .clone()
             .flat_map(|stage| columns.iter().map(move |failure| (stage, *failure)))
             .collect();
+
         let cells = in_parallel(&jobs, self.options.on_progress, |&(stage, failure)| {
             let name = format!("{}--{}", self.stages[stage].id, failure.name());
             let (trial, forward) = self.at_worst_moment(stage, failure);
@@ -144,12 +151,15 @@ impl<'a> Planner<'a> {
                     .map(|outcome| named(&format!("{name}--rollback"), with_end_criteria(outcome))),
             }
         });
-        let rows = stages.zip(cells.chunks(columns.len()));
-        rows.map(|(stage, cells)| StepRow {
-            step: self.stages[stage].title.clone(),
-            cells: cells.to_vec(),
-        })
-        .collect()
+
+        // The jobs are ordered by stage, so each chunk is one row.
+        stages
+            .zip(cells.chunks(columns.len()))
+            .map(|(stage, cells)| StepRow {
+                step: self.stages[stage].title.clone(),
+                cells: cells.to_vec(),
+            })
+            .collect()
     }
 
     /// Injects the failure at each candidate moment until one breaks a guarantee, and returns the
@@ -179,11 +189,15 @@ impl<'a> Planner<'a> {
         let rollback = last_reversible.and_then(|stage| {
             self.trials.procedure.rollback(&self.trials.runbook(&guarded), &stage.id, None)
         });
+
         let mut used = Vec::from(Safeguard::ALL);
         used.retain(|safeguard| {
-            let mut stages = self.stages.iter().chain(rollback.iter().flatten());
-            stages.any(|stage| stage.safeguards.contains(safeguard))
+            self.stages
+                .iter()
+                .chain(rollback.iter().flatten())
+                .any(|stage| stage.safeguards.contains(safeguard))
         });
+
         in_parallel(&used, self.options.on_progress, |safeguard| {
             let name = format!("without-gate-{}", *safeguard as usize + 1);
             let without = self.justify(*safeguard);
@@ -214,16 +228,19 @@ impl<'a> Planner<'a> {
             Safeguard::OldDiskFormat => (DUAL_WRITE, Failure::Disk, Rollback),
         };
         with.stage = self.stages.iter().position(|candidate| candidate.id == stage)?;
+
         for seed in with.seed..with.seed + SEEDS {
             let mut trial = Trial { seed, ..with.clone() };
             let Some(guarded) = self.trials.run(&trial) else { continue };
             trial.safeguards.retain(|other| *other != safeguard);
             let Some(mut without) = self.trials.run(&trial) else { continue };
+
             let is_worse = without.severity() > guarded.severity()
                 || without.known.iter().any(|issue| !guarded.known.contains(issue));
             if !is_worse {
                 continue;
             }
+
             if safeguard == Safeguard::InSync {
                 without.failure = format!("a broker needs {} to catch up", trial.catch_up_time);
                 without.is_fault_free = false;

@@ -43,6 +43,7 @@ pub fn describe_cluster(cluster: &Cluster) -> String {
 pub fn check(request: &PlanRequest, cluster: &Cluster, tool: Tool, findings: &mut Findings) {
     let errors = cluster.errors().map(|error| format!("{} ({})", error.message, error.location));
     findings.blockers.extend(errors);
+
     let mut problems = health_problems(request, cluster);
     problems.extend(storage_problems(request, cluster));
     problems.extend(operation_problems(request, cluster));
@@ -52,6 +53,7 @@ pub fn check(request: &PlanRequest, cluster: &Cluster, tool: Tool, findings: &mu
     for (problem, names) in problems.into_iter().filter(|(_, names)| !names.is_empty()) {
         findings.blockers.push(format!("{problem}: {}", first_names(&names, 3)));
     }
+
     if tool.restarts_all_at_once(request) {
         findings.blockers.push(
             "cp-ansible restarts all brokers or controllers at once unless `deployment_strategy` \
@@ -59,11 +61,13 @@ pub fn check(request: &PlanRequest, cluster: &Cluster, tool: Tool, findings: &mu
                 .to_owned(),
         );
     }
+
     if cluster.topics.is_empty() {
         findings.inconclusive.push(format!(
             "the input lists no topics, so only the default settings were checked; {PASS_TOPICS}"
         ));
     }
+
     match request {
         PlanRequest::Restart if !cluster.is_kraft() && tool != Tool::Msk => {
             findings.notes.push("the ZooKeeper servers are not restarted".to_owned());
@@ -76,6 +80,7 @@ pub fn check(request: &PlanRequest, cluster: &Cluster, tool: Tool, findings: &mu
         }
         PlanRequest::Migrate { .. } => review_migration(cluster, findings),
     }
+
     if let Some(version) = running_version(cluster).map(Version::without_patch)
         && version.to_string() != cluster.brokers[0].release.name()
         && cluster.findings.iter().all(|finding| !finding.rule.is_approximated_version())
@@ -112,6 +117,7 @@ fn health_problems(request: &PlanRequest, cluster: &Cluster) -> Vec<PossibleBloc
     let subject = request.subject();
     let subject_id = subject.and_then(|name| broker_id(name, cluster));
     let is_subject_down = subject.is_some_and(|name| cluster.state.down.contains(name));
+
     let mut lagging = Vec::new();
     let mut stranded = Vec::new();
     for topic in &cluster.topics {
@@ -127,6 +133,7 @@ fn health_problems(request: &PlanRequest, cluster: &Cluster) -> Vec<PossibleBloc
             }
         }
     }
+
     let ids: SortedSet<_> = cluster.brokers.iter().filter_map(Broker::id).collect();
     let stray = topics_with(&cluster.topics, |topic| {
         topic.assignment.values().flatten().any(|id| !ids.contains(id))
@@ -149,6 +156,7 @@ fn storage_problems(request: &PlanRequest, cluster: &Cluster) -> Vec<PossibleBlo
     let ephemeral = nodes_with(cluster, |node| {
         node.container.and_then(|container| container.pod).is_some_and(|pod| !pod.keeps_data)
     });
+
     let is_recreated =
         *request != PlanRequest::Restart && cluster.platform.kind == PlatformKind::Compose;
     let findings = cluster.findings.iter().filter(|finding| {
@@ -158,6 +166,7 @@ fn storage_problems(request: &PlanRequest, cluster: &Cluster) -> Vec<PossibleBlo
                 FindingCode::EphemeralBrokerData | FindingCode::EphemeralZooKeeperData
             )
     });
+
     vec![
         ("these pods have no persistent volume and lose their data on restart", ephemeral),
         (
@@ -169,12 +178,17 @@ fn storage_problems(request: &PlanRequest, cluster: &Cluster) -> Vec<PossibleBlo
 
 /// cp-ansible's restart playbook reads only `restart_strategy`. Its other playbooks read the rest.
 fn inventory_problem(request: &PlanRequest, cluster: &Cluster) -> PossibleBlocker {
-    let variables = cluster.platform.unsafe_restart_variables.iter();
     let is_restart = *request == PlanRequest::Restart;
     (
         "cp-ansible does not restart one node at a time and wait for its replicas until you remove \
          these inventory variables",
-        variables.filter(|name| (*name == "restart_strategy") == is_restart).cloned().collect(),
+        cluster
+            .platform
+            .unsafe_restart_variables
+            .iter()
+            .filter(|name| (*name == "restart_strategy") == is_restart)
+            .cloned()
+            .collect(),
     )
 }
 
@@ -255,15 +269,20 @@ fn all_topics(cluster: &Cluster) -> Vec<Topic> {
 fn review_reassignment(request: &PlanRequest, cluster: &Cluster, findings: &mut Findings) {
     let chooses_zones =
         !matches!(cluster.platform.kind, PlatformKind::Machines | PlatformKind::Compose);
-    let mut new_brokers =
-        cluster.brokers.iter().filter(|node| cluster.new_nodes.contains(&node.name));
-    if chooses_zones && new_brokers.any(|node| node.rack().is_some()) {
+    if chooses_zones
+        && cluster
+            .brokers
+            .iter()
+            .filter(|node| cluster.new_nodes.contains(&node.name))
+            .any(|node| node.rack().is_some())
+    {
         findings.inconclusive.push(
             "the platform chooses the zones of the new brokers, and the reassignment depends on \
              them. Once they have joined, take a snapshot and run `plan add --count 0`"
                 .to_owned(),
         );
     }
+
     if request.subject().is_some() && cluster.brokers.iter().any(|node| node.has_generated_id) {
         findings.inconclusive.push(
             "the broker ids are generated, so the input does not show which broker has which id; \
@@ -271,6 +290,7 @@ fn review_reassignment(request: &PlanRequest, cluster: &Cluster, findings: &mut 
                 .to_owned(),
         );
     }
+
     let unplaced = topics_with(&cluster.topics, |topic| topic.assignment.is_empty());
     if !unplaced.is_empty() {
         findings.inconclusive.push(format!(
@@ -285,6 +305,7 @@ fn review_upgrade(to: Version, cluster: &Cluster, findings: &mut Findings) {
     let from = running_version(cluster).expect("an upgrade starts from a known version");
     let model = scenario::versions::kafka_model(&to.to_string(), cluster.is_kraft());
     let model = model.expect("the target has a model");
+
     if !explore::runbook::mixes_releases(cluster, model) {
         findings.notes.push(format!(
             "the restarts are simulated, but not how Kafka {from} and {to} interact with each other"
@@ -293,6 +314,7 @@ fn review_upgrade(to: Version, cluster: &Cluster, findings: &mut Findings) {
     if to.without_patch().to_string() != model.name() {
         findings.notes.push(format!("Kafka {to} is simulated as {model}"));
     }
+
     if cluster.is_kraft() && !from.is_at_least(3, 3) {
         findings.inconclusive.push(format!(
             "KRaft was a preview in Kafka {from}; check in the upgrade notes that it can be \
@@ -300,6 +322,7 @@ fn review_upgrade(to: Version, cluster: &Cluster, findings: &mut Findings) {
         ));
     }
     match cluster.platform.metadata_version {
+        // The minimum matters only for an upgrade that crosses into Kafka 4.
         _ if !to.is_at_least(4, 0) || from.is_at_least(4, 0) => {}
         Some(KAFKA_4_METADATA_VERSION_MIN..) => {}
         Some(level) => findings.blockers.push(format!(
@@ -312,21 +335,9 @@ fn review_upgrade(to: Version, cluster: &Cluster, findings: &mut Findings) {
                 .to_owned(),
         ),
     }
-    let has_old_server = cluster.zookeepers.iter().any(|server| {
-        server.release.reported_version.starts_with("3.4") && server.syntax == server.release.syntax
-    });
-    let is_managed =
-        matches!(cluster.platform.kind, PlatformKind::Msk | PlatformKind::Strimzi { .. });
-    // Only an image shows ZooKeeper's version. Kafka bundled ZooKeeper 3.4 until 2.3.
-    let is_evident = cluster.platform.kind == PlatformKind::Compose || !from.is_at_least(2, 4);
-    if to.is_at_least(3, 6) && !is_managed && has_old_server {
-        let rule = format!("Kafka {to} requires ZooKeeper 3.5 or later (KIP-902)");
-        if is_evident {
-            findings.inconclusive.push(format!("{rule}, but the servers appear to run 3.4"));
-        } else {
-            findings.remarks.push(format!("{rule}; the input does not show the servers' version"));
-        }
-    }
+
+    review_zookeeper_version(from, to, cluster, findings);
+
     if cluster.platform.kind == PlatformKind::Msk {
         let text = "Amazon performs the rolling update, and MSK cannot return to an older version";
         findings.remarks.push(text.to_owned());
@@ -338,6 +349,30 @@ fn review_upgrade(to: Version, cluster: &Cluster, findings: &mut Findings) {
          upgrade notes"
             .to_owned(),
     );
+}
+
+fn review_zookeeper_version(
+    from: Version,
+    to: Version,
+    cluster: &Cluster,
+    findings: &mut Findings,
+) {
+    let has_old_server = cluster.zookeepers.iter().any(|server| {
+        server.release.reported_version.starts_with("3.4") && server.syntax == server.release.syntax
+    });
+    let is_managed =
+        matches!(cluster.platform.kind, PlatformKind::Msk | PlatformKind::Strimzi { .. });
+    // Only an image shows ZooKeeper's version. Kafka bundled ZooKeeper 3.4 until 2.3.
+    let is_evident = cluster.platform.kind == PlatformKind::Compose || !from.is_at_least(2, 4);
+
+    if to.is_at_least(3, 6) && !is_managed && has_old_server {
+        let rule = format!("Kafka {to} requires ZooKeeper 3.5 or later (KIP-902)");
+        if is_evident {
+            findings.inconclusive.push(format!("{rule}, but the servers appear to run 3.4"));
+        } else {
+            findings.remarks.push(format!("{rule}; the input does not show the servers' version"));
+        }
+    }
 }
 
 fn review_migration(cluster: &Cluster, findings: &mut Findings) {
@@ -356,6 +391,7 @@ fn review_migration(cluster: &Cluster, findings: &mut Findings) {
             first_names(&generated, 3)
         ));
     }
+
     let mut notes = vec![
         "if an ISR does not expand after a rollback, restart its leader",
         "ACLs, quotas, SCRAM and delegation tokens are not simulated",

@@ -56,6 +56,7 @@ impl Cell {
         } else {
             "done"
         };
+
         let mut lines = vec![
             CellLine {
                 label: "outage",
@@ -70,6 +71,7 @@ impl Cell {
                 run: forward,
             },
         ];
+
         if let Some(rollback) = &self.rollback {
             let result = if rollback.ends_well() { "ok" } else { "FAILS" };
             lines.push(CellLine {
@@ -201,6 +203,7 @@ impl OperationReport {
         if impacts.is_empty() {
             return None;
         }
+
         let mut lost = Vec::new();
         for found in impacts {
             lost.extend(found.impact.lose_records.iter().map(|number| match number {
@@ -213,6 +216,7 @@ impl OperationReport {
             let verb = if is_certain { "loses" } else { "can lose" };
             return Some(format!("{verb} the data of {}", first_names(&lost, 3)));
         }
+
         let titles: Vec<&str> = impacts.iter().map(|found| &*found.title).collect();
         Some(format!("causes an outage for {}", first_names(&titles, 3)))
     }
@@ -239,6 +243,7 @@ impl OperationReport {
         } else {
             format!("{operation} is safe if nothing fails.")
         };
+
         text[..1].make_ascii_uppercase();
         text
     }
@@ -252,6 +257,7 @@ impl OperationReport {
             ("tool", tool.into()),
             ("fault-free run", linked(result.outcome.summary(), &result.outcome)),
         ];
+
         let given = self.catch_up_ms.map(|ms| format!("{} per broker", format_length(ms * 1_000)));
         let conditions = result.conditions(!self.states.impacts.is_empty());
         let catch_up: Vec<String> = given.into_iter().chain(conditions).collect();
@@ -261,11 +267,13 @@ impl OperationReport {
         if let Some(stale) = &result.with_stale_dns {
             lines.push(("with stale DNS", linked(stale.summary(), stale)));
         }
+
         if let ms @ 1.. = self.states.longest_outage_ms {
             let pause = format_length(ms * 1_000);
             let text = format!("up to {pause} per node, for any client that recovers by itself");
             lines.push(("pauses", text.into()));
         }
+
         match self.states.survives_afterwards.as_deref() {
             None => {}
             Some([]) => lines
@@ -278,6 +286,7 @@ impl OperationReport {
                 lines.push(("afterwards", text.into()));
             }
         }
+
         if let count @ 1.. = self.problems().len() {
             let runs = pluralize(count as u64, "run", "runs");
             let text = format!("in {runs} with an injected failure or a rollback");
@@ -337,6 +346,7 @@ impl OperationReport {
         if self.runbook.tool.model() != self.tools[0].tool.model() {
             others.push(format!("the runbook uses `{}`", self.runbook.tool.name()).into());
         }
+
         let mut sections = vec![
             ("Blockers (fix these first)", plain(&findings.blockers)),
             ("Data that the change deletes", plain(&findings.data_loss)),
@@ -358,6 +368,7 @@ impl OperationReport {
         let mut known: Vec<String> = runs.flat_map(|run| &run.known).map(describe_issue).collect();
         known.sort();
         known.dedup();
+
         let mut sections = vec![
             ("Problems", problems.iter().map(|(step, run)| describe_problem(step, run)).collect()),
             ("Known issues", plain(known)),
@@ -382,6 +393,7 @@ impl OperationReport {
             text += &wrapped_line(style, &format!("  {label:14}  "), &value.words);
         }
         text += &sections_as_text(self.findings(), style);
+
         if !self.rows.is_empty() {
             text +=
                 &format!("\n{}\n", style.paint(Paint::Bold, "If something fails during a step"));
@@ -389,12 +401,14 @@ impl OperationReport {
         let mut rows: Vec<Vec<String>> = Vec::new();
         for (number, row) in (1..).zip(&self.rows) {
             text += &format!("  {number}  {}\n", row.step);
+            // Each line of the cells becomes a table row, and only the first shows the step.
             for (index, CellLine { label, .. }) in row.cells[0].lines().into_iter().enumerate() {
                 let step = if index == 0 { number.to_string() } else { String::new() };
                 let values = row.cells.iter().map(|cell| cell.lines().swap_remove(index).value);
                 rows.push([step, label.to_owned()].into_iter().chain(values).collect());
             }
         }
+
         if !rows.is_empty() {
             let headings = ["step", "metric"].into_iter().chain(self.columns());
             text += &format!("\n{}\n", table(headings, rows, style));
@@ -403,6 +417,7 @@ impl OperationReport {
                 text += &wrapped_line(style, &format!("  {label:10}  "), meaning);
             }
         }
+
         text += &sections_as_text(self.details(), style);
         text
     }
@@ -444,6 +459,7 @@ impl OperationReport {
             Block::Facts(self.overview()),
         ];
         blocks.extend(sections_as_blocks(self.findings()));
+
         let runbook = &self.runbook;
         blocks.push(Block::Heading(2, "Preparation".to_owned()));
         blocks.extend(runbook.preparation.iter().map(instruction_block));
@@ -453,6 +469,7 @@ impl OperationReport {
             }
             blocks.extend((1..).zip(steps).flat_map(|(number, step)| self.step(number, step)));
         }
+
         blocks.extend(self.failure_table());
         blocks.extend(sections_as_blocks(self.details()));
         blocks
@@ -472,6 +489,7 @@ impl OperationReport {
         if self.rows.is_empty() {
             return Vec::new();
         }
+
         let mut rows = Vec::new();
         for (number, row) in (1..).zip(&self.rows) {
             let mut cells = vec![plain([format!("{number}. {}", row.step)])];
@@ -484,6 +502,7 @@ impl OperationReport {
             }
             rows.push(cells);
         }
+
         let legend = self.legend().into_iter().map(|(label, text)| format!("`{label}`: {text}"));
         let gates = self.gates.iter().map(|gate| Text {
             words: format!("Gate: {}. {}", gate.rule, gate.justification()),

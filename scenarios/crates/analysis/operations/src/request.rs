@@ -80,6 +80,7 @@ impl PlanRequest {
         if cluster.is_migrating() && !matches!(self, Self::Migrate { .. }) {
             return Err(PlanError::MigrationInProgress);
         }
+
         match self {
             Self::Restart => Ok(Operation::Restart),
             Self::Set(lines) => settings::simulated_lines(lines, first).map(Operation::Set),
@@ -117,6 +118,7 @@ fn upgrade(to: Version, cluster: &Cluster) -> Result<Operation, PlanError> {
     if !cluster.is_kraft() && !model.has_zookeeper {
         return Err(PlanError::ZooKeeperUnsupported { to });
     }
+
     let is_later = match (from.patch, to.patch) {
         _ if from.without_patch() != to.without_patch() => to.is_at_least(from.major, from.minor),
         (Some(own), Some(wanted)) => wanted > own,
@@ -142,6 +144,7 @@ fn receivers(count: u64, cluster: &Cluster) -> Result<Vec<String>, PlanError> {
     {
         return Err(PlanError::ScalingChangesQuorum);
     }
+
     let replicas = cluster.topics.iter().flat_map(|topic| topic.assignment.values().flatten());
     let average =
         replicas.clone().count() / (cluster.brokers.len() - cluster.new_nodes.len()).max(1);
@@ -152,6 +155,7 @@ fn receivers(count: u64, cluster: &Cluster) -> Result<Vec<String>, PlanError> {
             names.push(broker.name.clone());
         }
     }
+
     if names.is_empty() {
         return Err(PlanError::NoBrokerToFill);
     }
@@ -166,6 +170,7 @@ fn check_node<'c>(
     if cluster.platform.kind == PlatformKind::Msk {
         return Err(PlanError::SingleNodeOnMsk);
     }
+
     let names: Vec<&str> = candidates.map(|node| &*node.name).collect();
     if !names.contains(&name) {
         return Err(PlanError::InvalidNode {
@@ -196,6 +201,7 @@ fn check_scale_down(name: &str, cluster: &Cluster) -> Result<(), PlanError> {
     ) {
         return Ok(());
     }
+
     let (set, _) = split_pod_name(name);
     let pods = cluster.brokers.iter().filter(|pod| split_pod_name(&pod.name).0 == set);
     match pods.max_by_key(|pod| split_pod_name(&pod.name).1) {

@@ -113,6 +113,7 @@ pub fn simulated_lines(
             return Err(PlanError::MisspeltSetting { key: key.clone(), meant: meant.to_owned() });
         }
     }
+
     Ok(lines.iter().filter(|(key, _)| is_simulated(key, broker)).cloned().collect())
 }
 
@@ -137,6 +138,7 @@ pub fn lasting_lines(lines: &[(String, String)]) -> Vec<&(String, String)> {
 /// The error with which a node would exit after the change.
 pub fn startup_error(lines: &[(String, String)], cluster: &Cluster) -> Option<String> {
     cluster.kafka_nodes().find_map(|node| {
+        // A node that already fails to start does not do so because of the change.
         node.config(node.mechanisms()).ok()?;
         let simulated = lines.iter().filter(|(key, _)| is_simulated(key, node));
         let error = apply(node, simulated).config(node.mechanisms()).err()?;
@@ -151,13 +153,16 @@ pub fn needs_no_restart(lines: &[(String, String)]) -> bool {
 
 pub fn review(lines: &[(String, String)], cluster: &Cluster, findings: &mut Findings) {
     findings.blockers.extend(startup_error(lines, cluster));
+
     // The brokers may have different values now.
     for before in &cluster.brokers {
         let after = apply(before, lines);
         extend_once(&mut findings.data_loss, deleted_data(before, &after, cluster));
         extend_once(&mut findings.blockers, overridden_retention(lines, &after));
-        let keys = lines.iter().map(|(key, _)| &**key);
-        let restricted = keys.filter(|key| restricts_clients(key, before, &after, cluster));
+        let restricted = lines
+            .iter()
+            .map(|(key, _)| &**key)
+            .filter(|key| restricts_clients(key, before, &after, cluster));
         extend_once(
             &mut findings.inconclusive,
             restricted.map(|key| {
@@ -168,6 +173,7 @@ pub fn review(lines: &[(String, String)], cluster: &Cluster, findings: &mut Find
             }),
         );
     }
+
     for (key, value) in lines {
         findings.blockers.extend(impossible_value(key, value, cluster));
         review_line(key, value, cluster, findings);
@@ -179,6 +185,7 @@ pub fn review(lines: &[(String, String)], cluster: &Cluster, findings: &mut Find
             ));
         }
     }
+
     if needs_no_restart(lines) {
         let how = match cluster.platform.kind {
             PlatformKind::Strimzi { .. } => "Strimzi applies this change to running brokers",
@@ -205,9 +212,11 @@ fn is_accepted_by_msk(key: &str, value: &str) -> bool {
 /// A new value cannot be compared with one that the import has skipped (F05).
 fn unknown_current_value(key: &str, cluster: &Cluster) -> Option<String> {
     let wanted = if is_retention_key(key) { "log.retention." } else { key };
-    let mut skipped =
-        cluster.findings.iter().filter(|finding| finding.rule == FindingCode::IncompleteFiles);
-    let found = skipped
+    // Also match the setting in the form of an environment variable.
+    let found = cluster
+        .findings
+        .iter()
+        .filter(|finding| finding.rule == FindingCode::IncompleteFiles)
         .find(|finding| finding.message.to_lowercase().replace('_', ".").contains(wanted))?;
     Some(format!("the change cannot be compared with the current value: {}", found.message))
 }
@@ -262,6 +271,7 @@ fn impossible_value(key: &str, value: &str, cluster: &Cluster) -> Option<String>
         let brokers = pluralize(brokers as u64, "broker", "brokers");
         return Some(format!("with {key}={number}, a topic cannot be created on {brokers}"));
     }
+
     if key == SEGMENT_BYTES && number < SEGMENT_BYTES_MIN {
         let name = &cluster.brokers.iter().find(|node| is_kafka_4(node))?.name;
         return Some(format!(
@@ -357,6 +367,7 @@ fn inheriting_topics(key: &str, default_policy: &str, cluster: &Cluster) -> Opti
     if cluster.topics.is_empty() {
         return Some(format!("every topic that does not set `{key}`"));
     }
+
     let mut names = Vec::new();
     for topic in cluster.user_topics().filter(|topic| !topic.config.contains_key(key)) {
         let policy = topic.config.get("cleanup.policy").map_or(default_policy, String::as_str);
@@ -388,6 +399,7 @@ fn deleted_data(before: &Broker, after: &Broker, cluster: &Cluster) -> Vec<Strin
         deleted
             .push(format!("records older than {} are deleted from {topics}", format_retention(ms)));
     }
+
     if let Some(bytes) = lowered(before, after, |node| limit(node, "log.retention.bytes", 1))
         && let Some(topics) = inheriting_topics("retention.bytes", &policy, cluster)
     {
@@ -395,6 +407,7 @@ fn deleted_data(before: &Broker, after: &Broker, cluster: &Cluster) -> Vec<Strin
         deleted
             .push(format!("records beyond {bytes} bytes per partition are deleted from {topics}"));
     }
+
     for (added, what) in [
         ("delete", "records that exceed the retention limits"),
         ("compact", "all but the latest record of each key"),
@@ -404,6 +417,7 @@ fn deleted_data(before: &Broker, after: &Broker, cluster: &Cluster) -> Vec<Strin
             deleted.push(format!("{what} are deleted from {topics}"));
         }
     }
+
     if let Some(ms) =
         lowered(before, after, |node| limit(node, "offsets.retention.minutes", 60_000))
     {
@@ -411,6 +425,7 @@ fn deleted_data(before: &Broker, after: &Broker, cluster: &Cluster) -> Vec<Strin
         deleted
             .push(format!("groups that have been empty for {time} lose their committed offsets"));
     }
+
     let kept = log_directories(after);
     if !cluster.platform.has_generated_addresses
         && let Some(dropped) = log_directories(before).into_iter().find(|path| !kept.contains(path))

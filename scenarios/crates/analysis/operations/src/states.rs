@@ -49,6 +49,7 @@ impl States {
         let mut after = cluster.clone();
         match operation {
             Operation::Restart | Operation::Replace(_) => {}
+            // The review reports this as a blocker, and the new state is never reached.
             Operation::Set(lines) if settings::startup_error(lines, cluster).is_some() => {}
             Operation::Set(lines) => {
                 for node in after.kafka_nodes_mut() {
@@ -85,6 +86,7 @@ impl States {
                 after.new_nodes.clear();
             }
         }
+
         if after == *cluster {
             Self { before: source.clone(), after: None, moved }
         } else if source.cluster.is_migrating() {
@@ -120,6 +122,7 @@ impl States {
         let present = evaluator.analyzer.one_at_a_time(&self.before, &[], FailureMode::Stop)?;
         let model = evaluator.analyzer.scale_model(&self.before, &present, subject)?;
         evaluator.note_assumptions(&present);
+
         let moved = self.moved.as_ref().map(|(state, _)| state);
         evaluator.stop_nodes(moved.unwrap_or(&self.before), stages)?;
         if let Some(state) = &self.after {
@@ -132,6 +135,7 @@ impl States {
             let after = analyzer.single_failures(state)?;
             evaluator.compare(&before, &after, moved.is_some());
         }
+
         for lost in self.zones_that_get_all_replicas() {
             if lost.is_worst_case {
                 evaluator.findings.inconclusive.push(lost.description);
@@ -146,10 +150,15 @@ impl States {
     /// them if the loss of that zone already stops the partition, for example through the quorum.
     fn zones_that_get_all_replicas(&self) -> Vec<LostTolerance> {
         let Some((state, moves)) = &self.moved else { return Vec::new() };
-        let topics = self.before.cluster.topics.iter();
-        let assignments: BTreeMap<&str, _> =
-            topics.map(|topic| (&*topic.name, &topic.assignment)).collect();
+        let assignments: BTreeMap<&str, _> = self
+            .before
+            .cluster
+            .topics
+            .iter()
+            .map(|topic| (&*topic.name, &topic.assignment))
+            .collect();
         let unknown = broker_ids(&state.cluster, &state.cluster.nodes_without_zone());
+
         let mut lost = Vec::new();
         for (zone, nodes) in state.cluster.nodes_by_zone() {
             let ids = broker_ids(&state.cluster, &nodes);
@@ -159,9 +168,8 @@ impl States {
             for Move { topic, partition, replicas, .. } in moves {
                 let former = assignments.get(&**topic).and_then(|all| all.get(partition));
                 let Some(former) = former.filter(|former| former.len() > 1) else { continue };
-                let mut removed = former.iter().filter(|id| !replicas.contains(id));
                 if replicas.iter().all(|id| possible.contains(id))
-                    && removed.any(|id| !ids.contains(id))
+                    && former.iter().filter(|id| !replicas.contains(id)).any(|id| !ids.contains(id))
                 {
                     let is_worst_case =
                         former.iter().chain(replicas).any(|id| unknown.contains(id));
@@ -171,6 +179,7 @@ impl States {
                     );
                 }
             }
+
             for (is_worst_case, subjects) in affected {
                 let failure = format!("zone({zone})");
                 let mut description = format!(
@@ -188,8 +197,12 @@ impl States {
 }
 
 fn broker_ids(cluster: &Cluster, nodes: &[&str]) -> Vec<i32> {
-    let brokers = cluster.brokers.iter().filter(|node| nodes.contains(&&*node.name));
-    brokers.filter_map(cluster::Broker::id).collect()
+    cluster
+        .brokers
+        .iter()
+        .filter(|node| nodes.contains(&&*node.name))
+        .filter_map(cluster::Broker::id)
+        .collect()
 }
 
 /// Whether the replica assignment of the named topic is known.
@@ -224,10 +237,12 @@ impl StateEvaluator<'_> {
                 _ => {}
             }
         }
+
         let matrix = self.analyzer.one_at_a_time(state, &nodes, how)?;
         add_new(&mut self.findings.inconclusive, &matrix.inconclusive_reasons);
         let report = &mut self.report;
         report.longest_outage_ms = report.longest_outage_ms.max(matrix.longest_outage_ms());
+
         // The runbook stops a broker for good only after its gate has seen it without replicas, so
         // a partition of unknown placement is not on it.
         let is_emptied =

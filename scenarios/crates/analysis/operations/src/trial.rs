@@ -170,19 +170,24 @@ impl<'a> Trials<'a> {
         mut model: ScaleModel,
     ) -> Result<Self, ScenarioError> {
         // The operation does not cause an outage that the dead node has already caused.
-        let dead = whole.brokers.iter().find(|broker| Some(&*broker.name) == procedure.dead_node);
-        let dead = dead.and_then(cluster::Broker::id);
+        let dead = whole
+            .brokers
+            .iter()
+            .find(|broker| Some(&*broker.name) == procedure.dead_node)
+            .and_then(cluster::Broker::id);
         model.stand_ins.retain(|stand_in| {
             let topic = &stand_in.topic;
             topic.assignment[&0].iter().all(|id| Some(*id) != dead)
                 || topic.replication_factor as usize > whole.min_insync_replicas(topic)
         });
+
         let section = &mut base.cluster_section;
         section.retain_topics(|_| false);
         section.has_only_own_topics = true;
         section.left_out.extend(model.left_out.iter().cloned().map(Into::into));
         let topics = model.stand_ins.iter().map(|stand_in| &stand_in.topic);
         section.topics.extend(topics.clone().map(|topic| Topic::clone(topic).into()));
+
         let mut scenario = Builder::from(base)
             .expect(build::known_issue(ALL_KNOWN))
             .expect(build::outage(ClientOperation::new("produce", "*")).may_begin(START..=END));
@@ -195,6 +200,7 @@ impl<'a> Trials<'a> {
                 scenario = scenario.expect(build::allowed_loss(&topic.name, cause));
             }
         }
+
         let base = scenario.try_into()?;
         let cluster = target.resolve(&base)?;
         Ok(Self { procedure, base, cluster, target, model })
@@ -230,11 +236,13 @@ impl<'a> Trials<'a> {
         let (failure, description) =
             trial.failure.inject(&runbook, &mut stages[..=trial.stage], trial.moment);
         let stage = stages[trial.stage].clone();
+
         let finished = Stage::new(FINISHED, "", build::nothing()).once(Condition::done(HEALED));
         let mut steps = self.first_steps();
         let mut survivors = Selector::Brokers;
         let mut back = Vec::new();
         if trial.direction == Direction::Forward {
+            // The cluster stays in dual-write mode until the failure is over.
             if stage.id == DUAL_WRITE {
                 stages.insert(
                     trial.stage + 1,
@@ -269,9 +277,11 @@ impl<'a> Trials<'a> {
                 build::nothing().id(GIVEN_UP).at(time_of(HEALED) + stage_timeout).best_effort(true),
             );
         }
+
         if let Operation::Remove(name) = self.procedure.operation {
             survivors = Selector::Brokers.without(Selector::node(name));
         }
+
         steps.extend(runbook.chain(Condition::done(BEGIN), &stages));
         steps.extend(failure);
         let starts_rollback =
@@ -284,11 +294,13 @@ impl<'a> Trials<'a> {
             + trial.time_allowed_for(&back)
             + FAILURE_TIME
             + recovery_time;
+
         let mut base = Scenario { seed: Some(trial.seed), ..self.base.clone() };
         base.cluster_section.hardware.catch_up_time = Some(trial.catch_up_time);
         if self.procedure.has_pods {
             base.cluster_section.hardware.dns_cache = Some(trial.dns_cache);
         }
+
         let nodes = Selector::union([Selector::Servers.without(Selector::Brokers), survivors]);
         let scenario = Builder::from(base)
             .description(&format!("{}: {description}.", stage.title))
@@ -327,6 +339,7 @@ impl<'a> Trials<'a> {
         for outage in &mut outcome.scenario.expect.outages {
             outage.lasts.max = Some(Duration::from_micros(OUTAGE_MAX.micros()));
         }
+
         if outcome.is_safe() {
             let cluster =
                 self.target.resolve(&outcome.scenario).expect("the scenario has already run");
@@ -352,11 +365,12 @@ impl<'a> Trials<'a> {
 
     pub fn run(&self, trial: &Trial) -> Option<TrialOutcome> {
         let (scenario, description) = self.scenario(trial)?;
-        let cluster = self.target.resolve(&scenario);
-        let cluster = cluster.expect("the request was checked against the cluster");
+        let cluster =
+            self.target.resolve(&scenario).expect("the request was checked against the cluster");
         let plan = make_plan(&scenario, &cluster, trial.seed);
         let (run, deployment) =
             runner::run_with_deployment(&plan, &cluster, &mut RunObserver::default());
+
         let kafka = &deployment.history.kafka;
         let (impact, partition) = worst_impact(&run.impact);
         let last_roll =
@@ -369,11 +383,14 @@ impl<'a> Trials<'a> {
         } else {
             why_unfinished(&scenario, &run, last_roll)
         };
+
+        // Make the saved scenario fail for the same reason.
         let mut scenario = Builder::from(scenario);
         if is_too_late {
             let is_final = Condition::Migration(MigrationPhase::Finalized);
             scenario = scenario.expect(build::finally(is_final.negated()));
         }
+
         let mut known = Vec::new();
         for violation in &run.accepted {
             if let ViolationKind::Known(issue) = &violation.kind
@@ -382,6 +399,7 @@ impl<'a> Trials<'a> {
                 known.push((**issue).clone());
             }
         }
+
         Some(TrialOutcome {
             name: String::new(),
             seed: trial.seed,

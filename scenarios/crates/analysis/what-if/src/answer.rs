@@ -97,18 +97,23 @@ pub struct CoordinatorEffect {
 impl CoordinatorEffect {
     pub(super) fn of(row: &MatrixRow, tolerance: &ToleranceMatrix) -> Self {
         let subject = &tolerance.subjects[row.subjects[0]];
-        let losses = tolerance.columns.iter().flat_map(|column| &column.losses);
-        let impacts =
-            losses.flat_map(|loss| &loss.impacts).filter(|impacts| impacts.subject == subject.name);
+        let impacts = tolerance
+            .columns
+            .iter()
+            .flat_map(|column| &column.losses)
+            .flat_map(|loss| &loss.impacts)
+            .filter(|impacts| impacts.subject == subject.name);
         // `max_by_key` returns the last of equal elements, so `rev` makes the first one win.
         let worst = impacts
             .filter(|impacts| !impacts.reject_writes.is_empty())
             .rev()
             .max_by_key(|impacts| impacts.reject_writes.len());
+
         Self {
             subject: tolerance.title(row),
             kind: subject.kind,
             stops: worst.map(|impacts| tolerance.describe_stop(impacts)),
+            // The first column is the current state, without a failure.
             never_works: row.cells[0].stop_writing > 0,
             longest_outage_ms: row
                 .cells
@@ -165,6 +170,7 @@ impl Answer {
         runs: &[Measurement],
     ) -> Self {
         assert!(!runs.is_empty(), "an answer needs at least one run");
+
         let acks = question.acks;
         let outages = outages::find_outages(acks, experiment, runs);
         let victims = victims(experiment, runs);
@@ -181,10 +187,12 @@ impl Answer {
                 unaffected.push(operation);
             }
         }
+
         let mut warnings = find_warnings(acks, experiment, runs, cluster);
         if question.how == FailureMode::Wipe && lost_broker {
             warnings.push(format!("not simulated: {}", super::question::COPYING_TIME));
         }
+
         Self {
             losses: node_losses(question, experiment, runs),
             how: question.how,
@@ -252,6 +260,7 @@ fn describe_operations(
             }
             wait_ms = wait_ms.max(operation.longest_wait_ms(experiment, runs));
         }
+
         let mut text = work.description(acks, &names);
         if wait_ms >= NOTICED_WAIT_MS {
             text +=
@@ -277,6 +286,7 @@ fn node_losses(
         let matches = vec![nodes.clone()];
         return vec![NodeLoss { step, selector, nodes, matches, after_seconds: 0 }];
     }
+
     let mut losses = Vec::new();
     for loss in &experiment.losses {
         let matches: SortedSet<_> =
@@ -336,6 +346,7 @@ fn loss_settings(
         };
         settings.push(LossSetting { setting: setting.to_owned(), origin, effect });
     }
+
     if records.given_up > 0
         && let Some(line) = cluster.clients.producer.get("delivery.timeout.ms")
     {
@@ -345,6 +356,7 @@ fn loss_settings(
             effect: "a send fails with a TimeoutException after this time",
         });
     }
+
     let mut topics = experiment.topics.iter().map(|tested| &tested.topic);
     if records.lost.contains_key(LossCause::UncleanElection.keyword())
         && let Some(topic) =
@@ -357,6 +369,7 @@ fn loss_settings(
             effect: "an out-of-sync replica becomes leader, and the records that it lacks are lost",
         });
     }
+
     settings
 }
 
@@ -383,8 +396,13 @@ fn min_in_sync(topic: &TestTopic, cluster: &Cluster) -> Option<usize> {
 fn lost_range(runs: &[Measurement], is_counted: impl Fn(&str, &str) -> bool) -> (u64, u64) {
     let mut totals = Vec::new();
     for run in runs {
-        let counted = run.lost.iter().filter(|((topic, rule), _)| is_counted(topic, rule));
-        totals.push(counted.map(|(_, records)| records).sum());
+        totals.push(
+            run.lost
+                .iter()
+                .filter(|((topic, rule), _)| is_counted(topic, rule))
+                .map(|(_, records)| records)
+                .sum(),
+        );
     }
     outages::range(&totals).unwrap_or_default()
 }
@@ -400,6 +418,7 @@ impl RecordCounts {
                 .entry(topic.clone())
                 .or_insert_with(|| lost_range(runs, |other, _| other == topic).1);
         }
+
         let offline = runs.iter().map(|run| run.final_state.leaderless_partitions());
         Self {
             acknowledged: runs.iter().map(|run| run.acknowledged).sum(),
@@ -440,12 +459,15 @@ fn find_warnings(
     let about_clients =
         cluster.findings.iter().filter(|finding| finding.rule == FindingCode::OneBootstrapServer);
     warnings.extend(about_clients.map(|finding| finding.message.clone()));
+
+    // What went wrong in the runs.
     if let Some(Violation { invariant, message, .. }) =
         runs.iter().flat_map(|run| &run.violations).next()
     {
         warnings.push(format!("invariant {invariant} was violated: {message}"));
     }
     warnings.extend(runs.iter().find_map(|run| run.unknown_loss.clone()));
+
     if experiment.returns_after.is_some() || experiment.is_restart() {
         let starts_once = cluster
             .findings
@@ -456,12 +478,16 @@ fn find_warnings(
     if let Some((node, why)) = runs.iter().flat_map(|run| &run.refused_starts).next() {
         warnings.push(format!("{node} fails to start: {why}"));
     }
+
     let state = &runs[0].final_state;
     if state.ensembles > 1 {
         let count = state.ensembles;
         warnings
             .push(format!("the ZooKeeper servers form {count} separate ensembles instead of one"));
     }
+
+    // A rolling restart waits for each node to rejoin, so a step that never fired points to the
+    // node before it.
     let missed = runs.iter().find_map(|run| {
         experiment.losses.iter().position(|loss| !run.steps.contains_key(&loss.id))
     });
@@ -475,13 +501,28 @@ fn find_warnings(
     } else if let Some(run) = runs.iter().find(|run| !run.inconclusive_reasons.is_empty()) {
         warnings.extend(run.inconclusive_reasons.iter().cloned());
     }
+
+    warnings.extend(next_failure_warnings(acks, experiment, state, cluster));
+    warnings
+}
+
+/// Warns of what one more failure would do to the cluster in its final `state`.
+fn next_failure_warnings(
+    acks: Acks,
+    experiment: &Experiment,
+    state: &FinalState,
+    cluster: &Cluster,
+) -> Vec<String> {
+    let mut warnings = Vec::new();
     let Some(TestTopic { topic, .. }) = experiment.topics.first() else { return warnings };
+
     if !state.quorum && !state.brokers_up.is_empty() {
         warnings.push(format!(
             "a further broker failure without a quorum was not tested (try --then \"leader({}-0)\")",
             topic.name
         ));
     }
+
     let at_limit: Vec<_> = experiment
         .topics
         .iter()
@@ -504,18 +545,23 @@ fn find_warnings(
              failure blocks acks=all writes"
         ));
     }
+
     let needed = zookeeper::quorum::majority_of(state.voters);
     if state.quorum && state.voters > needed && state.servers_up.len() == needed {
         let server = if cluster.is_kraft() { "controller" } else { "ZooKeeper server" };
         warnings.push(format!("the quorum is lost if one more {server} fails"));
     }
+
     warnings
 }
 
 fn has_shrunk_to_min_isr(tested: &TestTopic, state: &FinalState, cluster: &Cluster) -> bool {
     let min = min_in_sync(tested, cluster);
-    let of_topic = state.isr.iter().filter(|(key, _)| *key.topic == *tested.topic.name);
-    let isr_sizes = of_topic.map(|(_, isr)| isr.len());
+    let isr_sizes = state
+        .isr
+        .iter()
+        .filter(|(key, _)| *key.topic == *tested.topic.name)
+        .map(|(_, isr)| isr.len());
     isr_sizes.clone().min() == min
         && isr_sizes.max() > Some(1)
         && usize::try_from(tested.topic.replication_factor).ok() > min
@@ -533,6 +579,7 @@ pub(super) fn describe_cluster(cluster: &Cluster) -> String {
         _ if cluster.controllers.is_empty() => format!("{controllers} in combined mode"),
         combined => format!("{controllers} ({combined} in combined mode)"),
     };
+
     let Some(broker) = cluster.brokers.first() else { return servers };
     let brokers = count(cluster.brokers.len(), "broker");
     format!("{servers}, {brokers} (Kafka {})", broker.release)
@@ -553,6 +600,7 @@ pub fn describe_topics(topics: &[TestTopic]) -> Vec<String> {
             None => groups.push((settings, vec![&topic.name])),
         }
     }
+
     let mut descriptions = Vec::new();
     for (settings, names) in groups {
         let each = if names.len() > 1 { "each " } else { "" };

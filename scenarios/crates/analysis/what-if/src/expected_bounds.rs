@@ -25,17 +25,22 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
         .iter()
         .map(|admin| common(runs, |run| run.exit_code(&admin.id)).flatten())
         .collect();
+
     let mut entries = expected_outages(question, experiment, runs);
     let acks_all = question.acks == Acks::All;
     let may_lose = !acks_all && question.followers_behind.is_some();
     for tested in &experiment.topics {
         let name = &tested.topic.name;
-        let losses = runs.iter().flat_map(|run| run.lost.keys());
-        let loss_rules: Vec<&str> =
-            losses.filter(|(topic, _)| topic == name.as_str()).map(|(_, rule)| *rule).collect();
+        let loss_rules: Vec<&str> = runs
+            .iter()
+            .flat_map(|run| run.lost.keys())
+            .filter(|(topic, _)| topic == name.as_str())
+            .map(|(_, rule)| *rule)
+            .collect();
         if acks_all && loss_rules.is_empty() && runs.iter().all(|run| run.unknown_loss.is_none()) {
             entries.push(finally(NumericExpr::Lost(name.to_string()).equals(0)));
         }
+
         for (keyword, cause) in LossCause::ALL {
             let is_possible = match cause {
                 // Consumers may already have read records that the last replica lost.
@@ -48,6 +53,7 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
             }
         }
     }
+
     if !experiment.topics.is_empty() {
         if runs.iter().all(|run| run.given_up == 0) {
             let producers = experiment.topics.iter().map(|tested| tested.producer.as_str());
@@ -63,6 +69,7 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
             entries.extend(offline_partitions_between(offline, offline + uncertain));
         }
     }
+
     let quorum = Condition::Quorum(if experiment.is_kraft() {
         QuorumName::Controller
     } else {
@@ -73,6 +80,7 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
         Some(false) => entries.push(finally(quorum.negated())),
         None => {}
     }
+
     Expected { description: String::new(), entries, exits }
 }
 
@@ -110,6 +118,9 @@ fn expected_outages(
         operations.push(("produce", &tested.producer));
         operations.push(("consume", &tested.consumer));
     }
+
+    // For each operation: the seeds in which it never recovers, and its longest other outage in
+    // seconds.
     let mut open: SortedMap<&str, SortedSet<u64>> = SortedMap::new();
     let mut longest: SortedMap<&str, u64> = SortedMap::new();
     for run in runs {
@@ -125,6 +136,7 @@ fn expected_outages(
             }
         }
     }
+
     // Clients can already be blocked while the followers fall behind.
     let first = match question.followers_behind {
         Some(_) => BEHIND_STEP,
@@ -141,6 +153,7 @@ fn expected_outages(
             let entry = if always { entry.begins(window) } else { entry.may_begin(window) };
             entries.push(entry.never_ends().into());
         }
+
         if !always {
             let seconds = longest.get(name.as_str()).copied().unwrap_or_default();
             // The margin allows for seeds that were not measured.

@@ -96,8 +96,8 @@ impl CoordinatedClient {
     /// Finds a name that hashes to `partition` of `partitions`.
     pub fn name_for(is_transactional: bool, partition: i32, partitions: i32) -> String {
         let prefix = if is_transactional { "transactions" } else { "group" };
-        let mut names = (1..).map(|number| format!("{prefix}-{number}"));
-        names
+        (1..)
+            .map(|number| format!("{prefix}-{number}"))
             .find(|name| partition_for(name, partitions) == partition)
             .expect("some name hashes to every partition")
     }
@@ -206,18 +206,21 @@ impl Experiment {
         if cluster.is_kraft() && cluster.brokers.is_empty() {
             return Err(WhatIfError::OnlyControllers);
         }
+
         let mut topics = Vec::new();
         for (number, (topic, is_added)) in (1..).zip(choose_topics(question, cluster)?) {
             let producer = free_name(&numbered("producer", number), cluster);
             let consumer = free_name(&numbered("consumer", number), cluster);
             topics.push(TestTopic { topic, is_added, producer, consumer });
         }
+
         let (gap, needed) = observation_times(cluster);
         let longest = Duration::from_secs(DEFAULT_OBSERVATION_MAX_SECONDS);
         let observed_for = question.observe_for.unwrap_or(needed.min(longest));
         if observed_for < OBSERVATION_MIN {
             return Err(WhatIfError::ObservationTooShort { min: OBSERVATION_MIN });
         }
+
         let losses = match question.how {
             FailureMode::Restart => plan_restarts(restarted, cluster),
             _ => plan_losses(&question.lose, gap, cluster)?,
@@ -227,14 +230,17 @@ impl Experiment {
         if returns_after.is_some_and(|after| after <= last) {
             return Err(WhatIfError::ReturnTooEarly { last_failure: last });
         }
+
         let session = free_name("session", cluster);
         check_no_client_lost(&question.lose, &topics, &session)?;
+
         let end = match question.how {
             FailureMode::Restart => last + RESTART_TIME,
             _ => returns_after.unwrap_or(last),
         };
         let admin_steps = plan_admin_steps(&losses, end + observed_for, cluster);
         let return_step = free_name("back", cluster);
+
         let mut start = if is_late { LATE_FIRST_LOSS_AT } else { FIRST_LOSS_AT };
         if question.nodes_return() {
             start = start + START_TIME_MAX;
@@ -249,6 +255,7 @@ impl Experiment {
             start = clients_start_at + CLIENT_START_TIME;
         }
         let first_loss_at = start + question.followers_behind.unwrap_or(Duration::ZERO);
+
         Ok(Self {
             rate: (TOTAL_RATE / topics.len().max(1)).max(TOPIC_RATE_MIN),
             down,
@@ -353,6 +360,7 @@ pub fn absent_nodes(cluster: &Cluster) -> Vec<String> {
             in_sync.extend(state.map_or(replicas, |state| &state.isr).iter().copied());
         }
     }
+
     let mut nodes = cluster.state.down.clone();
     // A voter may be up even if all its replicas lag.
     for broker in cluster.brokers.iter().filter(|broker| !broker.is_controller()) {
@@ -367,14 +375,20 @@ pub fn absent_nodes(cluster: &Cluster) -> Vec<String> {
 /// cluster.
 pub fn is_state_reproducible(cluster: &Cluster) -> bool {
     let absent = absent_nodes(cluster);
-    let brokers = cluster.brokers.iter().filter(|broker| absent.contains(&broker.name));
-    let absent: Vec<i32> = brokers.filter_map(|broker| broker.id()).collect();
+    let absent: Vec<i32> = cluster
+        .brokers
+        .iter()
+        .filter(|broker| absent.contains(&broker.name))
+        .filter_map(|broker| broker.id())
+        .collect();
+
     for topic in &cluster.topics {
         // Replica counts differ within a topic only during a reassignment.
         let sizes: SortedSet<usize> = topic.assignment.values().map(Vec::len).collect();
         if sizes.len() > 1 {
             return false;
         }
+
         let Some(states) = cluster.state.partitions.get(topic.name.as_str()) else { continue };
         for (number, state) in states {
             // Stopping nodes makes the first running replica the leader, and leaves all running
@@ -439,9 +453,11 @@ fn observation_times(cluster: &Cluster) -> (Duration, Duration) {
         session_seconds = session_seconds.max(session.as_millis() / 1_000);
         lag_seconds = lag_seconds.max(config.replica_lag_max.as_millis() / 1_000);
     }
+
     // Timeouts are checked only periodically, so allow half as much again.
     let session_expiry = session_seconds + session_seconds / 2;
     let isr_shrink = lag_seconds + lag_seconds / 2;
+    // Both times appear in the answer, so they are rounded up to round numbers.
     let gap =
         session_expiry.next_multiple_of(5).clamp(GAP_MIN_SECONDS, DEFAULT_OBSERVATION_MAX_SECONDS);
     let observed = (isr_shrink + AFTER_ISR_SHRINK_SECONDS)
@@ -466,6 +482,7 @@ pub fn choose_topics(
         None => "orders".parse().expect("the topic name is valid"),
         Some(spec) => spec.clone(),
     };
+
     match cluster.topics.iter().find(|topic| topic.name == spec.name) {
         Some(topic) if spec.partitions.is_none() => return Ok(vec![(topic.clone(), false)]),
         Some(_) => {
@@ -473,13 +490,18 @@ pub fn choose_topics(
         }
         None => {}
     }
+
     // Use the cluster's defaults: `default.replication.factor` and `num.partitions`.
-    let mut configs =
-        cluster.brokers.iter().map(|broker| broker.config(Mechanisms::of(broker.release)));
-    let config = configs.find_map(Result::ok).map(|(config, _)| config);
+    let config = cluster
+        .brokers
+        .iter()
+        .map(|broker| broker.config(Mechanisms::of(broker.release)))
+        .find_map(Result::ok)
+        .map(|(config, _)| config);
     let default_partitions = config.map_or(1, |config| config.num_partitions);
     let replication_factor =
         spec.replication_factor.unwrap_or_else(|| cluster.default_replication_factor());
+
     // Replica placement is random. Unless the question selects nodes by partition, every broker
     // needs a replica, or its failure could look harmless.
     let brokers = cluster.brokers.len() as i32;
@@ -490,6 +512,7 @@ pub fn choose_topics(
     } else {
         default_partitions.max(brokers)
     };
+
     let mut config = SortedMap::new();
     if let Some(min) = spec.min_in_sync {
         config.insert(MIN_IN_SYNC.to_owned(), min.to_string());

@@ -76,6 +76,7 @@ pub fn generate(
     let section = &mut base.cluster_section;
     let added = experiment.topics.iter().filter(|tested| tested.is_added);
     section.topics.extend(added.map(|tested| added_topic(&tested.topic).into()));
+
     if question.nodes_return() {
         // KRaft controllers keep the scenario language's default startup time.
         if !experiment.is_kraft() {
@@ -83,6 +84,7 @@ pub fn generate(
         }
         section.hardware.broker_start_time.get_or_insert(BROKER_START_TIME);
     }
+
     let scenario =
         Builder::from(base).description(&expected.description).duration(experiment.duration);
     let scenario = add_clients(scenario, question, experiment, &source.cluster.clients)?;
@@ -155,6 +157,7 @@ fn add_clients(
         let writes = Producer::from(ProducerWorkload::with_properties(&topic.name, &lines)?);
         let writes = writes.rate(rate).acks(question.acks);
         let writes = if experiment.topics.len() > MANY_TOPICS { writes.bytes(10) } else { writes };
+
         let mut properties = select(&CONSUMER_KEYS, &settings.consumer);
         // A simulated group can read only one topic, so only the first topic's consumer joins the
         // group.
@@ -164,10 +167,12 @@ fn add_clients(
             add_group(&mut properties, &group.value.to_string(), settings);
         }
         let reads = Consumer::from(ConsumerWorkload::with_properties(&topic.name, &properties)?);
+
         scenario = scenario
             .client(client(producer).start(experiment.clients_start_at).does(writes))
             .client(client(consumer).start(experiment.clients_start_at).does(reads));
     }
+
     for coordinated in &experiment.coordinated {
         let topic = &coordinated.topic;
         let entry = client(&coordinated.name).start(coordinated.starts_at);
@@ -180,6 +185,7 @@ fn add_clients(
             entry.does(member.commit_interval(COMMIT_INTERVAL))
         });
     }
+
     let Some(session) = &experiment.session else { return Ok(scenario) };
     Ok(scenario.client(client(session).does(write("/rehearsal").every(SESSION_WRITE_INTERVAL))))
 }
@@ -211,14 +217,17 @@ fn add_steps(
     if let Some((nodes, at)) = &experiment.down {
         scenario = scenario.step(stop(Selector::nodes(nodes)).id("already-down").at(*at));
     }
+
     let mut first_at = loss_window(experiment.first_loss_at);
     if let Some(behind) = question.followers_behind {
         let at = loss_window(experiment.first_loss_at.saturating_sub(behind));
         // Best effort, because a single broker has no followers.
         let lag = partition(Selector::Brokers, Selector::Brokers).id(BEHIND_STEP).best_effort(true);
+        // The extra second keeps replication blocked until after the failure.
         scenario = scenario.step(lag.at(at).lasting(behind + Duration::from_secs(1)));
         first_at = (time_of(BEHIND_STEP) + behind).into();
     }
+
     let mut previous: Option<&PlannedLoss> = None;
     for loss in &experiment.losses {
         // If no node fails, use a no-op step so that other times can still be relative to it.
@@ -235,6 +244,7 @@ fn add_steps(
                 step.when(is_back).after(Duration::from_secs(2))
             }
         });
+
         if let Some(id) = &loss.restart_step
             && let Some(nodes) = loss.nodes.selector()
         {
@@ -244,6 +254,7 @@ fn add_steps(
         }
         previous = Some(loss);
     }
+
     if let Some(back) = experiment.returns_after {
         let nodes = if how == FailureMode::PowerLoss {
             // Powering a host on restarts all nodes on it.
@@ -256,7 +267,9 @@ fn add_steps(
         scenario = scenario
             .step(how.undo(nodes).id(&experiment.return_step).at(time_of(first_loss) + back));
     }
+
     for (number, admin) in experiment.admin_steps.iter().enumerate() {
+        // Restarts fire on conditions, so their times relative to the first one are not known.
         let at = match experiment.losses.get(number).filter(|loss| loss.restart_step.is_some()) {
             Some(loss) => time_of(&loss.id) + ADMIN_DELAY,
             None => time_of(first_loss) + admin.after,

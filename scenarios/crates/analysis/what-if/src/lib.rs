@@ -90,19 +90,24 @@ pub fn answer(
     let first = *question.seeds.start();
     let (experiment, runs) = runner.run_all(question)?;
     let mut answer = Answer::new(question, &source.cluster, &experiment, &runs);
+
     if answer.records.is_at_risk && question.followers_behind.is_none() {
         let behind = Question { followers_behind: Some(FOLLOWERS_BEHIND), ..question.clone() };
         let experiment = runner.experiment(&behind, false)?;
         let measurement = runner.measure(&behind, &experiment, first)?;
         answer.records.lost_if_behind = Some(measurement.lost.values().sum());
     }
+
     runner.add_coordinators(question, &mut answer)?;
     runner.add_restart_of_pods(question, &experiment, &mut answer)?;
+
+    // Turn the measurements into expectations, and check that the scenario meets them.
     let mut expected = expected_bounds::expected(question, &experiment, &runs);
     expected.description = answer.question_text();
     let (mut scenario, cluster) = runner.scenario(question, &experiment, &expected)?;
     scenario.seed = if first == 1 { None } else { Some(first) };
     answer.parsed = scenario.clone();
+
     let partitions: i32 = experiment.topics.iter().map(|tested| tested.topic.partitions).sum();
     let plan = plan::make_plan(&scenario, &cluster, first);
     let mut run = if partitions > tolerance::FULL_PARTITIONS_MAX {
@@ -112,6 +117,7 @@ pub fn answer(
         diagnosis::run(&plan, &cluster, &mut RunObserver::default())
     };
     add_cluster_errors(&mut run, &cluster);
+
     // `run` covers only the first seed.
     let has_failed = runs.iter().any(|run| !run.violations.is_empty());
     answer.verdict = if has_failed { Verdict::Fail } else { run.verdict };
@@ -126,6 +132,7 @@ pub fn answer(
             .map(|experiment| diagnosis_rows::experiment_text(experiment, main, &run))
             .collect();
     }
+
     // The fingerprint lets a replay detect that the files now describe a different cluster.
     let scenario = Scenario { seed: Some(first), fingerprint: Some(run.fingerprint), ..scenario };
     answer.scenario =
@@ -147,6 +154,7 @@ impl QuestionRunner<'_> {
         let first = seeds.next().unwrap_or_default();
         let mut experiment = self.experiment(question, false)?;
         let mut runs = vec![self.measure(question, &experiment, first)?];
+
         let has_started =
             experiment.topics.iter().any(|topic| runs[0].started_clients.contains(&topic.producer));
         if !experiment.topics.is_empty() && !has_started {
@@ -155,6 +163,7 @@ impl QuestionRunner<'_> {
             experiment = self.experiment(question, true)?;
             runs = vec![self.measure(question, &experiment, first)?];
         }
+
         for seed in seeds {
             runs.push(self.measure(question, &experiment, seed)?);
         }
@@ -178,6 +187,7 @@ impl QuestionRunner<'_> {
         if choices.is_empty() || cluster.brokers.is_empty() || cluster.is_migrating() {
             return Ok(());
         }
+
         let topics = vec![CONSUMER_OFFSETS.to_owned(), TRANSACTION_STATE.to_owned()];
         let options = ToleranceOptions { topics, ..ToleranceOptions::default() };
         let first = *question.seeds.start();
@@ -206,12 +216,14 @@ impl QuestionRunner<'_> {
         if pods.is_empty() || !is_of_processes || question.nodes_return() {
             return Ok(());
         }
+
         let keep_data = pods.iter().all(|pod| pod.keeps_data);
         let how = if keep_data { FailureMode::Kill } else { FailureMode::Wipe };
         let question =
             Question { how, return_after: Some(question::POD_RESTART_AFTER), ..question.clone() };
         let (experiment, runs) = self.run_all(&question)?;
         let summary = Answer::new(&question, cluster, &experiment, &runs).summary();
+
         let disk = if keep_data { "with its disk" } else { "without its data" };
         answer.with_restart_of_pods = Some(format!(
             "if its machine is still up, Kubernetes restarts the pod after about {}, {disk}. In \
@@ -229,6 +241,7 @@ impl QuestionRunner<'_> {
         if question.return_after.is_some() {
             return Err(WhatIfError::ReturnInRollingRestart);
         }
+
         let (names, selectors) = self.selectors(question)?;
         let mut restarted = Vec::new();
         for (selector, text) in selectors.iter().zip(&question.lose) {
@@ -253,8 +266,11 @@ impl QuestionRunner<'_> {
         let question = Question { how: FailureMode::Stop, return_after: None, ..question.clone() };
         let experiment = Experiment::new(&question, &self.source.cluster, &[], false)?;
         let (scenario, cluster) = self.scenario(&question, &experiment, &Expected::default())?;
-        let selectors = experiment.losses.iter().map(|loss| loss.nodes.selector());
-        let selectors = selectors.map(|nodes| nodes.unwrap_or(Selector::NOBODY));
+        let selectors = experiment
+            .losses
+            .iter()
+            .map(|loss| loss.nodes.selector())
+            .map(|nodes| nodes.unwrap_or(Selector::NOBODY));
         Ok((ScenarioNames::new(&scenario, &cluster), selectors.collect()))
     }
 
@@ -271,10 +287,13 @@ impl QuestionRunner<'_> {
             generator::generate(name, directory, question, source, experiment, expected)?;
         let cluster = scenario.build_cluster(source.imported.clone());
         let cluster = cluster.expect("a cluster without files is defined inline in the scenario");
+
         let problems = scenario.check(&cluster);
         if problems.is_empty() {
             return Ok((scenario, cluster));
         }
+
+        // Prefer an error that points at the user's selector to one in the generated scenario.
         for loss in &experiment.losses {
             if let LostNodes::Written(_, selector) = &loss.nodes {
                 selector.check(&scenario, &cluster)?;
@@ -293,6 +312,7 @@ impl QuestionRunner<'_> {
         let (scenario, cluster) =
             self.scenario(question, experiment, &Expected::every_loss(experiment))?;
         let plan = plan::make_plan(&scenario, &cluster, seed);
+
         let mut commits: SortedMap<String, Vec<Instant>> = SortedMap::new();
         let mut on_event = |client: &str, event: &NodeEvent, history: &History| {
             if let NodeEvent::KafkaClient(
@@ -302,6 +322,7 @@ impl QuestionRunner<'_> {
                 commits.entry(client.to_owned()).or_default().push(history.now);
             }
         };
+
         let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
         let (run, deployment) = runner::run_for_final_state(&plan, &cluster, &mut observer);
         Ok(Measurement { commits, ..Measurement::new(experiment, &run, &deployment) })
@@ -325,6 +346,10 @@ pub fn run_answer(
 /// The default scenario name for a question, such as `lose-zk-2-zk-3`.
 pub fn scenario_name(question: &Question) -> String {
     let words = format!("lose {}", question.lose.join(" then ")).to_lowercase();
-    let words = words.split(|letter: char| !letter.is_ascii_alphanumeric());
-    words.filter(|word| !word.is_empty()).take(12).collect::<Vec<_>>().join("-")
+    words
+        .split(|letter: char| !letter.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .take(12)
+        .collect::<Vec<_>>()
+        .join("-")
 }

@@ -123,16 +123,21 @@ impl Measurement {
     pub fn new(experiment: &Experiment, run: &Run, deployment: &Deployment) -> Self {
         let history = &deployment.history;
         let kafka = &history.kafka;
-        let steps = run.steps.iter().map(|step| {
-            (step.id.clone(), (Instant::from_micros(step.at.micros()), step.nodes.clone()))
-        });
-        let steps: SortedMap<_, _> = steps.collect();
+        let steps: SortedMap<_, _> = run
+            .steps
+            .iter()
+            .map(|step| {
+                (step.id.clone(), (Instant::from_micros(step.at.micros()), step.nodes.clone()))
+            })
+            .collect();
         let first_loss = steps.get(&experiment.losses[0].id);
         let first_loss_at = first_loss.map_or(history.now, |(at, _)| *at);
+
         let failed = run.violations.iter().filter(|violation| {
             !violation.is_about_outages() && violation.invariant != EXPECT.name
         });
         let producers: Vec<_> = run.clients.iter().filter(|client| client.counts_records).collect();
+
         let mut measurement = Self {
             seed: run.seed,
             violations: failed.cloned().collect(),
@@ -165,30 +170,18 @@ impl Measurement {
             ..Self::default()
         };
         measurement.add_waits(experiment, &WaitReader { deployment, since: first_loss_at });
-        for loss in &run.impact.lost {
-            let rule = match LossCause::ALL.into_iter().find(|(word, _)| *word == loss.cause) {
-                Some((word, _)) => word,
-                None if loss.cause == impact::NO_COPY_LEFT => NO_COPY_LEFT,
-                None => "",
-            };
-            measurement.lost.insert((loss.topic.clone(), rule), loss.records);
-        }
-        for (topic, records) in &run.impact.never_stored {
-            *measurement.lost.entry((topic.clone(), NEVER_ARRIVED)).or_default() += records;
-        }
-        let servers =
-            history.servers.values().map(|server| (&server.name, &server.startup_failure));
-        let brokers = kafka.brokers.iter().map(|broker| (&broker.name, &broker.startup_failure));
-        for (name, failure) in servers.chain(brokers) {
-            if let Some(why) = failure {
-                measurement.refused_starts.push((name.clone(), why.clone()));
-            }
-        }
+
+        measurement.add_lost_records(run);
+        measurement.add_refused_starts(deployment);
+
         if experiment.returns_after.is_none() && !experiment.is_restart() {
             // Paused and isolated servers are still running, but must not count as up.
-            let losses =
-                experiment.losses.iter().filter_map(|loss| measurement.steps.get(&loss.id));
-            let victims: SortedSet<_> = losses.flat_map(|(_, nodes)| nodes).collect();
+            let victims: SortedSet<_> = experiment
+                .losses
+                .iter()
+                .filter_map(|loss| measurement.steps.get(&loss.id))
+                .flat_map(|(_, nodes)| nodes)
+                .collect();
             measurement.final_state.servers_up.retain(|name| !victims.contains(name));
         }
         measurement
@@ -205,6 +198,33 @@ impl Measurement {
         Some(result.as_ref()?.exit_code)
     }
 
+    fn add_lost_records(&mut self, run: &Run) {
+        for loss in &run.impact.lost {
+            let rule = match LossCause::ALL.into_iter().find(|(word, _)| *word == loss.cause) {
+                Some((word, _)) => word,
+                None if loss.cause == impact::NO_COPY_LEFT => NO_COPY_LEFT,
+                None => "",
+            };
+            self.lost.insert((loss.topic.clone(), rule), loss.records);
+        }
+
+        for (topic, records) in &run.impact.never_stored {
+            *self.lost.entry((topic.clone(), NEVER_ARRIVED)).or_default() += records;
+        }
+    }
+
+    fn add_refused_starts(&mut self, Deployment { history, .. }: &Deployment) {
+        let kafka = &history.kafka;
+        let servers =
+            history.servers.values().map(|server| (&server.name, &server.startup_failure));
+        let brokers = kafka.brokers.iter().map(|broker| (&broker.name, &broker.startup_failure));
+        for (name, failure) in servers.chain(brokers) {
+            if let Some(why) = failure {
+                self.refused_starts.push((name.clone(), why.clone()));
+            }
+        }
+    }
+
     fn add_waits(&mut self, experiment: &Experiment, reader: &WaitReader<'_>) {
         let Deployment { history, nodes, .. } = reader.deployment;
         for topic in &experiment.topics {
@@ -215,6 +235,7 @@ impl Measurement {
             let node = nodes[session];
             self.session_waits = reader.waits(history.waits(node, Service::Operations).collect());
         }
+
         let clients = experiment.topics.iter().flat_map(|topic| [&topic.producer, &topic.consumer]);
         for name in clients.chain(&experiment.session) {
             let log = history.wait_log(nodes[name], Service::Operations);
@@ -223,6 +244,7 @@ impl Measurement {
                 self.started_clients.insert(name.clone());
             }
         }
+
         for admin in &experiment.admin_steps {
             let Some((from, _)) = self.steps.get(&admin.id) else { continue };
             let node = nodes[&admin.id];
@@ -264,19 +286,26 @@ impl WaitReader<'_> {
     fn waits(&self, mut all: Vec<waits::Wait>) -> Vec<MeasuredWait> {
         let history = &self.deployment.history;
         all.retain(|wait| wait.to.is_none_or(|to| to.at > self.since));
-        let short =
-            all.iter().filter(|wait| !wait.is_overdue(history.now)).map(|wait| MeasuredWait {
+
+        let mut found: Vec<_> = all
+            .iter()
+            .filter(|wait| !wait.is_overdue(history.now))
+            .map(|wait| MeasuredWait {
                 from: wait.from.max(self.since),
                 to: wait.to.map(|to| to.at),
                 is_outage: false,
                 cannot_read: false,
-            });
-        let mut found: Vec<_> = short.collect();
+            })
+            .collect();
+
         for outage in waits::outages(all, &history.faults, history.now) {
             let to = outage.to.map(|to| to.at);
             let from = outage.from.max(self.since);
-            let mut open = outage.waits.iter().filter(|wait| wait.to.is_none());
-            let cannot_read = open.any(|wait| wait.symptom == Symptom::CannotRead);
+            let cannot_read = outage
+                .waits
+                .iter()
+                .filter(|wait| wait.to.is_none())
+                .any(|wait| wait.symptom == Symptom::CannotRead);
             found.push(MeasuredWait { from, to, is_outage: true, cannot_read });
         }
         found
@@ -299,6 +328,7 @@ impl FinalState {
             let leader = history.leader(kafka.ensemble, &SimWorldQuery(world));
             (leader, history.voters(kafka.ensemble).len(), members.collect())
         };
+
         let serving =
             kafka.brokers.iter().filter(|broker| world.is_up(broker.node) && broker.is_serving);
         let names: SortedMap<_, _> =
@@ -320,10 +350,12 @@ impl FinalState {
             lacks_broker: kafka.brokers.iter().any(|broker| !kafka.is_id_registered(broker.id)),
             ..Self::default()
         };
+
         for described in kafka.describe_topics() {
             if experiment.admin_steps.iter().any(|admin| admin.topic == described.name) {
                 continue;
             }
+
             let is_tested =
                 experiment.topics.iter().any(|tested| tested.topic.name == described.name);
             for partition in &described.partitions {
@@ -332,6 +364,7 @@ impl FinalState {
                 if node.is_none() || !is_registered {
                     state.offline_partitions += 1;
                 }
+
                 if !is_tested {
                     continue;
                 }

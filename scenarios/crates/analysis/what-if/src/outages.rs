@@ -157,8 +157,8 @@ impl TopicOperation {
     pub fn longest_wait_ms(self, experiment: &Experiment, runs: &[Measurement]) -> u64 {
         let Some(topic) = self.topic else { return 0 };
         let waits = runs.iter().flat_map(|run| {
-            let waits = waits_for(self.work, topic, experiment, run);
-            waits.map(|(_, wait)| wait.to.unwrap_or(run.final_state.at).duration_since(wait.from))
+            waits_for(self.work, topic, experiment, run)
+                .map(|(_, wait)| wait.to.unwrap_or(run.final_state.at).duration_since(wait.from))
         });
         waits.max().unwrap_or_default().as_millis()
     }
@@ -204,6 +204,7 @@ pub fn find_outages(
     let all: Vec<_> =
         (0..runs.len()).flat_map(|run| outages_of_run(experiment, runs, run)).collect();
     let representatives = representative_topics(experiment, &all);
+
     let mut groups: SortedMap<(OutageKind, Option<usize>), OutageGroup> = SortedMap::new();
     for outage in all {
         let run = &runs[outage.run];
@@ -217,12 +218,14 @@ pub fn find_outages(
         }
         group.error = group.error.take().or(outage.error);
     }
+
     let steps: Vec<_> = experiment.anchor_steps().collect();
     let mut outages = Vec::new();
     for ((OutageKind { step, work, is_open, .. }, representative), found) in groups {
-        let of_group = (0..representatives.len())
-            .filter(|topic| Some(representatives[*topic]) == representative);
-        let topics: Vec<_> = of_group.map(|topic| &experiment.topics[topic].topic).collect();
+        let topics: Vec<_> = (0..representatives.len())
+            .filter(|topic| Some(representatives[*topic]) == representative)
+            .map(|topic| &experiment.topics[topic].topic)
+            .collect();
         let names: Vec<_> = topics.iter().map(|topic| topic.name.as_str()).collect();
         let total = topics.iter().map(|topic| topic.partitions as usize).sum();
         outages.push(OperationOutage {
@@ -238,6 +241,7 @@ pub fn find_outages(
             error: found.error,
         });
     }
+
     // Omit a short, late outage caused by a leader change if the operation also has an outage right
     // after the failure.
     let immediate: Vec<_> = outages.iter().filter(|outage| !outage.is_late()).cloned().collect();
@@ -285,6 +289,7 @@ fn affected_partitions(group: &OutageGroup, total: usize) -> Option<AffectedPart
         names: Vec::new(),
         numbers: Vec::new(),
     };
+
     if all.all(|other| other == first) {
         affected.names = first.iter().map(ToString::to_string).collect();
         affected.numbers = first.iter().map(|partition| partition.partition).collect();
@@ -318,8 +323,10 @@ fn waits_for<'r>(
         _ => &run.consume_waits,
     };
     let name = experiment.topics[topic].topic.name.clone();
-    let of_topic = waits.iter().filter(move |(partition, _)| *partition.topic == *name);
-    of_topic.flat_map(|(partition, waits)| waits.iter().map(move |wait| (partition, wait)))
+    waits
+        .iter()
+        .filter(move |(partition, _)| *partition.topic == *name)
+        .flat_map(|(partition, waits)| waits.iter().map(move |wait| (partition, wait)))
 }
 
 /// All outages of a run after the first failure.
@@ -334,6 +341,7 @@ fn outages_of_run(experiment: &Experiment, runs: &[Measurement], index: usize) -
         let run = index;
         all.push(RunOutage { run, operation, partition, from, to, error, kind });
     };
+
     for operation in TopicOperation::all(experiment) {
         if !operation.had_started(experiment, runs) {
             continue;
@@ -377,6 +385,7 @@ pub fn waits_of_admin_commands(
             None => Some("no response".to_owned()),
         };
         waits.push((MeasuredWait { to, ..wait.clone() }, error));
+        // This outage lasts to the end, so it covers the later commands too.
         if to.is_none() {
             break;
         }

@@ -209,6 +209,7 @@ impl std::str::FromStr for TopicSpec {
             .map(|count| count as i16);
         let min_in_sync = parse_count(parts.next(), "min.insync.replicas", REPLICAS_MAX)?
             .map(|count| count as i16);
+
         match parts.next() {
             Some(_) => {
                 Err(format!("`{text}`: expected NAME:PARTITIONS:REPLICATION-FACTOR:MIN-ISR"))

@@ -47,6 +47,7 @@ pub fn read_source(
         let names = files.iter().map(|file| file.display().to_string());
         return source_with(importing(names), options, &import_files_with);
     };
+
     let name = toml.display().to_string();
     if files.len() > 1 {
         let message =
@@ -54,6 +55,7 @@ pub fn read_source(
         return Err(ScenarioError::in_file(&name, message)
             .with_help("list the other files in its `from = [...]`"));
     }
+
     let text = std::fs::read_to_string(toml)
         .map_err(|error| ScenarioError::in_file(&name, format!("cannot read `{name}`: {error}")))?;
     source_with(scenario::read_cluster(&text, &name)?, options, &import_files_with)
@@ -106,6 +108,7 @@ fn source_with(
         [] => None,
         files => Some(import(files, &options)?),
     };
+
     if let Some([first, second, ..]) =
         imported.as_ref().map(|cluster| cluster.kafka_clusters.as_slice())
     {
@@ -113,6 +116,7 @@ fn source_with(
         let help = format!("choose one: `--only {}` or `--only {}`", first[0], second[0]);
         return Err(ScenarioError::in_file(file, message).with_help(help));
     }
+
     let cluster = section.build_cluster(imported.clone()).ok_or_else(|| no_files(file))?;
     mask_secrets(&mut base.cluster_section);
     base.cluster_section.set_import_options(&cluster.import_options);
@@ -269,11 +273,13 @@ pub(super) fn relative_path(directory: &Path, file: &Path) -> String {
     let has_link = directory
         .canonicalize()
         .is_ok_and(|real| absolute_parts(&real) != absolute_parts(&directory));
+
     let directory = absolute_parts(&directory);
     let whole = absolute_parts(file);
     if file.is_absolute() || goes_up || has_link {
         return whole.iter().collect::<PathBuf>().display().to_string();
     }
+
     let common = directory.iter().zip(&whole).take_while(|(a, b)| a == b).count();
     let up = directory[common..].iter().map(|_| "..".into());
     up.chain(whole[common..].iter().cloned()).collect::<PathBuf>().display().to_string()

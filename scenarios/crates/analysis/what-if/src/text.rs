@@ -39,6 +39,7 @@ impl Answer {
         } else {
             lines.extend(self.topics.iter().map(|topics| line("topics", Paint::Dim, topics)));
         }
+
         let summary = style.wrap_after("", &self.summary());
         let cluster = style.wrap_after("", &cluster);
         let mut output = format!("{question}\n{summary}{cluster}\n");
@@ -59,6 +60,7 @@ impl Answer {
                     .to_owned(),
             );
         }
+
         if !self.never_started.is_empty() {
             parts.push("some clients fail even before any node is lost".to_owned());
         }
@@ -71,15 +73,25 @@ impl Answer {
                 affected(&lasting, &[])
             ));
         }
-        let stopped =
-            self.coordinators.iter().filter(|effect| effect.stops.is_some() && !effect.never_works);
-        let stopped: Vec<&str> = stopped.map(|effect| &*effect.subject).collect();
+
+        let stopped: Vec<&str> = self
+            .coordinators
+            .iter()
+            .filter(|effect| effect.stops.is_some() && !effect.never_works)
+            .map(|effect| &*effect.subject)
+            .collect();
         if !stopped.is_empty() {
             parts.push(format!("{} are unavailable", stopped.join(" and ")));
         }
+
+        // What has a lasting outage is not named again for a temporary one.
         temporary.retain(|outage| !affected(&[outage], &lasting).is_empty());
-        let durations = temporary.iter().filter_map(|outage| outage.duration_ms);
-        if let Some(longest) = durations.map(|(_, longest)| longest).max() {
+        if let Some(longest) = temporary
+            .iter()
+            .filter_map(|outage| outage.duration_ms)
+            .map(|(_, longest)| longest)
+            .max()
+        {
             let others = affected(&temporary, &lasting);
             parts.push(format!("unavailable for up to {}: {others}", seconds(longest, longest)));
         }
@@ -88,6 +100,7 @@ impl Answer {
                 if self.never_started.is_empty() && stopped.is_empty() { "" } else { "other " };
             parts.push(format!("no {others}client sees an outage"));
         }
+
         for part in &mut parts {
             part[..1].make_ascii_uppercase();
         }
@@ -111,6 +124,7 @@ impl Answer {
             FailureMode::Restart if first.nodes.len() == 1 => "restarted",
             how => how.participle(),
         };
+
         let mut text = format!("What if {} {verb} {how}", describe_loss(first));
         for loss in others {
             text.push_str(&format!(
@@ -139,7 +153,9 @@ impl Answer {
             let text = format!("{} (even before the failure)", self.never_started.join("; "));
             lines.push(line("not working", Paint::Failure, text));
         }
+
         let mut outages: Vec<_> = self.outages.iter().collect();
+        // Lasting outages come first.
         outages.sort_by_key(|outage| outage.duration_ms.is_some());
         for outage in outages {
             let paint = if outage.duration_ms.is_none() { Paint::Failure } else { Paint::Warning };
@@ -148,6 +164,7 @@ impl Answer {
         if !self.unaffected.is_empty() {
             lines.push(line("available", Paint::Success, self.unaffected.join("; ")));
         }
+
         for effect in &self.coordinators {
             let label =
                 if effect.kind == SubjectKind::Transactions { "transactions" } else { "groups" };
@@ -161,6 +178,7 @@ impl Answer {
             };
             lines.push(line(label, paint, text));
         }
+
         if let Some(text) = &self.with_restart_of_pods {
             lines.push(line("pod restart", Paint::Bold, text));
         }
@@ -171,6 +189,7 @@ impl Answer {
         if let Some(text) = &self.quorum {
             lines.push(line("quorum", Paint::Bold, text));
         }
+
         for setting in &self.loss_settings {
             lines.push(line("setting", Paint::Bold, setting));
         }
@@ -186,6 +205,7 @@ impl Answer {
         for feature in &self.not_simulated {
             lines.push(line("not simulated", Paint::Warning, feature));
         }
+
         let seeds = match self.seeds {
             (first, last) if first == last => format!("seed {first}"),
             (first, last) => format!("seeds {first} to {last}"),
@@ -207,6 +227,7 @@ impl Answer {
         } else {
             "an operator intervenes"
         };
+
         let how_long = match (outage.duration_ms, &outage.error) {
             (Some((shortest, longest)), _) if self.how == FailureMode::Restart => {
                 format!("for {} during {after}", seconds(shortest, longest))
@@ -227,6 +248,7 @@ impl Answer {
             }
             (None, None) => format!("from {after} until {repair}"),
         };
+
         let runs = if outage.runs == outage.total_runs {
             String::new()
         } else {
@@ -248,17 +270,22 @@ impl Answer {
 
     fn lost_records(&self) -> (Paint, String) {
         let records = &self.records;
-        let lost = records.lost.iter().filter(|(_, (_, most))| *most > 0);
-        let lost = lost.map(|(rule, (least, most))| {
-            let count = if least == most { most.to_string() } else { format!("{least} to {most}") };
-            format!("{count} per run ({})", loss_rule(rule))
-        });
-        let lost: Vec<_> = lost.collect();
+        let lost: Vec<_> = records
+            .lost
+            .iter()
+            .filter(|(_, (_, most))| *most > 0)
+            .map(|(rule, (least, most))| {
+                let count =
+                    if least == most { most.to_string() } else { format!("{least} to {most}") };
+                format!("{count} per run ({})", loss_rule(rule))
+            })
+            .collect();
         let (mut paint, mut text) = if lost.is_empty() {
             (Paint::Success, format!("0 of {} acknowledged", group_digits(records.acknowledged)))
         } else {
             (Paint::Failure, lost.join("; "))
         };
+
         if records.given_up > 0 {
             paint = Paint::Failure;
             let count = pluralize(records.given_up, "send", "sends");
@@ -309,6 +336,7 @@ fn affected(these: &[&OperationOutage], named: &[&OperationOutage]) -> String {
             others.push(&outage.operation);
         }
     }
+
     let noun = if topics.len() == 1 { "topic" } else { "topics" };
     let named_topics = format!("{noun} {}", first_names(&topics, 3));
     if !topics.is_empty() {
@@ -331,6 +359,7 @@ fn describe_partitions(outage: &OperationOutage) -> String {
     } else {
         names.join(", ")
     };
+
     match count {
         _ if *total == 1 => String::new(),
         _ if min == total => ", all partitions".to_owned(),

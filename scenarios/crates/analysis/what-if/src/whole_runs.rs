@@ -81,12 +81,14 @@ pub fn run_whole(
             findings.services.push((SubjectKind::Metadata, length));
         }
     }
+
     for effect in &answer.coordinators {
         if !effect.never_works {
             findings.coordinators.push(effect.kind);
         }
         findings.add_service(effect.kind, effect.stops.is_some(), effect.longest_outage_ms);
     }
+
     run_worst_seed(question, source, &findings, &question.lose.join(", then "))
 }
 
@@ -103,17 +105,24 @@ impl LossFindings {
         let mut findings = Self::default();
         let stopped = loss.impacts.iter().filter(|impact| !impact.reject_writes.is_empty());
         let stopped = BTreeSet::from_iter(stopped.map(|impact| &*impact.subject));
+
         for row in &matrix.rows {
-            let names = row.subjects.iter().map(|index| &*matrix.subjects[*index].name);
-            let mut stopped = names.filter(|name| stopped.contains(name));
+            let mut stopped = row
+                .subjects
+                .iter()
+                .map(|index| &*matrix.subjects[*index].name)
+                .filter(|name| stopped.contains(name));
             let kind = matrix.subjects[row.subjects[0]].kind;
             if kind == SubjectKind::Topic {
                 findings.stopped_topics.extend(stopped.map(str::to_owned));
                 continue;
             }
+
             if kind != SubjectKind::Metadata && row.cells[0].stop_writing == 0 {
                 findings.coordinators.push(kind);
             }
+            // The cell covers all failures of the column, and the loss covers all subjects, so both
+            // are upper bounds.
             let outage_ms = row.cells[column].write_pause_ms.min(loss.longest_outage_ms);
             findings.add_service(kind, stopped.next().is_some(), outage_ms);
         }
@@ -146,14 +155,19 @@ fn missing_topics<'f>(
             stopped_producers.insert(&outage.client);
         }
     }
+
     let stopped: BTreeSet<&str> = experiment
         .topics
         .iter()
         .filter(|tested| stopped_producers.contains(&tested.producer))
         .map(|tested| &*tested.topic.name)
         .collect();
-    let missing = findings.stopped_topics.iter().filter(|topic| !stopped.contains(topic.as_str()));
-    missing.map(String::as_str).collect()
+    findings
+        .stopped_topics
+        .iter()
+        .filter(|topic| !stopped.contains(topic.as_str()))
+        .map(String::as_str)
+        .collect()
 }
 
 /// The outages in the analysis that the run's clients may not have seen.
@@ -167,6 +181,7 @@ fn inferred_outages(
     let returns_at = time_of_step(run, &experiment.return_step);
     let longest =
         run.impact.outages.iter().filter_map(|outage| Some(outage.to? - outage.from)).max();
+
     let mut outages = Vec::new();
     for (kind, length) in &findings.services {
         let is_failover = length.is_some_and(|length| length <= FAILOVER_MAX);
@@ -175,6 +190,7 @@ fn inferred_outages(
         if is_failover && length <= longest {
             continue;
         }
+
         let operation = match kind {
             SubjectKind::Groups => "a consumer group",
             SubjectKind::Transactions => "a transactional producer",
@@ -189,6 +205,7 @@ fn inferred_outages(
             is_reproduced: is_timed && !experiment.is_restart(),
         });
     }
+
     let missing = missing_topics(findings, experiment, run);
     if !missing.is_empty() {
         let operation = format!("produce to {}", list_topics(&missing));
@@ -208,6 +225,7 @@ fn run_worst_seed(
     let mut experiment = runner.experiment(question, false)?;
     // These steps create topics that the real cluster does not have, which could raise alerts.
     experiment.admin_steps.clear();
+
     // Alerts count the partitions of the internal topics too, which exist only once they are used.
     if let Some(tested) = experiment.topics.first() {
         for kind in &findings.coordinators {
@@ -220,12 +238,14 @@ fn run_worst_seed(
             });
         }
     }
+
     let (scenario, cluster) =
         runner.scenario(question, &experiment, &Expected::every_loss(&experiment))?;
     let run_seed = |seed| {
         let plan = plan::make_plan(&scenario, &cluster, seed);
         runner::run_for_final_state(&plan, &cluster, &mut RunObserver::default()).0
     };
+
     let (first, last) = question.seeds.clone().into_inner();
     let mut run = run_seed(first);
     let mut missing = missing_topics(findings, &experiment, &run).len();
@@ -243,6 +263,7 @@ fn run_worst_seed(
             run = other;
         }
     }
+
     let inferred_outages = inferred_outages(findings, &experiment, &run);
     let event = match question.how {
         FailureMode::Wipe => "Loss of the disk of",
@@ -259,6 +280,7 @@ fn worst_losses<'m>(matrix: &ToleranceMatrix, column: &'m Column) -> Vec<&'m Los
     let mut losses = Vec::from_iter(&column.losses);
     losses.sort_by_key(|loss| Reverse((loss.impacts.len(), loss.longest_outage_ms)));
     let mut worst = Vec::from_iter(losses.first().copied());
+
     for kind in
         [SubjectKind::Topic, SubjectKind::Groups, SubjectKind::Transactions, SubjectKind::Metadata]
     {
@@ -310,6 +332,7 @@ pub fn run_worst_cases(
             });
         }
     }
+
     let cluster = &source.cluster;
     if question.lose.is_empty() {
         let (name, voters) = if cluster.is_kraft() {
@@ -332,6 +355,7 @@ pub fn run_worst_cases(
             findings,
         });
     }
+
     let (source, note) = with_fewer_topics(source, &affected);
     let first = *question.seeds.start();
     let mut runs = Vec::new();
@@ -351,10 +375,12 @@ fn with_fewer_topics(
     let mut topics = Vec::from_iter(source.cluster.user_topics());
     let all = topics.len();
     topics.sort_by_key(|topic| (!preferred.contains(topic.name.as_str()), topic.partitions));
+
     let mut partitions = 0;
     let mut dropped = BTreeSet::new();
     for (index, topic) in topics.iter().enumerate() {
         partitions += topic.partitions;
+        // The first topic is kept however large it is.
         if index > 0 && partitions > FULL_PARTITIONS_MAX {
             dropped.insert(&topic.name);
         }
@@ -362,6 +388,7 @@ fn with_fewer_topics(
     if dropped.is_empty() {
         return (source.clone(), None);
     }
+
     let mut cluster = source.cluster.clone();
     cluster.topics.retain(|topic| !dropped.contains(&topic.name));
     let note = format!(

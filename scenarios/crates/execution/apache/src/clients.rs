@@ -90,6 +90,7 @@ impl StartLine {
         self.set_if_some("keys", config.keys);
         self.set_if_some("tombstone.every", config.tombstone_every);
         self.set_if_some("batches", config.batches_max);
+
         self.set("producer.acks", config.acks);
         self.set("producer.enable.idempotence", config.idempotent);
         self.set("producer.retries", config.retries);
@@ -103,6 +104,7 @@ impl StartLine {
         self.set_if_some("producer.max.block.ms", config.block_max.map(|time| time.as_millis()));
         self.set("producer.metadata.max.age.ms", config.metadata_age_max.as_millis());
         self.add_written("producer", &config.written_properties);
+
         if let Some(transactions) = &config.transactions {
             self.set("producer.transactional.id", transactions.id.as_deref().unwrap_or(id));
             self.set("producer.transaction.timeout.ms", transactions.timeout.as_millis());
@@ -116,6 +118,7 @@ impl StartLine {
         if let Some(partitions) = &config.partitions {
             self.set("partitions", Vec::from_iter(partitions.iter().map(i32::to_string)).join(","));
         }
+
         let reset = if config.from_beginning { "earliest" } else { "latest" };
         self.set("consumer.auto.offset.reset", reset);
         let isolation = if config.read_committed { "read_committed" } else { "read_uncommitted" };
@@ -127,12 +130,14 @@ impl StartLine {
         self.set("consumer.max.poll.records", config.poll_records_max);
         self.set_if_some("consumer.client.rack", config.rack.as_ref());
         self.set("processing.micros", config.processing_time.as_micros());
+
         let auto_commit = config.group.as_ref().and_then(|group| group.auto_commit);
         self.set("consumer.enable.auto.commit", auto_commit.is_some());
         self.set_if_some(
             "consumer.auto.commit.interval.ms",
             auto_commit.map(|time| time.as_millis()),
         );
+
         if let Some(group) = &config.group {
             self.set("consumer.group.id", &group.id);
             self.set_if_some("consumer.group.instance.id", group.instance_id.as_ref());
@@ -149,6 +154,7 @@ impl StartLine {
                 self.set("consumer.partition.assignment.strategy", class);
             }
         }
+
         self.add_written("consumer", &config.written_properties);
         if let Some(output) = &config.output {
             self.add_producer(output, id);
@@ -162,6 +168,7 @@ pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEv
     let (producer, consumer) = parts_of(client);
     let group = consumer.and_then(|consumer| consumer.group.as_ref());
     let mut fields = LineFields(line.split('\t'));
+
     let event = match fields.0.next()? {
         "ready" => return Some(Vec::new()),
         "blocked" => SendBlocked,

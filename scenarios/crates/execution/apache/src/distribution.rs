@@ -96,6 +96,7 @@ impl Distribution {
                 format!("the oldest supported version is {OLDEST_VERSION}"),
             ));
         }
+
         let jdk = check_java(version, sandbox)?;
         let dir = cache_dir()?.join(format!("kafka-{version}"));
         let libs = dir.join("libs");
@@ -103,6 +104,7 @@ impl Distribution {
             on_download();
             create_atomically(&libs, |target| download(version, target, sandbox))?;
         }
+
         let classpath = jars_in(&libs)?;
         Ok(Self { version, jdk, dir, classpath, jvm_options: &JVM_OPTIONS })
     }
@@ -177,6 +179,7 @@ impl Distribution {
         source: &str,
         sandbox: &Sandbox,
     ) -> Result<(), LaunchError> {
+        // The hash keeps classes from another source text or JDK from being reused.
         let hash =
             twox_hash::XxHash3_64::oneshot(format!("{} {source}", self.jdk.version).as_bytes());
         let classes = self.dir.join(format!("{name}-{hash:016x}"));
@@ -195,6 +198,7 @@ impl Distribution {
                 Err(LaunchError::new(message, errors.lines().next().unwrap_or_default()))
             })?;
         }
+
         self.classpath.push(classes);
         Ok(())
     }
@@ -341,10 +345,12 @@ fn download(version: Version, target: &Path, sandbox: &Sandbox) -> Result<(), La
          <dependencies>{}</dependencies></project>",
         dependencies.concat()
     );
+
     fs::write(sandbox.dir().join("pom.xml"), pom)?;
     // Maven takes options and extensions from the nearest `.mvn`, which could otherwise be one that
     // another user has put into the shared temporary directory.
     fs::create_dir_all(sandbox.dir().join(".mvn"))?;
+
     let mut maven = sandbox.command(Path::new("mvn"));
     maven.args(["--batch-mode", "--quiet", "--strict-checksums", "dependency:copy-dependencies"]);
     // Maven verifies only what it downloads, and other builds may have filled the user's repository
@@ -355,6 +361,7 @@ fn download(version: Version, target: &Path, sandbox: &Sandbox) -> Result<(), La
     if output.status.success() {
         return Ok(());
     }
+
     let text = String::from_utf8_lossy(&output.stdout);
     let error = text.lines().find_map(|line| line.split_once("[ERROR] ")).unwrap_or_default().1;
     let error: String = error.chars().take(MAVEN_ERROR_CHARS_MAX).collect();

@@ -71,6 +71,7 @@ impl EngineOptions {
             let message = format!("the Apache engine cannot run Kafka {version} in KRaft mode");
             return Err(LaunchError::new(message, "use `--kafka-version 3.9-kraft` or later"));
         }
+
         for named in stated.of_steps.iter().copied().filter(Version::is_exact) {
             let Some(release) = model_of(named, cluster) else { continue };
             let (actual, _) = self.code_of(release, cluster);

@@ -207,6 +207,7 @@ impl Layout {
                 "the cluster needs {count} processes, but the limit is {NODES_MAX}"
             )));
         }
+
         let reservation = reserve_ports()?;
         let base = reservation.local_addr()?.port();
         let mut nodes = Vec::new();
@@ -322,6 +323,7 @@ impl Layout {
                 set(&property.key, property.value.to_string());
             }
         }
+
         let mut listeners = Vec::new();
         if kafka.is_broker() {
             listeners.push(format!("PLAINTEXT://{}", node.client_address()));
@@ -331,6 +333,7 @@ impl Layout {
         }
         set("listeners", listeners.join(","));
         set("log.dirs", node.data_dir().display().to_string());
+
         let id = kafka.id().unwrap_or_default().to_string();
         if !kafka.is_kraft() || kafka.has_migration_flag() {
             let servers: Vec<_> =
@@ -346,6 +349,7 @@ impl Layout {
                 return settings;
             }
         }
+
         set("controller.listener.names", "CONTROLLER".to_owned());
         set(
             "listener.security.protocol.map",

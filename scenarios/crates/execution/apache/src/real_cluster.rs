@@ -108,6 +108,7 @@ impl RealCluster {
                 layout.settings(node, options.secure_listener.as_ref()),
             )?;
         }
+
         let (sender, events) = channel();
         let mut this = Self {
             distribution,
@@ -122,12 +123,14 @@ impl RealCluster {
             is_starting: true,
             sandbox,
         };
+
         this.start_program(TOOLS, "Tools")?;
         let (new_nodes, servers): (Vec<_>, Vec<_>) =
             this.layout.servers().cloned().partition(|node| cluster.new_nodes.contains(&node.name));
         for node in &servers {
             this.format(node, false)?;
         }
+
         // Start ZooKeeper first, because a broker gives up if ZooKeeper is slow to start.
         let (zookeepers, kafka_nodes): (Vec<_>, Vec<_>) =
             servers.iter().partition(|node| matches!(node.role, NodeProgram::ZooKeeper(_)));
@@ -139,6 +142,8 @@ impl RealCluster {
                 this.await_event(&node.name, |kind| *kind == EventKind::Started)?;
             }
         }
+
+        // The new nodes of a migration must be formatted with the existing cluster's id.
         if cluster.is_migrating()
             && let Some(id) = servers.iter().find_map(stored_cluster_id)
         {
@@ -147,6 +152,7 @@ impl RealCluster {
         for node in &new_nodes {
             this.format(node, false)?;
         }
+
         this.is_starting = false;
         Ok(this)
     }
@@ -226,6 +232,7 @@ impl RealCluster {
             arguments.push("org.apache.zookeeper.server.quorum.QuorumPeerMain".to_owned());
         }
         arguments.push(node.settings_file().display().to_string());
+
         let mut log = open_log(node)?;
         let mut has_started = false;
         self.spawn(name, &arguments, move |line| {
@@ -262,9 +269,11 @@ impl RealCluster {
         if self.is_running(name) {
             return Ok(());
         }
+
         let node = self.layout.node(name);
         let mut java = self.distribution.java(&self.sandbox);
         java.arg(format!("-Djdk.net.hosts.file={}", node.hosts_file().display())).args(arguments);
+
         self.next_incarnation += 1;
         let incarnation = self.next_incarnation;
         let sender = self.sender.clone();
@@ -380,7 +389,9 @@ impl RealCluster {
                     event.kind = EventKind::PrintedBeforeKill(line);
                 }
                 _ if !is_current => continue,
-                EventKind::Exited { .. } => _ = self.processes.remove(&event.source),
+                EventKind::Exited { .. } => {
+                    self.processes.remove(&event.source);
+                }
                 _ => {}
             }
             return Some(event);
@@ -416,6 +427,7 @@ impl RealCluster {
                 })?;
                 self.postponed.push_back(event);
             }
+
             let event = &self.postponed[index];
             if let EventKind::Exited { code } = event.kind
                 && self.is_current(event)

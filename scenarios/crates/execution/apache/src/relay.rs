@@ -142,6 +142,7 @@ async fn relay_both_ways(
 ) -> io::Result<()> {
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
+
     let client_socket = SockRef::from(&*client).try_clone()?;
     let server_socket = SockRef::from(&*server).try_clone()?;
     let mut changes = watcher.clone();
@@ -152,6 +153,7 @@ async fn relay_both_ways(
             changes.changed().await;
         }
     };
+
     let (from_client, to_client) = client.split();
     let (from_server, to_server) = server.split();
     let forward = copy(from_client, to_server, || watcher.forward().latency);
@@ -179,6 +181,7 @@ async fn copy(
             }
         }
     };
+
     let write = async {
         while let Some((arrival, result)) = in_flight.recv().await {
             // Avoid unnecessary sleeps: the 1 ms timer resolution would add latency to every hop.
@@ -192,6 +195,7 @@ async fn copy(
         }
         to.shutdown().await
     };
+
     tokio::try_join!(read, write).map(drop)
 }
 

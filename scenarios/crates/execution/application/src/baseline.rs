@@ -124,6 +124,7 @@ impl Traced {
         {
             return None;
         }
+
         let pairs = || first.iter().zip(second.values());
         let mut compared = Projection::default();
         if batches(runs[0]) + batches(runs[1]) == 0 {
@@ -132,6 +133,7 @@ impl Traced {
                 application,
             );
         }
+
         let by_input = pairs().map(|((id, a), b)| {
             ((*id).clone(), compared.apply(if a.len() <= b.len() { a } else { b }))
         });
@@ -160,11 +162,13 @@ impl Traced {
                 format!("{sink} has a result that belongs to no input: {}", describe(&item.fields));
             differences.strays.push(description);
         }
+
         let mut found = by_input(items);
         let repeated =
             BTreeSet::from_iter(items.iter().flat_map(|item| self.limits.repeated_in(item)));
         let batches = items.iter().filter(|item| is_batch(item));
         let batched = BTreeSet::from_iter(batches.flat_map(|batch| &batch.ids));
+
         for (id, expected) in &self.by_input {
             if self.constant.as_ref() == Some(id) {
                 continue;
@@ -177,6 +181,7 @@ impl Traced {
             if expected.keys().any(|fields| found.contains_key(fields)) {
                 differences.matched.entry(sink.clone()).or_default().insert(id.clone());
             }
+
             let lacking = first_surplus(expected, &found).filter(|_| !is_batched);
             let other = found.keys().find(|fields| !expected.contains_key(*fields));
             if let (Some(lacking), Some(other)) = (lacking, other) {
@@ -269,6 +274,7 @@ impl Aggregate {
         };
         let other =
             found.keys().filter(|fields| !expected.contains_key(*fields)).max_by_key(similarity);
+
         let description = match (lacking, other) {
             (Some(old), Some(new)) => {
                 format!(
@@ -290,6 +296,9 @@ impl Aggregate {
                 lacking.map_or(String::new(), |old| format!(", and lacks {}", describe(old)))
             ),
         };
+
+        // The difference resembles a loss if a sum has moved in the same direction as in the run
+        // with omitted inputs.
         let resembles_loss = compared.names().any(|name| {
             let normal = sum(expected, name);
             (sum(&found, name) - normal) * (sum(after_loss, name) - normal) > 0.0
@@ -297,6 +306,7 @@ impl Aggregate {
         let is_loss = resembles_loss
             || total(&found) < total(expected)
             || lacking.is_some() && other.is_none();
+
         let sink = sink.clone();
         differences.changed.push(ChangedResult {
             sink,
@@ -319,6 +329,8 @@ impl Baseline {
         let mut baseline = Self::default();
         let middle = &inputs[inputs.len() / 5..(inputs.len() * 3).div_ceil(5)];
         let sinks: BTreeSet<_> = runs.iter().copied().flatten().map(|item| &item.sink).collect();
+
+        // Prefer to trace each result to its input by id.
         for &sink in &sinks {
             let [mut first, second] = runs.map(|items| of_sink(items, sink));
             if let Some(traced) = Traced::learn([&first, &second], middle, application) {
@@ -333,6 +345,8 @@ impl Baseline {
                 baseline.traced.insert(sink.clone(), traced);
             }
         }
+
+        // The rest can only be compared as a whole. A third run shows what a loss looks like.
         let mut others = Vec::from_iter(sinks.iter().copied());
         others.retain(|sink| runs.iter().any(|items| !baseline.untraced(items, sink).is_empty()));
         if !others.is_empty() {
@@ -342,6 +356,8 @@ impl Baseline {
                 baseline.add_aggregate(sink, [&a, &b, &c], inputs.len(), application);
             }
         }
+
+        // A declared sink without results verifies nothing.
         let rows = (0..application.results.commands.len()).map(Sink::Rows);
         for sink in application.results.output.iter().cloned().map(Sink::Topic).chain(rows) {
             if !sinks.contains(&sink) && sink.is_verified(application) {
@@ -353,6 +369,7 @@ impl Baseline {
                 ));
             }
         }
+
         if baseline.verified.is_empty() && baseline.problems.is_empty() {
             let problem = "no result depends on the input, even without faults. Check the \
                  `samples` and `reset`, provide a `results` command that prints the stored \
@@ -389,6 +406,8 @@ impl Baseline {
         let has_updates = matches!(sink, Sink::Topic(_) | Sink::Http(_))
             && final_values(runs[0]).len() < runs[0].len();
         let [first, second, _] = runs.map(|items| BTreeSet::from_iter(by_input(items).into_keys()));
+
+        // Most inputs have a result, but this one has it in only one of the runs.
         let erratic =
             first.symmetric_difference(&second).next().filter(|_| first.len() * 2 > inputs);
         let as_whole = Aggregate::learn(runs, false, application).filter(|_| erratic.is_none());
@@ -402,10 +421,13 @@ impl Baseline {
         let varies = !is_stable
             || matches!(sink, Sink::Rows(_))
                 && runs[0].iter().flat_map(|item| &item.fields).any(is_varying_number);
+
         let by_key = has_updates.then(|| Aggregate::learn(runs, true, application)).flatten();
         // If a loss removes whole keys, the results of a key are separate events, not updates.
         let by_key = by_key.filter(|own| !is_stable || own.after_loss.len() == own.expected.len());
+
         let mut candidates = by_key.into_iter().chain(as_whole);
+        // An aggregate is useful only if omitting inputs changes it.
         if let Some(aggregate) = candidates.find(|found| found.expected != found.after_loss) {
             let count = total(&aggregate.expected);
             let how = if aggregate.is_final_value {

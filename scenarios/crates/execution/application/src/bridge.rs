@@ -148,12 +148,15 @@ impl Bridge {
         let application = &setup.application;
         let brokers = setup.brokers.len();
         let clock = if application.process.has_real_clock { Clock::Real } else { Clock::Simulated };
+
+        // One port for each broker, then one for reports and one for the schema registry.
         let ports = Ports::open(clock, brokers + 2)?;
         self.ports = ports.numbers().to_vec();
         let addresses: Vec<_> =
             self.ports.iter().map(|port| format!("{LOOPBACK}:{port}")).collect();
         let bootstrap = addresses[..brokers].join(",");
         let registry = format!("http://{}", addresses[brokers + 1]);
+
         let mut variables = vec![
             ("REHEARSAL_INSTANCE", self.instance.to_string()),
             ("REHEARSAL_PROCESS", (self.index + 1).to_string()),
@@ -167,6 +170,7 @@ impl Bridge {
             .into_iter()
             .chain(application.process.bootstrap_variable.as_deref());
         variables.extend(names.map(|name| (name, bootstrap.clone())));
+
         let shared = setup.variables();
         let ca =
             shared.iter().find(|(name, _)| name == "REHEARSAL_CA").map_or("", |(_, path)| path);
@@ -176,6 +180,7 @@ impl Bridge {
                 .replace("{ca}", ca)
         };
         variables.extend(shared.iter().map(|(name, value)| (name.as_str(), fill(value))));
+
         let command = application.process.command.iter().map(|word| expand(&fill(word)));
         let launch = Launch {
             command: command.collect::<Result<_, _>>()?,
@@ -188,6 +193,7 @@ impl Bridge {
             first_report_delay: self.first_report_delay,
             on_file_change: self.file_observer(),
         };
+
         let sandbox = setup.resources().sandbox.clone();
         let cache = setup.process_cache.borrow().clone();
         Ok(CachedProcess::spawn(launch, sandbox, cache, cx.now(), cx.wall_time())?)
@@ -339,6 +345,7 @@ impl Bridge {
             // Flushes the session's handshake messages.
             self.send(socket, Vec::new());
         }
+
         match self.peers.get_mut(&socket) {
             Some(Peer::Unknown { address, sent, .. }) => {
                 sent.extend_from_slice(&bytes);
@@ -371,6 +378,7 @@ impl Bridge {
         let port_index = self.port_index(&address);
         let host = address.rsplit_once(':').unwrap_or_default().0;
         let has_tls = self.tls_sessions.contains_key(&socket);
+
         if sent.first() == Some(&TLS_HANDSHAKE) && !has_tls {
             let tls = setup.resources().security.tls.as_ref();
             let Some(session) = tls.and_then(|accept| accept(host)) else {
@@ -379,6 +387,7 @@ impl Bridge {
             self.tls_sessions.insert(socket, session);
             return self.receive(socket, sent.into(), cx);
         }
+
         match (is_kafka(&sent), HttpRequest::parse(&sent)) {
             (Some(true), _) => {
                 let broker = match port_index {
@@ -389,6 +398,7 @@ impl Bridge {
                         self.redirections % brokers
                     }
                 };
+
                 let host = if has_tls { host } else { LOOPBACK };
                 let conn = cx.connect(&setup.brokers[broker]);
                 let mut connection = KafkaConnection::new(conn, host.to_owned(), &setup);
@@ -561,6 +571,7 @@ impl Machine for Bridge {
         self.now = cx.now();
         setup.journal.borrow_mut().now = self.now;
         let had_fault = setup.journal.borrow().calls.injected.is_some();
+
         let application = &setup.application;
         match input {
             // A production cluster has its group coordinators ready, so trigger their creation.
@@ -590,9 +601,11 @@ impl Machine for Bridge {
             }
             _ => {}
         }
+
         if setup.journal.borrow().problem.is_none() {
             self.run_process(cx);
         }
+
         let journal = setup.journal.borrow();
         if !had_fault && let Some(injected) = &journal.calls.injected {
             cx.emit(NodeEvent::Guest(format!("fault: {}", injected.fault)));

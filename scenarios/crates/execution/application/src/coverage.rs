@@ -9,7 +9,7 @@ use report::style::first_names;
 use crate::call::CallKind;
 use crate::journal::Journal;
 use crate::observation::Expected;
-use crate::results::ResultItem;
+use crate::results::{ResultItem, Sink};
 use crate::setup::RunSetup;
 
 /// The limit on injection points at calls whose name occurs only once, as with random file names.
@@ -45,6 +45,37 @@ pub fn obstacle(journal: &Journal) -> Option<String> {
     if obstacles.is_empty() { None } else { Some(obstacles.join("; ")) }
 }
 
+/// Groups the indexes of the calls by name, and adds the names that are left out to `gaps`.
+fn calls_by_name<'j>(
+    journal: &'j Journal,
+    gaps: &mut Vec<String>,
+) -> BTreeMap<&'j String, Vec<usize>> {
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for (index, call) in journal.calls.records.iter().enumerate() {
+        by_name.entry(&call.name).or_default().push(index);
+    }
+
+    let unique =
+        journal.calls.records.iter().map(|call| &call.name).filter(|name| by_name[name].len() == 1);
+    let omitted: BTreeSet<_> = unique.skip(UNIQUE_CALLS_MAX).collect();
+    by_name.retain(|name, _| !omitted.contains(name));
+    if let Some(names) = list(omitted) {
+        gaps.push(format!("faults in {names}"));
+    }
+    by_name
+}
+
+/// Counts each input's results by sink. Inputs whose counts differ have taken different code paths.
+fn code_paths(results: &[ResultItem]) -> BTreeMap<u64, BTreeMap<&Sink, usize>> {
+    let mut paths = BTreeMap::<u64, BTreeMap<_, usize>>::new();
+    for result in results {
+        for id in result.ids.iter().flat_map(|id| id.parse()) {
+            *paths.entry(id).or_default().entry(&result.sink).or_default() += 1;
+        }
+    }
+    paths
+}
+
 /// Selects calls from about a third into the run. Calls with the same name are distinct sites if
 /// they are between different calls, if their inputs take different paths, or if they occur several
 /// times for each input.
@@ -55,30 +86,16 @@ fn call_sites(
     samples: usize,
     gaps: &mut Vec<String>,
 ) -> Vec<CallSite> {
-    let mut by_name = BTreeMap::<_, Vec<_>>::new();
-    for (index, call) in journal.calls.records.iter().enumerate() {
-        by_name.entry(&call.name).or_default().push(index);
-    }
-    let unique =
-        journal.calls.records.iter().map(|call| &call.name).filter(|name| by_name[name].len() == 1);
-    let omitted: BTreeSet<_> = unique.skip(UNIQUE_CALLS_MAX).collect();
-    by_name.retain(|name, _| !omitted.contains(name));
-    if let Some(names) = list(omitted) {
-        gaps.push(format!("faults in {names}"));
-    }
-    // Inputs with different numbers of results in each sink have taken different code paths.
-    let mut paths = BTreeMap::<u64, BTreeMap<_, usize>>::new();
-    for result in results {
-        for id in result.ids.iter().flat_map(|id| id.parse()) {
-            *paths.entry(id).or_default().entry(&result.sink).or_default() += 1;
-        }
-    }
+    let by_name = calls_by_name(journal, gaps);
+    let paths = code_paths(results);
+
     let mut sites = BTreeMap::new();
     for (name, indexes) in &by_name {
         // SQLite's checkpoints and shared memory only repeat what is committed in its log.
         if by_name.contains_key(&format!("{}-wal", name.trim_end_matches("-shm"))) {
             continue;
         }
+
         // An application that polls makes most of its calls after the input has ended.
         let busy = indexes
             .iter()
@@ -87,26 +104,33 @@ fn call_sites(
         let busy = busy.max(1);
         // The number of these calls per input, rounded.
         let repetitions = ((busy + inputs / 2) / inputs.max(1)).clamp(1, REPETITIONS_MAX);
+
+        let first = busy / 3;
         let mut seen_paths = BTreeMap::new();
         let mut successors = BTreeSet::new();
         let mut predecessors = BTreeSet::new();
-        for (position, index) in indexes.iter().enumerate().take(busy).skip(busy / 3) {
+        for (position, index) in indexes.iter().enumerate().take(busy).skip(first) {
+            // The neighbouring calls stand in for the place in the code, which is not visible.
             let predecessor = index.checked_sub(1).map(|index| &journal.calls.records[index].name);
             let successor = journal.calls.records.get(index + 1).map(|call| &call.name);
             let is_new_predecessor = predecessors.insert(predecessor);
             let is_new_successor = successor.is_some_and(|name| successors.insert(name));
             let is_new_context = (is_new_predecessor || is_new_successor)
                 && predecessors.len().max(successors.len()) <= REPETITIONS_MAX;
+
             // A call without any id is assumed to be made once for each input.
             let input = journal.calls.records[*index].input;
             let sample = input.map_or(position, |id| id as usize) % samples;
             let path = input.and_then(|id| paths.get(&id));
+            // An input with several results in one sink may make this call for each of them.
             let results = path.and_then(|path| path.values().copied().max()).unwrap_or(1);
             let calls = seen_paths.entry((sample, path)).or_insert(0);
             *calls += 1;
             let is_new_path =
                 *calls <= results.min(REPETITIONS_MAX) && seen_paths.len() <= REPETITIONS_MAX;
-            if is_new_context || is_new_path || position < busy / 3 + repetitions {
+
+            // One input's worth of consecutive calls is always selected.
+            if is_new_context || is_new_path || position < first + repetitions {
                 let kind = &journal.calls.records[*index].kind;
                 let nth = position as u64 + 1;
                 // The calls for each input come before those of the initialisation.
@@ -168,6 +192,7 @@ pub fn describe(
             gaps.push("record values".to_owned());
         }
     }
+
     report.calls = call_sites(
         &journal,
         results,
@@ -175,6 +200,7 @@ pub fn describe(
         application.input.samples.len(),
         gaps,
     );
+
     let refused = journal
         .network
         .refused
@@ -197,6 +223,7 @@ pub fn describe(
     if let Some(ports) = list(&journal.network.dropped_udp_ports) {
         gaps.push(format!("UDP to port {ports} (dropped)"));
     }
+
     let has_topic = application.input.topic.is_some();
     for (is_gap, text) in [
         (

@@ -31,6 +31,7 @@ pub fn find(bytes: &[u8], last: u64) -> BTreeSet<u64> {
             ids.insert(number);
         }
     };
+
     for run in bytes.split(|byte| !byte.is_ascii_digit()).filter(|run| run.len() >= DIGITS) {
         let digits = &run[run.iter().take_while(|digit| **digit == b'0').count()..];
         // In binary data, an adjacent length or tag may look like a digit.
@@ -40,6 +41,7 @@ pub fn find(bytes: &[u8], last: u64) -> BTreeSet<u64> {
             }
         }
     }
+
     if !is_binary {
         return ids;
     }
@@ -66,10 +68,10 @@ pub fn locate(record: &Record, raw: &[u8], location: &IdLocation) -> Option<Byte
     match location {
         IdLocation::Key => record.key.clone(),
         IdLocation::Value => record.value.clone(),
-        IdLocation::Header(name) => {
-            let mut headers = record_batch::headers(raw)?.into_iter();
-            headers.rfind(|(key, _)| key == name).map(|(_, value)| value)
-        }
+        IdLocation::Header(name) => record_batch::headers(raw)?
+            .into_iter()
+            .rfind(|(key, _)| key == name)
+            .map(|(_, value)| value),
         IdLocation::JsonField(pointer) => {
             let value: Value = serde_json::from_slice(record.value.as_ref()?).ok()?;
             match value.pointer(pointer)? {

@@ -256,6 +256,8 @@ impl Journal {
         if !has_started || self.stopped_at.is_some() {
             return None;
         }
+
+        // An outage affects every call to its target, not only the one that started it.
         let mut action = None;
         if let Some(injected) = &self.calls.injected
             && injected.fault.action == CallAction::Outage
@@ -264,6 +266,7 @@ impl Journal {
         {
             action = Some(CallAction::Outage);
         }
+
         if let Some(pending) = &mut self.calls.pending_fault
             && pending.fault.call == call.name
         {
@@ -288,7 +291,9 @@ impl Journal {
                 until,
             });
         }
+
         let ids = ids::find(request, self.last_id);
+        // A call without an id, such as COMMIT, belongs to the input of the previous call.
         let input = ids.first().copied().or(self.calls.records.last().and_then(|call| call.input));
         for id in ids {
             if self.calls.last_by_input.insert(id.to_string(), self.calls.records.len()).is_none() {
@@ -328,6 +333,7 @@ impl Journal {
             self.unverified_sinks.insert(result.sink);
             return;
         }
+
         let calls = &mut self.idempotence.calls;
         let is_repetition = match idempotency_key {
             Some(key) => calls.insert(format!("{name} {key}"), Vec::new()).is_some(),
@@ -337,6 +343,7 @@ impl Journal {
             }
             None => false,
         };
+
         if !is_repetition {
             self.complete(result, now);
         } else if let Some(key) = idempotency_key {

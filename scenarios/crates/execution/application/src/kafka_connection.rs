@@ -80,6 +80,7 @@ impl KafkaConnection {
                     }
                 }
             }
+
             let mut journal = setup.journal.borrow_mut();
             match api_of(&frame) {
                 Some((Api::SaslHandshake, _)) => {
@@ -98,6 +99,7 @@ impl KafkaConnection {
                 }
                 _ => {}
             }
+
             let mut bytes = frames::with_length_prefix(&frame);
             if let Some(mut request) = frames::decode_request(&frame) {
                 if let Request::JoinGroup(body) = &mut request.body

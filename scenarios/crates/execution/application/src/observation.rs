@@ -91,6 +91,7 @@ fn find_unprocessed(
             Some(longest) => tail.len() > 2 * longest,
             None => committed.is_some(),
         };
+
         for input in tail {
             let offset = Some(&input.offset);
             let was_fetched = journal.consumption.fetched_until.get(&partition) > offset;
@@ -113,6 +114,7 @@ impl Observation {
         let application = &setup.application;
         let mut results = setup.read_rows()?;
         let journal = setup.journal.borrow();
+
         // A row that was there before the run proves nothing. It may be a fixture that gets
         // updated.
         let initial: BTreeSet<_> = journal.initial_rows.iter().map(|row| &row.fields).collect();
@@ -127,6 +129,7 @@ impl Observation {
             ));
         }
         results.retain(|row| row.ids.is_empty() || !initial.contains(&row.fields));
+
         // An acknowledged record may have been lost, so results in topics are read from the logs.
         for result in &journal.results.acknowledged {
             if !matches!(result.sink, Sink::Topic(_)) {
@@ -147,6 +150,7 @@ impl Observation {
                 ));
             }
         }
+
         let topic = application.input.topic.as_deref().unwrap_or_default();
         let mut inputs = read_input(topic, logs, Visibility::Committed);
         let unprocessed = find_unprocessed(&inputs, &results, &journal);
@@ -156,6 +160,7 @@ impl Observation {
             offset: Offset(id.cast_signed()),
             batch: Offset(0),
         }));
+
         Ok(Self {
             inputs,
             aborted: read_input(topic, logs, Visibility::Aborted),
@@ -207,17 +212,21 @@ impl Expected {
     ) -> Result<Self, String> {
         let application = &setup.application;
         let first = run(BaselineInput { ids: ids.to_vec(), is_varied: false })?;
+
+        // The second run varies the order across partitions, to reveal what depends on it.
         let mut reordered = ids.to_vec();
         for chunk in reordered.chunks_mut(REORDERED_INPUTS) {
             chunk.sort_by_key(|id| -setup.resources().source.partition(*id, partitions));
         }
         let second = run(BaselineInput { ids: reordered, is_varied: true })?;
+
         let run_with_loss = || {
             let third = ids.len() / 3;
             let count = OMITTED_INPUTS.max(application.input.samples.len()).min(third);
             let ids = [&ids[..third], &ids[third + count..]].concat();
             run(BaselineInput { ids, is_varied: false }).map(|third| third.results)
         };
+
         let names = Vec::from_iter(ids.iter().map(u64::to_string));
         let runs = [&first.results[..], &second.results];
         Ok(Self {
@@ -244,6 +253,7 @@ impl Expected {
                 || id.parse().is_ok_and(|id| load.accepted.contains(&id))
                 || sinks_with(matched, id).any(|sink| matches!(sink, Sink::Rows(_)))
         };
+
         if application.input.http.is_some() {
             let rows = missing.iter().filter(|(sink, _)| matches!(sink, Sink::Rows(_)));
             let mut not_stored = rows.flat_map(|(_, ids)| ids).filter(|id| !is_owed(id));
@@ -251,6 +261,7 @@ impl Expected {
                 .find(|id| sinks_with(matched, id).any(|sink| matches!(sink, Sink::Topic(_))))
                 .cloned();
         }
+
         for ids in missing.values_mut() {
             ids.retain(is_owed);
         }

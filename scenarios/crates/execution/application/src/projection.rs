@@ -89,6 +89,7 @@ impl Projection {
         let Some(prefix) = first.first().map(|item| format!("{}:", item.sink)) else {
             return Self::default();
         };
+
         let ignored =
             application.results.ignore.iter().map(|name| name.trim_start_matches(&prefix));
         let mut projection = Self {
@@ -96,12 +97,14 @@ impl Projection {
             compares_new_fields: field_names(&first) == field_names(&second),
             ignored: ignored.map(str::to_owned).collect(),
         };
+
         for name in field_names(&first) {
             let values = || first.iter().filter_map(|item| item.fields.get(name));
             let is_given =
                 |value| application.input.samples.iter().any(|own| own.value.contains(value));
             let is_generated =
                 values().all(|value| is_time(value) && !is_given(value)) || is_serial(name, &first);
+
             let is_stable = |precision: &Precision| {
                 let reduce = |items: &[&ResultItem]| {
                     BTreeSet::from_iter(
@@ -116,6 +119,8 @@ impl Projection {
                 };
                 is_applicable && pairs.iter().all(|[a, b]| reduce(a) == reduce(b))
             };
+
+            // Use the strictest precision at which both runs agree.
             let best = [Precision::Exact, Precision::Words, Precision::Presence]
                 .into_iter()
                 .find(is_stable);

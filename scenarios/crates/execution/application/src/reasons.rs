@@ -85,6 +85,7 @@ fn from_call_fault(id: &str, commit: &Commit, journal: &Journal) -> Option<Reaso
     let call = &injected.fault.call;
     let at = time(injected.at);
     let is_committed_by_victim = commit.process == injected.process;
+
     Some(match injected.fault.action {
         CallAction::Fail | CallAction::Deadlock | CallAction::Outage | CallAction::LoseResponse
             if is_committed_by_victim && commit.sent_at >= injected.at =>
@@ -141,6 +142,7 @@ fn from_writes(id: &str, sink: Option<&Sink>, journal: &Journal) -> Option<Reaso
         last.partition,
         time(last.at)
     );
+
     let had_time_to_retry = last.state != WriteState::Unanswered
         && journal.processes[last.process].ended_at > Some(last.at + RETRY_TIME_MAX);
     let has_continued =
@@ -151,6 +153,7 @@ fn from_writes(id: &str, sink: Option<&Sink>, journal: &Journal) -> Option<Reaso
                 && later.at > last.at
                 && (had_time_to_retry || later.state == WriteState::Acknowledged)
         });
+
     Some(match last.state {
         WriteState::Acknowledged if let Some(sequence) = last.reused_sequence => reason(
             format!(
@@ -203,6 +206,7 @@ pub fn lost_result(
         let text = format!("record {id} was sent with the idempotency key of another call: {key}");
         return reason(text, "derive the idempotency key from the record");
     }
+
     let readers = journal
         .consumption
         .readers
@@ -218,6 +222,7 @@ pub fn lost_result(
         let text = format!("{node} started consuming at the log end, past record {id}");
         return reason(text, "resume from committed offsets, with auto.offset.reset=earliest");
     }
+
     let Some(commit) = commit else {
         let text =
             format!("the application moved past record {id} without producing a result for it");
@@ -226,6 +231,7 @@ pub fn lost_result(
     if let Some(reason) = from_call_fault(id, commit, journal) {
         return reason;
     }
+
     let process = &journal.processes[commit.process];
     let writes = writes_to(sink, id, journal);
     let has_tried = writes.iter().any(|write| write.process == commit.process);
@@ -242,6 +248,7 @@ pub fn lost_result(
              stored",
         );
     }
+
     let stored = journal.calls.last_by_input.get(id).map(|index| &journal.calls.records[*index]);
     if let (Some(Sink::Topic(output)), Some(call)) = (sink, stored)
         && call.fault.is_none()
@@ -257,6 +264,8 @@ pub fn lost_result(
             "commit the offset, or remove the outbox entry, only after the acknowledgement",
         );
     }
+
+    // Without a more specific explanation, the commit came too early.
     let mut early = early_commit(commit, lost, topic, journal);
     if commit.process + 1 < journal.processes.len() {
         early.text += &exit_description(process);
@@ -285,6 +294,7 @@ pub fn early_commit(
         time(sent_at),
         pluralize(covered.count() as u64, "earlier result was", "earlier results were"),
     );
+
     if journal.client.output_requests.is_empty() {
         return reason(
             text,
@@ -329,9 +339,10 @@ fn retry(id: &str, journal: &Journal) -> Option<Reason> {
     if journal.client.is_idempotent {
         return None;
     }
-    let mut pairs = journal.writes_of(id).windows(2);
-    let failed =
-        &pairs.rfind(|pair| has_failed(&pair[0]) && pair[0].process == pair[1].process)?[0];
+    let failed = &journal
+        .writes_of(id)
+        .windows(2)
+        .rfind(|pair| has_failed(&pair[0]) && pair[0].process == pair[1].process)?[0];
     let text = format!(
         "{} sent record {id} at {}, {}, and retried with enable.idempotence=false",
         journal.processes[failed.process].node,
@@ -366,6 +377,7 @@ pub fn duplicate(
             "store the id or offset atomically with the side effect, and skip duplicates",
         );
     };
+
     let first_node = &journal.processes[first.process].node;
     let last_node = &journal.processes[last.process].node;
     let text = format!(
@@ -375,6 +387,7 @@ pub fn duplicate(
         last_node,
         time(last.at)
     );
+
     let is_transactional = journal.client.transactional_id.is_some();
     let has_input = !journal.consumption.first_fetches.is_empty();
     if is_transactional && !journal.consumption.commits.is_empty() {
@@ -451,6 +464,7 @@ pub fn no_progress(journal: &Journal) -> Reason {
     if let Some(bug) = journal.client_bug() {
         return reason(bug.description.to_owned(), bug.mitigation);
     }
+
     if let Some(process) = journal.processes.iter().find(|process| has_outlived_membership(process))
         && let Some(interval) = journal.client.max_poll_interval_ms
         && journal.results.last_at > process.left_group_at
@@ -462,6 +476,7 @@ pub fn no_progress(journal: &Journal) -> Reason {
         );
         return reason(text, "lower max.poll.records, or raise max.poll.interval.ms");
     }
+
     let last = journal.processes.last().expect("the application has started");
     let node = &last.node;
     let mut text = match last.exit {
@@ -473,6 +488,7 @@ pub fn no_progress(journal: &Journal) -> Reason {
         }
         _ => format!("{node} is running but makes no progress"),
     };
+
     if let Some(injected) = &journal.calls.injected
         && injected.process + 1 == journal.processes.len()
     {

@@ -104,7 +104,9 @@ fn add_json(fields: &mut Fields, name: String, value: Value) {
             }
         }
         Value::String(text) => add_field(fields, name, text.as_bytes()),
-        other => _ = fields.insert(name, other.to_string()),
+        other => {
+            fields.insert(name, other.to_string());
+        }
     }
 }
 
@@ -144,6 +146,7 @@ impl ResultItem {
             if let Some(value) = &record.value {
                 add_field(&mut fields, "value".to_owned(), value);
             }
+
             let location = application.results.id_location.as_ref();
             let ids = if !application.has_input() {
                 let id = ids::locate(record, raw, location.unwrap_or(&IdLocation::Key));
@@ -157,10 +160,12 @@ impl ResultItem {
                 let headers = headers.iter().map(|(_, value)| value);
                 find_ids(headers.chain(&record.key).chain(&record.value), last_id)
             };
+
             let sink = Sink::Topic(topic.to_owned());
             let is_binary_batch = record.value.iter().any(|value| is_binary_batch(value, last_id));
             items.push(Self { sink, partition, ids, fields, is_binary_batch });
         };
+
         // The broker rejects a batch that cannot be read.
         let _ = RecordBatchHeader::read(batch)
             .and_then(|header| record_batch::visit_records(&header, batch, &mut add));

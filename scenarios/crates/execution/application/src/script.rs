@@ -74,6 +74,7 @@ fn supervise(mut process: Process, application: &Application) -> io::Result<(i32
     let started = std::time::Instant::now();
     let mut servers: BTreeMap<Socket, Upstream> = BTreeMap::new();
     let mut stderr = String::new();
+
     loop {
         let now = Instant::from_micros(started.elapsed().as_micros() as u64);
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -82,7 +83,9 @@ fn supervise(mut process: Process, application: &Application) -> io::Result<(i32
                 Effect::Connected { socket, address } => {
                     check_host(&address, application).map_err(io::Error::other)?;
                     match Upstream::connect(&address) {
-                        Ok(server) => _ = servers.insert(socket, server),
+                        Ok(server) => {
+                            servers.insert(socket, server);
+                        }
                         Err(error) => {
                             stderr += &format!("cannot connect to {address}: {error}\n");
                             process.close(socket);
@@ -107,6 +110,7 @@ fn supervise(mut process: Process, application: &Application) -> io::Result<(i32
                 | Effect::SignalNotForwarded => {}
             }
         }
+
         std::thread::park_timeout(POLL_INTERVAL);
         for (socket, server) in &mut servers {
             server.read(Duration::ZERO);

@@ -119,23 +119,28 @@ impl RunSetup {
         let sandbox = Rc::new(Sandbox::new()?);
         let directory = sandbox.private_files().run_directory();
         std::fs::create_dir_all(directory.join(STATE_DIRECTORY))?;
+
         let mut dependencies = Vec::new();
         for entry in &application.process.dependencies {
             let dependency = expand(entry)?.parse();
             dependencies.push(dependency.map_err(|hint| format!("invalid dependency; {hint}"))?);
         }
+
         let mut env = Vec::new();
         for entry in &application.process.env {
             if let Some((name, value)) = expand(entry)?.split_once('=') {
                 env.push((name.to_owned(), value.to_owned()));
             }
         }
+
         let source = Arc::new(InputSource::new(application, self.registry.get_mut())?);
         let security = security::of(application, release, &directory)?;
         self.resources = Some(Resources { sandbox, source, dependencies, security, env });
+
         if let Some(script) = &application.process.reset {
             self.run_script("reset", script)?;
         }
+
         // A command may fail because the application has not created its tables yet.
         for index in 0..application.results.commands.len() {
             let rows = self.read_rows_of(index, ids::FIRST + LEFTOVER_IDS).unwrap_or_default();

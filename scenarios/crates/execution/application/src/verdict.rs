@@ -123,6 +123,7 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
         ending,
         output_verdict: OutputVerdict::default(),
     };
+
     checker.describe_processes();
     match (ending.observation, ending.expected) {
         (Err(why), _) => checker.output_verdict.inconclusive.push(why.clone()),
@@ -131,15 +132,18 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
             checker.compare_with_claims(&ResultIds::of(&observation.results))
         }
     }
+
     let mut verdict = checker.output_verdict;
     if let Ok(observation) = ending.observation {
         coverage::describe(setup, &observation.results, ending.expected, &mut verdict.report);
     }
+
     let OutputVerdict { violations, inconclusive, report } = &mut verdict;
     let messages = violations.iter_mut().map(|(_, message)| message);
     for text in messages.chain(&mut *inconclusive).chain(&mut report.reason) {
         *text = setup.secrets.mask(std::mem::take(text));
     }
+
     if let Some(obstacle) = coverage::obstacle(journal) {
         // The application cannot be blamed for failing in an incomplete environment.
         if !ending.is_faulted {
@@ -250,6 +254,7 @@ impl ResultChecker<'_> {
         let crashes = without_sigterm
             .filter(|process| process.exit.is_some_and(|(_, code)| code != 0))
             .count() as u64;
+
         let mut report = ApplicationReport::default();
         report.name = self.application.name.clone();
         report.has_real_clock = self.application.process.has_real_clock;
@@ -262,6 +267,7 @@ impl ResultChecker<'_> {
         report.client = journal.client.clone();
         report.output = journal.output.iter().cloned().collect();
         self.output_verdict.report = report;
+
         if crashes > 0 && self.ending.observation.is_ok() {
             self.note(format!(
                 "the application exited with an error {}",
@@ -298,6 +304,7 @@ impl ResultChecker<'_> {
         let Observation { inputs, results: items, .. } = observation;
         let baseline = &expected.baseline;
         let results = ResultIds::of(items);
+
         let mut sinks = BTreeMap::<_, Vec<_>>::new();
         for item in items {
             sinks.entry(&item.sink).or_default().push(item);
@@ -327,6 +334,7 @@ impl ResultChecker<'_> {
             self.stall("it accepted no further request".to_owned());
         }
         self.check_changes(&differences, observation, expected);
+
         let mut places = BTreeMap::new();
         for input in inputs {
             let place = SourcePosition { source: input.partition.into(), position: input.offset.0 };
@@ -341,6 +349,7 @@ impl ResultChecker<'_> {
                 duplicated.sort();
                 duplicated.dedup();
             }
+
             // Repeating a PUT or DELETE is harmless, provided that it addresses the same resource.
             let may_repeat =
                 journal.idempotence.sinks.contains(sink) && baseline.compares_exactly(sink, "path");
@@ -351,6 +360,7 @@ impl ResultChecker<'_> {
                 self.check_order(&places, &in_sink);
             }
         }
+
         self.check_aborted(&observation.aborted, &results);
         if baseline.problems.is_empty() {
             for (sink, ids) in &differences.unexpected {
@@ -367,6 +377,7 @@ impl ResultChecker<'_> {
         if !application.input.has_malformed_record && !application.input.has_tombstones {
             self.output_verdict.inconclusive.extend(differences.strays);
         }
+
         if !self.output_verdict.violations.is_empty() {
             return;
         }
@@ -417,6 +428,7 @@ impl ResultChecker<'_> {
         ids.retain(|id| self.irregularity(id).is_none());
         let regular = ids.len();
         ids.retain(|id| !baseline.expects_result_of(id));
+
         let mut is_required = self.application.results.has_one_result_per_input;
         if baseline.has_aggregates() && results.counts.is_empty() {
             let found = observation.results.len();
@@ -441,6 +453,7 @@ impl ResultChecker<'_> {
                 first_names(&ids, IDS_MAX)
             ));
         }
+
         ids.retain(|id| results.count(id) == 0);
         is_required &= !baseline.verified.is_empty();
         let missing = ids
@@ -475,6 +488,7 @@ impl ResultChecker<'_> {
             differences.unexpected.keys().any(|sink| sink.is_dead_letters(application))
                 || application.input.http.is_some()
                     && observation.inputs.len() != expected.accepted_inputs;
+
         // A change that is certainly a failure takes precedence.
         let certain = differences
             .changed
@@ -483,6 +497,7 @@ impl ResultChecker<'_> {
         let Some(change) = certain.or(differences.changed.first()) else {
             return;
         };
+
         let ChangedResult { sink, id, description, may_be_duplicate } = change;
         if let Some(doubt) = self.doubt_about(change, has_other_inputs) {
             return self.output_verdict.inconclusive.push(format!("{description}. {doubt}"));
@@ -492,6 +507,7 @@ impl ResultChecker<'_> {
         {
             return self.stall(description.clone());
         }
+
         if id.is_some() {
             let same_sink = differences.changed.iter().filter(|other| other.sink == *sink);
             let ids = same_sink.filter_map(|other| other.id.clone()).collect();
@@ -507,6 +523,7 @@ impl ResultChecker<'_> {
                 reason,
             );
         }
+
         let text = if *may_be_duplicate {
             "the difference is consistent with inputs that were counted twice"
         } else {
@@ -533,6 +550,7 @@ impl ResultChecker<'_> {
         let last = regular.clone().rfind(|id| expected.baseline.expects_result_of(id));
         let ids = Vec::from_iter(regular.filter(|id| ids.contains(*id)).cloned());
         let Some(first) = ids.first() else { return };
+
         let count = pluralize(ids.len() as u64, "record", "records");
         let what = format!("{count} reached {sink} only in this run (first: {first})");
         let other_inputs = &self.journal.consumption.other_inputs;
@@ -588,22 +606,28 @@ impl ResultChecker<'_> {
         let inputs = &observation.inputs;
         let Some(first) = ids.first() else { return };
         let place = sink.map_or(String::new(), |sink| format!(" in {sink}"));
+
         // An outbox may still hold the result.
         if self.ending.blocker.is_some() && journal.has_other_storage {
             return self.stall(format!("record {first} has no result{place}"));
         }
+
         let Some(topic) = &self.application.input.topic else {
             let is_accepted = inputs.iter().any(|input| input.id == *first);
             let reason = reasons::lost_request(first, sink, is_accepted, journal);
             let what = format!("produced no result{place}");
             return self.fail_records(&LOST, Vec::from_iter(ids.clone()), &what, reason);
         };
+
         let owed = inputs.iter().filter(|input| {
             ids.contains(&input.id) || expected.baseline.expects_result_of(&input.id)
         });
         let last_ids: BTreeMap<_, _> = owed.map(|input| (input.partition, &input.id)).collect();
         let present = ResultIds::of(&observation.results);
         let missing = inputs.iter().filter(|input| ids.contains(&input.id));
+
+        // A record is lost once the application has moved past it. Otherwise it may yet be
+        // processed.
         let (lost, waiting): (Vec<_>, Vec<_>) = missing.partition(|input| {
             let last = last_ids[&input.partition];
             let has_later_result = !ids.contains(last) && present.count(last) > 0;
@@ -611,17 +635,20 @@ impl ResultChecker<'_> {
                 || reasons::was_skipped(input, journal)
                 || has_later_result
         });
+
         if !lost.is_empty() {
             let reason = reasons::lost_result(&lost, sink, topic, journal);
             let what = format!("in {topic} produced no result{place}");
             self.fail_records(&LOST, ids_of(&lost), &what, reason);
         }
+
         let Some(next) = waiting.first() else { return };
         let mut what = format!(
             "{} of {} records in {topic} still had no result{place}",
             waiting.len(),
             inputs.len()
         );
+
         let previous =
             inputs.iter().rfind(|input| input.id < next.id && input.partition == next.partition);
         let latest = inputs.iter().rfind(|input| input.id < next.id);
@@ -637,6 +664,7 @@ impl ResultChecker<'_> {
                  stuck, or it filters out all of the later samples"
             ));
         }
+
         self.stall(what);
         self.output_verdict.report.failed_records.insert(RECOVERS.name, ids_of(&waiting));
     }
@@ -695,6 +723,7 @@ impl ResultChecker<'_> {
         if !self.application.results.is_in_order {
             return;
         }
+
         let mut late = Vec::new();
         let mut seen = BTreeSet::new();
         for sequence in &results.sequences {
@@ -715,6 +744,7 @@ impl ResultChecker<'_> {
                 }
             }
         }
+
         if let Some(first) = late.first() {
             let reason = reasons::late_result(first, self.journal);
             self.fail_records(&REORDERED, late, "were processed out of order", reason);
@@ -735,6 +765,7 @@ impl ResultChecker<'_> {
                 at_risk.push(input);
             }
         }
+
         let Some(commit) = first_early_commit else { return };
         let reason = reasons::early_commit(commit, &at_risk, topic, journal);
         if self.application.results.allows_at_risk || journal.has_other_storage {
@@ -763,6 +794,7 @@ impl ResultChecker<'_> {
             .output
             .as_deref()
             .expect("the application has an input or an output");
+
         let starters =
             journal.results.ids_in_order.first().map(|id| self.senders_of(id)).unwrap_or_default();
         let mut lost = Vec::new();
@@ -770,6 +802,7 @@ impl ResultChecker<'_> {
         let mut places = BTreeMap::new();
         for (position, id) in (0..).zip(&journal.results.ids_in_order) {
             let senders = self.senders_of(id);
+            // Processes that started with the same id are separate sources, with a record each.
             let records = senders.intersection(&starters).count().max(1);
             self.output_verdict.report.records += records as u64;
             let claimants: Vec<_> =
@@ -783,12 +816,14 @@ impl ResultChecker<'_> {
                 places.insert(id.as_str(), SourcePosition { source: only as i64, position });
             }
         }
+
         let records = self.output_verdict.report.records;
         let sent = pluralize(records, "record", "records");
         self.output_verdict.report.summary = format!(
             "the application sent {sent}, and {topic} contains {}",
             group_digits(results.total())
         );
+
         if let Some((id, process)) = lost.first() {
             let reason = reasons::lost_record(id, *process, journal);
             let ids = lost.into_iter().map(|(id, _)| id).collect();
@@ -803,6 +838,7 @@ impl ResultChecker<'_> {
                     .to_owned(),
             );
         }
+
         let has_finished = journal
             .processes
             .last()
@@ -823,6 +859,7 @@ impl ResultChecker<'_> {
                  expired in the client"
             ));
         }
+
         // Whether the application tried to send all its records and correctly reported none as
         // sent, because none was acknowledged.
         let has_nothing_to_report =

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_proxy::frames::TopicNames;
+use kafka_wire::fetch::{FetchRequest, FetchResponse};
 use kafka_wire::id::{Offset, Uuid};
 use kafka_wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use kafka_wire::produce::{ProduceRequest, ProduceResponse};
@@ -66,6 +67,7 @@ impl SentRecord {
     }
 }
 
+/// Counts a commit as progress if it is the highest for its partition.
 fn note_commit(partition: i32, offset: Offset, journal: &mut Journal, now: Instant) {
     if journal.consumption.highest_commits.get(&partition) < Some(&offset) {
         journal.consumption.highest_commits.insert(partition, offset);
@@ -84,6 +86,7 @@ impl WireReader {
         }
     }
 
+    /// Records a request. Pass the result to [`Self::response`] when its response arrives.
     pub fn request(
         &mut self,
         request: DecodedRequest,
@@ -91,18 +94,9 @@ impl WireReader {
         now: Instant,
     ) -> InFlightRequest {
         journal.processes[self.process].client_bugs.on_request(&request.body);
+        self.update_profile(&request, journal, now);
+
         let client = &mut journal.client;
-        *client.requests.entry(request.body.api().name()).or_default() += 1;
-        let is_busy = journal.last_id == 0 || now < journal.last_progress_at + IDLE_AFTER;
-        let name = request.body.api().name();
-        let busy = client.busy_requests.entry(name).or_insert(1);
-        if is_busy && journal.stopped_at.is_none() {
-            *busy = client.requests[name];
-        }
-        client.topics.extend(self.topics.of_request(&request.body).into_iter().map(str::to_owned));
-        if client.library.is_none() {
-            client.library = request.client_id.as_deref().map(|id| format!("client.id={id}"));
-        }
         let mut writes = Vec::new();
         match &request.body {
             Request::Produce(body) => writes = self.produce(body, journal, now),
@@ -110,26 +104,13 @@ impl WireReader {
                 let version = &body.client_software_version;
                 client.library = Some(format!("{} {version}", body.client_software_name));
             }
-            Request::Fetch(body) => {
-                for fetched in &body.partitions {
-                    if self.is_input(&fetched.topic, fetched.topic_id) {
-                        client.reads_committed = Some(body.isolation_level == READ_COMMITTED);
-                        journal.consumption.first_fetches.entry(fetched.partition).or_insert(now);
-                        journal
-                            .consumption
-                            .last_fetches
-                            .insert(fetched.partition, (self.process, fetched.fetch_offset));
-                    } else {
-                        journal.consumption.other_inputs.insert(
-                            self.topics.resolve(&fetched.topic, fetched.topic_id).to_owned(),
-                        );
-                    }
-                }
-            }
+            Request::Fetch(body) => self.fetch(body, journal, now),
             Request::ListOffsets(body) => {
-                let mut partitions = body.topics.iter().flat_map(|topic| &topic.partitions);
-                journal.consumption.has_asked_for_log_end |=
-                    partitions.any(|partition| partition.timestamp == LATEST);
+                journal.consumption.has_asked_for_log_end |= body
+                    .topics
+                    .iter()
+                    .flat_map(|topic| &topic.partitions)
+                    .any(|partition| partition.timestamp == LATEST);
             }
             Request::JoinGroup(body) => {
                 client.group = Some(body.group_id.as_str().to_owned());
@@ -153,6 +134,7 @@ impl WireReader {
             Request::OffsetCommit(body) => {
                 for commit in self.commits(body, now) {
                     note_commit(commit.partition, commit.offset, journal, now);
+                    // The commit may take effect even if its response never arrives.
                     journal.consumption.commits_in_doubt.push(commit);
                 }
             }
@@ -170,6 +152,7 @@ impl WireReader {
                 }
             }
             Request::InitProducerId(body) => {
+                // Initializing a producer aborts the open transaction of its transactional id.
                 self.open_transactions.remove(body.transactional_id.as_ref().map_or("", |id| id));
             }
             _ => {}
@@ -177,6 +160,46 @@ impl WireReader {
         InFlightRequest { request, sent_at: now, writes }
     }
 
+    /// Counts a request, and notes its topics and client id.
+    fn update_profile(&self, request: &DecodedRequest, journal: &mut Journal, now: Instant) {
+        let client = &mut journal.client;
+        *client.requests.entry(request.body.api().name()).or_default() += 1;
+
+        // `busy_requests` follows `requests` only while the application is working, which leaves
+        // out the idle polling at the end.
+        let is_busy = journal.last_id == 0 || now < journal.last_progress_at + IDLE_AFTER;
+        let name = request.body.api().name();
+        let busy = client.busy_requests.entry(name).or_insert(1);
+        if is_busy && journal.stopped_at.is_none() {
+            *busy = client.requests[name];
+        }
+
+        client.topics.extend(self.topics.of_request(&request.body).into_iter().map(str::to_owned));
+        if client.library.is_none() {
+            client.library = request.client_id.as_deref().map(|id| format!("client.id={id}"));
+        }
+    }
+
+    /// Records the positions from which the process reads.
+    fn fetch(&self, request: &FetchRequest, journal: &mut Journal, now: Instant) {
+        for fetched in &request.partitions {
+            if self.is_input(&fetched.topic, fetched.topic_id) {
+                journal.client.reads_committed = Some(request.isolation_level == READ_COMMITTED);
+                journal.consumption.first_fetches.entry(fetched.partition).or_insert(now);
+                journal
+                    .consumption
+                    .last_fetches
+                    .insert(fetched.partition, (self.process, fetched.fetch_offset));
+            } else {
+                journal
+                    .consumption
+                    .other_inputs
+                    .insert(self.topics.resolve(&fetched.topic, fetched.topic_id).to_owned());
+            }
+        }
+    }
+
+    /// Records that the process leaves its group, unless it was asked to shut down.
     fn leave(&self, journal: &mut Journal, now: Instant) {
         let process = &mut journal.processes[self.process];
         if !process.got_sigterm {
@@ -184,6 +207,7 @@ impl WireReader {
         }
     }
 
+    /// Records an attempt to write each id in the request, and returns the verified sinks' records.
     fn produce(
         &mut self,
         request: &ProduceRequest,
@@ -202,11 +226,15 @@ impl WireReader {
                 journal.unverified_sinks.insert(sink);
                 continue;
             }
+
             topics.insert(topic);
             for (header, batch) in record_batch::split_batches(&data.records).unwrap_or_default() {
                 journal.client.is_idempotent = header.producer_id >= 0;
                 let results =
                     ResultItem::of_batch(&batch, topic, partition, application, journal.last_id);
+
+                // A retry has the same records. Other records with the same identity would be
+                // discarded as duplicates.
                 let mut reused_sequence = None;
                 if header.producer_id >= 0
                     && let Some(first) = results.first()
@@ -222,6 +250,7 @@ impl WireReader {
                         reused_sequence = Some(header.base_sequence);
                     }
                 }
+
                 for result in results {
                     if result.ids.is_empty() && !application.has_input() {
                         journal.problem.get_or_insert(format!(
@@ -248,6 +277,7 @@ impl WireReader {
                 }
             }
         }
+
         for topic in topics {
             *journal.client.output_requests.entry(topic.to_owned()).or_default() += 1;
             // The profile shows acks=all only if every producer uses it.
@@ -257,6 +287,7 @@ impl WireReader {
             journal.client.transactional_id =
                 request.transactional_id.as_deref().map(str::to_owned);
         }
+
         if request.acks == 0 {
             // There will be no response, so the producer considers the records delivered.
             for record in &records {
@@ -266,6 +297,7 @@ impl WireReader {
         records
     }
 
+    /// Records the outcome of a request.
     pub fn response(
         &mut self,
         call: InFlightRequest,
@@ -275,6 +307,7 @@ impl WireReader {
     ) {
         self.topics.learn(response);
         journal.processes[self.process].client_bugs.on_response(response);
+
         match (&call.request.body, response) {
             (Request::Produce(request), Response::Produce(body)) => {
                 self.produced(request, call.writes, body, journal, now);
@@ -293,31 +326,32 @@ impl WireReader {
                     record.set_state(state, journal, now);
                 }
             }
-            (_, Response::Fetch(body)) => {
-                for data in &body.partitions {
-                    if !self.is_input(&data.topic, data.topic_id) {
-                        continue;
-                    }
-                    let batches = record_batch::split_batches(&data.records).unwrap_or_default();
-                    for (header, _) in batches {
-                        let batch = (data.partition, header.base_offset);
-                        journal.consumption.readers.entry(batch).or_default().push(self.process);
-                        if journal.consumption.fetched_until.get(&data.partition)
-                            < Some(&header.next_offset())
-                        {
-                            journal
-                                .consumption
-                                .fetched_until
-                                .insert(data.partition, header.next_offset());
-                            journal.last_progress_at = now;
-                        }
-                    }
-                }
-            }
+            (_, Response::Fetch(body)) => self.fetched(body, journal, now),
             _ => {}
         }
     }
 
+    /// Records the input batches that the process has received.
+    fn fetched(&self, response: &FetchResponse, journal: &mut Journal, now: Instant) {
+        for data in &response.partitions {
+            if !self.is_input(&data.topic, data.topic_id) {
+                continue;
+            }
+            let batches = record_batch::split_batches(&data.records).unwrap_or_default();
+            for (header, _) in batches {
+                let batch = (data.partition, header.base_offset);
+                journal.consumption.readers.entry(batch).or_default().push(self.process);
+                if journal.consumption.fetched_until.get(&data.partition)
+                    < Some(&header.next_offset())
+                {
+                    journal.consumption.fetched_until.insert(data.partition, header.next_offset());
+                    journal.last_progress_at = now;
+                }
+            }
+        }
+    }
+
+    /// Updates each write with its partition's result. A transactional write then awaits EndTxn.
     fn produced(
         &mut self,
         request: &ProduceRequest,
@@ -333,6 +367,7 @@ impl WireReader {
                     && self.topics.resolve(&entry.topic, entry.topic_id) == topic
             });
             let Some(result) = result else { continue };
+
             if result.error_code != error::NONE {
                 journal.processes[self.process].last_error = Some(("Produce", result.error_code));
                 record.set_state(WriteState::Refused(result.error_code), journal, now);
@@ -345,6 +380,7 @@ impl WireReader {
         }
     }
 
+    /// Settles the commits of a request. They count only if no partition was rejected.
     fn committed(
         &self,
         request: &OffsetCommitRequest,
@@ -354,6 +390,7 @@ impl WireReader {
     ) {
         let commits = self.commits(request, sent_at);
         journal.consumption.commits_in_doubt.retain(|commit| !commits.contains(commit));
+
         let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
         if let Some(rejected) = results.find(|partition| partition.error_code != error::NONE) {
             journal.processes[self.process].last_error =
@@ -363,16 +400,20 @@ impl WireReader {
         journal.consumption.commits.extend(commits);
     }
 
+    /// The offsets that a request commits for the input topic.
     fn commits(&self, request: &OffsetCommitRequest, sent_at: Instant) -> Vec<Commit> {
-        let inputs =
-            request.topics.iter().filter(|topic| self.is_input(&topic.name, topic.topic_id));
-        let commits = inputs.flat_map(|topic| &topic.partitions).map(|partition| Commit {
-            process: self.process,
-            sent_at,
-            partition: partition.partition_index,
-            offset: Offset(partition.committed_offset),
-        });
-        commits.collect()
+        request
+            .topics
+            .iter()
+            .filter(|topic| self.is_input(&topic.name, topic.topic_id))
+            .flat_map(|topic| &topic.partitions)
+            .map(|partition| Commit {
+                process: self.process,
+                sent_at,
+                partition: partition.partition_index,
+                offset: Offset(partition.committed_offset),
+            })
+            .collect()
     }
 
     fn is_input(&self, name: &str, id: Uuid) -> bool {

@@ -117,16 +117,19 @@ pub fn use_and_close_session(
         password: generate_password(session).to_vec().into(),
         read_only: None,
     };
+
     // Send everything in one write, so that the session's owner has no time to reconnect.
     let all = requests.iter().chain([&zk::Request::CloseSession]);
     let frames: Vec<_> = all.zip(1..).map(|(request, xid)| request.frame(xid)).collect();
     let (mut stream, _origin) =
         connect_and_send(server, &[&connect.frame()[..], &frames.concat()].concat())?;
+
     let response = ConnectResponse::decode(read_frame(&mut stream)?).map_err(io::Error::other)?;
     // ZooKeeper reports an expired session with a timeout of 0.
     if response.timeout_ms <= 0 {
         return Ok(None);
     }
+
     let mut replies = Vec::new();
     for _ in &frames {
         replies.push(ReplyHeader::split(read_frame(&mut stream)?).map_err(io::Error::other)?);

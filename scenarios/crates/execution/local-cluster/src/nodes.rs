@@ -113,6 +113,7 @@ impl Nodes {
             quorum: Properties::new(),
             ignored_keys: SortedSet::new(),
         };
+
         let hosts = args.advertised_hosts();
         // Anyone who can reach the metadata quorum can destroy the Kafka cluster, so only a
         // ZooKeeper ensemble without brokers is exposed.
@@ -124,6 +125,7 @@ impl Nodes {
         };
         let host = if is_quorum_public { &hosts[0] } else { "127.0.0.1" };
         let connect = address_list(host, servers.iter().map(|server| server.address));
+
         if let Some(first) = args.kafka_port {
             builder.ports = Some(first..=u16::MAX);
         }
@@ -133,6 +135,7 @@ impl Nodes {
         let listeners = hosts.iter().map(|host| builder.listener(args.host, host));
         let listeners = listeners.collect::<Result<Vec<_>, _>>()?;
         let brokers = builder.brokers(&listeners, security)?;
+
         let bootstrap = listeners
             .iter()
             .map(|listener| address_list(&listener.host, listener.addresses.iter().copied()))
@@ -213,12 +216,15 @@ impl NodeBuilder<'_> {
     fn controllers(&mut self) -> Result<Vec<LocalNode>, String> {
         let count = self.settings.servers;
         let addresses = self.next_addresses(Ipv4Addr::LOCALHOST, count.into())?;
+
+        // Controllers and brokers share one space of node ids.
         let mut first_id = FIRST_CONTROLLER_ID;
         while (first_id..first_id + i32::from(count))
             .any(|id| self.settings.brokers.contains_key(&id))
         {
             first_id += CONTROLLER_ID_STEP;
         }
+
         let voters = (first_id..).zip(&addresses);
         let list: Vec<_> = voters.clone().map(|(id, address)| format!("{id}@{address}")).collect();
         self.quorum = properties(&[
@@ -226,6 +232,7 @@ impl NodeBuilder<'_> {
             ("controller.quorum.voters", &list.join(",")),
             ("controller.listener.names", "CONTROLLER"),
         ]);
+
         let mut nodes = Vec::new();
         for (number, (id, address)) in (1..).zip(voters) {
             let assigned = properties(&[
@@ -268,6 +275,7 @@ impl NodeBuilder<'_> {
         names.extend((2..=listeners.len()).map(|number| format!("{protocol}_{number}")));
         let mut protocols: Vec<_> = names.iter().map(|name| format!("{name}:{protocol}")).collect();
         protocols.push("CONTROLLER:PLAINTEXT".to_owned());
+
         let mut nodes = Vec::new();
         for (index, (id, given)) in self.settings.brokers.iter().enumerate() {
             let mut bound = Vec::new();
@@ -276,6 +284,7 @@ impl NodeBuilder<'_> {
                 bound.push(format!("{name}://{}", addresses[index]));
                 advertised.push(format!("{name}://{host}:{}", addresses[index].port()));
             }
+
             let assigned = properties(&[
                 ("broker.id", &id.to_string()),
                 ("listeners", &bound.join(",")),
@@ -302,6 +311,7 @@ impl NodeBuilder<'_> {
         all.extend(assigned);
         all.insert("log.dirs".to_owned(), "/kafka".to_owned());
         let all: Vec<_> = all.into_iter().collect();
+
         let mechanisms = broker::mechanism::Mechanisms::of(release);
         let (mut config, warnings) = KafkaConfig::from_properties(&all, release, mechanisms)
             .map_err(|error| error.message)?;
@@ -315,6 +325,7 @@ impl NodeBuilder<'_> {
                 ConfigWarning::Other(_) => {}
             }
         }
+
         config.applies_record_configs = true;
         // Any registration from a previous process is stale, because its brokers exited with it.
         config.replaces_registration = true;
@@ -342,6 +353,7 @@ fn zookeeper_config(
         ("4lw.commands.whitelist", "*"),
         ("extendedTypesEnabled", "true"),
     ]);
+
     let mut myid = None;
     // A single server runs standalone.
     if names.len() > 1 {
@@ -351,6 +363,7 @@ fn zookeeper_config(
             settings.insert(format!("server.{number}"), format!("{name}:{quorum}:{election}"));
         }
     }
+
     let settings: Vec<_> = settings.into_iter().collect();
     let release = zookeeper::release::ZooKeeperRelease::DEFAULT;
     QuorumPeerConfig::from_properties(&settings, myid.as_deref(), release, release.mechanisms())

@@ -131,11 +131,13 @@ impl ExpectedCluster {
                     .map_err(|_| format!("{server} is not accepting sessions"))?;
             }
         }
+
         let mut controller = None;
         let mut first_leaders = None;
         for (id, broker) in &self.brokers {
             let metadata =
                 metadata(*broker).ok_or_else(|| format!("{broker} is not responding"))?;
+
             // Stale registrations from a previous process may have different ports.
             let listed_ports: Vec<_> = metadata.brokers.iter().map(|listed| listed.port).collect();
             let ports = self.brokers.values().map(|address| i32::from(address.port()));
@@ -146,11 +148,13 @@ impl ExpectedCluster {
                      (matching: {matching})"
                 ));
             }
+
             for topic in &metadata.topics {
                 let name = topic.name.as_ref().map_or("a topic", |name| name.as_str());
-                let mut partitions = topic.partitions.iter();
                 if needs_full_isr
-                    && partitions
+                    && topic
+                        .partitions
+                        .iter()
                         .any(|partition| partition.isr_nodes.len() < partition.replica_nodes.len())
                 {
                     return Err(format!("{name} has replicas that are not in sync"));
@@ -159,9 +163,11 @@ impl ExpectedCluster {
                     return Err(format!("{name} has partitions without leaders"));
                 }
             }
+
             if !serves_its_partitions(*id, *broker, &metadata) {
                 return Err(format!("{broker} is not serving the partitions it leads yet"));
             }
+
             // Metadata updates reach the brokers at different times.
             let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
             let leaders: Vec<_> = partitions.map(|partition| partition.leader_id).collect();
@@ -214,6 +220,7 @@ impl ExpectedCluster {
                 .with_num_partitions(topic.partitions.unwrap_or(self.partitions))
                 .with_replication_factor(replicas.unwrap_or(self.replicas))
         });
+
         // The controller must respond before the socket's read times out.
         let timeout_ms = RESPONSE_TIMEOUT.as_millis() as i32 / 2;
         let request = m::CreateTopicsRequest::default()
@@ -223,6 +230,7 @@ impl ExpectedCluster {
         let Ok(Response::CreateTopics(created)) = response else {
             return Err(format!("{controller} is not responding"));
         };
+
         for topic in &created.topics {
             match topic.error_code {
                 error::NOT_CONTROLLER => return Err("there is no controller".to_owned()),
@@ -263,6 +271,7 @@ fn serves_its_partitions(id: i32, broker: SocketAddr, metadata: &m::MetadataResp
             .with_name(topic.name.clone().unwrap_or_default())
             .with_partitions(led.collect())
     });
+
     let request = m::ListOffsetsRequest::default()
         .with_replica_id(m::BrokerId(-1))
         .with_topics(topics.collect());

@@ -224,6 +224,7 @@ impl ScramServer {
             }
             Some(_) => {}
         }
+
         let ScramCredential { stored_key, server_key, .. } = &challenge.credential;
         let signed = format!("{},{without_proof}", challenge.messages);
         let proof = BASE64_STANDARD.decode(proof).map_err(|_| INVALID_MESSAGE)?;
@@ -233,6 +234,7 @@ impl ScramServer {
         if !is_same_secret(&self.mechanism.hash(&client_key), stored_key) {
             return Err(SaslError::Private("a wrong password"));
         }
+
         self.is_complete = true;
         Ok(format!("v={}", BASE64_STANDARD.encode(self.mechanism.hmac(server_key, &signed))))
     }

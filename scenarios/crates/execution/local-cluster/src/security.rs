@@ -65,6 +65,7 @@ impl SecurityArgs {
                 "pass --tls, or set `ssl.keystore.location`",
             ));
         }
+
         let builder = config_builder(&settings)?;
         let tls = match key_store {
             Some(KeyStore { certificates, key }) => {
@@ -76,6 +77,7 @@ impl SecurityArgs {
             None if self.tls => Some(Tls::Generated(builder)),
             None => None,
         };
+
         Ok(Security {
             tls,
             users: [&self.users[..], &settings.users].concat(),
@@ -148,6 +150,7 @@ impl Security {
         if !self.is_enabled() {
             return Ok(files);
         }
+
         let mut java = format!("security.protocol={}\n", self.protocol());
         let mut librdkafka = java.clone();
         if let Some(Tls::Generated(_)) = self.tls {
@@ -157,6 +160,7 @@ impl Security {
             librdkafka += &format!("ssl.ca.location={}\n", ca.display());
             files.push(("ca", ca));
         }
+
         if let Some((name, password)) = self.users.first() {
             let mechanism = self.mechanisms[0];
             let module = if mechanism == "PLAIN" {
@@ -174,6 +178,7 @@ impl Security {
                 "sasl.mechanism={mechanism}\nsasl.username={name}\nsasl.password={password}\n"
             );
         }
+
         for (kind, text) in [("java", java), ("librdkafka", librdkafka)] {
             let path = directory.join(format!("{kind}.properties"));
             write_private_file(&path, &text)?;
@@ -209,6 +214,7 @@ pub fn security_for_application(
         Some(help) => format!("{message}; {help}"),
         None => message,
     })?;
+
     let sasl = security.sasl_provider(release);
     let directory = directory.to_owned();
     let tls = security.tls_config(Vec::new(), &directory)?.map(|config| -> TlsAcceptor {
@@ -316,12 +322,14 @@ fn config_builder(settings: &SecuritySettings) -> Result<TlsBuilder, UpError> {
     if settings.client_auth == SslClientAuth::None {
         return Ok(builder.with_no_client_auth());
     }
+
     let Some(trust_store) = read_store(StoreKind::Truststore, settings)? else {
         return Err(UpError::new(
             "TLS client authentication requires a truststore",
             "set `ssl.truststore.location`",
         ));
     };
+
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trust_store.certificates);
     let mut verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider);

@@ -80,6 +80,7 @@ impl SecuritySettings {
                 }
             }
         }
+
         let has_users = has_users || !settings.users.is_empty();
         let has_sasl = lines
             .iter()
@@ -89,6 +90,7 @@ impl SecuritySettings {
             let help = format!("pass --user, or add `user_NAME=\"PASSWORD\"` to `{JAAS_CONFIG}`");
             return Err(UpError::new("SASL is configured without users", help));
         }
+
         // SASL listeners honour `ssl.client.auth` only with a listener prefix (KIP-684).
         let is_per_listener =
             lines.iter().any(|(key, _)| key != CLIENT_AUTH && key.ends_with(CLIENT_AUTH));

@@ -90,6 +90,7 @@ pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
         .map(|outage| outage.from)
         .chain(run.violations.iter().map(|violation| violation.at));
     let Some(first) = failure_times.min() else { return };
+
     let node_count = recording.servers.len() + recording.brokers.len() + recording.clients.len();
     if node_count > DIAGRAM_NODES_MAX
         || recording.partitions.len() > DIAGRAM_PARTITIONS_MAX
@@ -99,6 +100,7 @@ pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
     {
         return;
     }
+
     let spacing = Duration::from_secs(1);
     let from = Instant::from_micros(first.micros().saturating_sub(spacing.as_micros()));
     let traffic = Some(TrafficWindow { from, messages_max: DIAGRAM_MESSAGES_MAX, spacing });
@@ -215,6 +217,7 @@ impl<'w> Runner<'w> {
         if observer.scrapes.is_some() {
             deployment.world.enable_monitoring();
         }
+
         let mut schedule = Schedule::default();
         for (client, node) in plan.clients.iter().zip(&deployment.clients) {
             // Kafka clients start after the setup.
@@ -228,6 +231,7 @@ impl<'w> Runner<'w> {
         for at in ConditionTracker::evaluation_times(&plan, |_| None) {
             schedule.add(at, ScheduledAction::Evaluate);
         }
+
         let stops_at_memory_limit = observer.stops_at_memory_limit;
         let mut log = RunLog::new(&plan, &deployment, observer.has_log());
         if let Some(unlogged) = &mut log.unlogged {
@@ -237,6 +241,7 @@ impl<'w> Runner<'w> {
         let application = deployment.application.site.clone().map(|site| {
             Box::new(ApplicationRun::new(site, &plan, cluster, observer.application.clone()))
         });
+
         Self {
             schedule,
             setup: SetupPhase::new(&deployment),
@@ -349,6 +354,7 @@ impl<'w> Runner<'w> {
             let step = step.clone();
             self.recorder.record_io(&step, &self.deployment);
         }
+
         if is_quiet {
             // Most simulation steps produce no events, so only the time limits need to be checked.
             self.deployment.history.now = at;
@@ -359,6 +365,7 @@ impl<'w> Runner<'w> {
             self.on_time_advanced(at);
             return true;
         }
+
         self.deployment.history.now = at;
         self.deployment.history.step = self.log.timeline.current_step();
         let events = self.deployment.world.take_events();
@@ -367,6 +374,7 @@ impl<'w> Runner<'w> {
         }
         self.recorder.sample(at, &self.deployment.history);
         self.deployment.world.recycle_events(events);
+
         if let Some(panic) = &panicked {
             self.evaluator.node_panicked(node, panic, at, &self.deployment, &mut self.log);
         }
@@ -388,6 +396,7 @@ impl<'w> Runner<'w> {
                 trigger_nodes.insert(step.id.clone(), node);
             }
         }
+
         let kind = match event.level() {
             // Clients retry for ever, so each reason is only shown once.
             Level::Debug
@@ -429,9 +438,11 @@ impl<'w> Runner<'w> {
                 &mut self.schedule,
             );
         }
+
         if !failures.is_empty() {
             self.add_failures(failures, at, true);
         }
+
         if kind.is_some() {
             self.log.note_missing_controller(at, &self.steps.view(&self.plan, &self.deployment));
             if event.partition().is_none() {
@@ -470,6 +481,7 @@ impl<'w> Runner<'w> {
         let is_tick = evaluator.invariants.is_tick_due(now);
         evaluator.check_time_limits(now, plan, deployment, steps, log);
         evaluator.end_on_recovery(&steps.view(plan, deployment), &self.schedule, &self.service);
+
         if is_tick {
             for (node, address, reason) in deployment.world.take_connect_failures() {
                 // A guest's lines in the timeline are its own log.
@@ -489,6 +501,7 @@ impl<'w> Runner<'w> {
                 &log.timeline,
             );
         }
+
         self.sample_quorums(now);
         self.recorder.report_progress(now);
     }
@@ -528,6 +541,7 @@ impl<'w> Runner<'w> {
             self.service.process_failed(node, reason, now, &self.deployment);
         }
         self.service.process_ended(node, now, &self.deployment);
+
         let Deployment { world, history, .. } = &mut self.deployment;
         if let Some((code, reason)) = world.exit_of(node)
             && code != 0
@@ -537,6 +551,7 @@ impl<'w> Runner<'w> {
             }
             history.process_fails(node, world.name_of(node), reason);
         }
+
         self.deployment.history.process_exited(node);
         self.sample_quorums(now);
         self.evaluator.process_exited(node, &self.plan, &self.deployment);
@@ -545,6 +560,7 @@ impl<'w> Runner<'w> {
             self.schedule(now, ScheduledAction::StartAfterExit(node));
         }
         self.recorder.after_fault(now, None, &self.deployment);
+
         let world = &self.deployment.world;
         // Kafka clients already report their exit through their own events.
         let is_client =
@@ -674,6 +690,7 @@ impl<'w> Runner<'w> {
         self.steps.preview(step, &plan, &self.deployment, |view| {
             expectations.before_step(step, view, partitions);
         });
+
         let is_left_out = plan.left_out.contains(&step.id);
         // A step that is left out still fires, because other steps and windows may refer to it.
         let firing = if is_left_out {
@@ -681,6 +698,7 @@ impl<'w> Runner<'w> {
         } else {
             self.execute(step, None, now)
         };
+
         let nodes = self.deployment.nodes_named(&firing.targets);
         if !is_left_out && let ActionKind::Request { fault, lasts } = step.action.kind {
             let delay =
@@ -689,6 +707,7 @@ impl<'w> Runner<'w> {
         }
         let target = firing.targets.first().cloned().unwrap_or_default();
         self.steps.record_firing(index, firing, &plan, &mut self.schedule);
+
         // Start the admin tool, or restart it if it was already used.
         if !is_left_out && let Some(node) = self.deployment.admin_tools.of_step(index) {
             if let ActionKind::Roll(roll) = &step.action.kind {
@@ -755,8 +774,11 @@ impl<'w> Runner<'w> {
         {
             self.apply_fault(&new_address);
         }
+
         let now = self.now();
         self.recorder.before_fault(now, fault);
+
+        // Note the affected processes before the fault changes the world.
         let world = &self.deployment.world;
         let killed: Vec<NodeId> = match fault {
             Fault::Kill { node } | Fault::Wipe { node } => vec![*node],
@@ -771,6 +793,7 @@ impl<'w> Runner<'w> {
             }
             _ => None,
         };
+
         if let Some((node, _)) = started {
             self.deployment.process_starts(node);
         }
@@ -789,6 +812,7 @@ impl<'w> Runner<'w> {
                 bridge.resume();
             }
         }
+
         self.deployment.world.apply(fault);
         for node in &killed {
             self.service.process_ended(*node, now, &self.deployment);
@@ -796,6 +820,7 @@ impl<'w> Runner<'w> {
         if let Fault::Pause { node } = fault {
             self.service.process_paused(*node, now);
         }
+
         let Deployment { history, world, .. } = &mut self.deployment;
         history.now = now;
         for node in &killed {
@@ -803,6 +828,7 @@ impl<'w> Runner<'w> {
             self.evaluator.process_killed(*node, history);
         }
         history.apply_fault(fault, &SimWorldQuery(world));
+
         // Starting a node that is already running creates no new process.
         if let Some((node, before)) = started
             && world.incarnation(node) != before
@@ -815,6 +841,7 @@ impl<'w> Runner<'w> {
                 &mut self.schedule,
             );
         }
+
         self.recorder.after_fault(now, Some(fault), &self.deployment);
     }
 
@@ -835,10 +862,12 @@ impl<'w> Runner<'w> {
         self.deployment.history.now = end;
         let is_complete = self.is_complete();
         let (metrics, requests) = self.recorder.finish_monitoring(&self.deployment);
+
         let Self { plan, deployment, steps, evaluator, log, service, .. } = &mut self;
         let violations_before_end = log.violations.len();
         let Evaluation { mut expectations, exemptions, losses, metadata_loss, mut inconclusive } =
             evaluator.finish(plan, deployment, steps, log, is_complete);
+
         let clients = summary::clients(plan, deployment);
         let readers = summary::readers(&deployment.history.kafka);
         let (outages, entries) = outages::observed(plan, deployment);
@@ -849,6 +878,7 @@ impl<'w> Runner<'w> {
         let mut impact =
             impact::of(plan, &deployment.history, outages, partitions, &clients, &readers);
         std::mem::take(service).finish(deployment, &mut impact);
+
         let view = steps.view(plan, deployment);
         expectations.extend(evaluator.expectations.finish_impact(
             &view,
@@ -857,6 +887,7 @@ impl<'w> Runner<'w> {
             is_complete,
             log,
         ));
+
         if let Some(exceeded) = evaluator.memory_exceeded {
             inconclusive.insert(0, InconclusiveKind::MemoryLimit.with(exceeded.to_string()));
             // The run stopped at an arbitrary time, so an outage or a wait that is still open then
@@ -879,6 +910,7 @@ impl<'w> Runner<'w> {
             }
             FinalReadBack::Skip => Vec::new(),
         };
+
         let application = self.application.map(|application| {
             application::assert_not_in_browser();
             application.finish(
@@ -889,6 +921,7 @@ impl<'w> Runner<'w> {
                 &run_baseline,
             )
         });
+
         let view = self.steps.view(&self.plan, &self.deployment);
         let recording = self.recorder.finish_recording(
             end,
@@ -897,6 +930,7 @@ impl<'w> Runner<'w> {
             &self.log.timeline,
         );
         self.recorder.log_entries(&mut self.log);
+
         let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed);
         run.description.clone_from(&self.plan.description);
         run.is_complete = is_complete;
@@ -911,6 +945,7 @@ impl<'w> Runner<'w> {
         run.clients = clients;
         run.readers = readers;
         run.application = application;
+
         run.exemptions = summary::exemptions(&self.evaluator.invariants, &self.deployment);
         run.exemptions.extend(exemptions);
         run.exempt_periods = summary::exempt_periods(&self.evaluator.invariants, &self.deployment);
@@ -921,6 +956,7 @@ impl<'w> Runner<'w> {
         if let Some(reason) = summary::changed_voter_address(&self.deployment) {
             run.inconclusive_reasons.push(reason);
         }
+
         run.steps = self.log.steps;
         run.expectations = expectations;
         run.coverage_points = self
@@ -937,10 +973,12 @@ impl<'w> Runner<'w> {
         run.remarks = self.deployment.notices.take();
         run.statistics = statistics;
         run.reproduce = self.recorder.into_reproduce_command();
+
         *run_data::timeline_mut(&mut run) = self.log.timeline;
         *run_data::recording_mut(&mut run) = recording;
         *run_data::metrics_mut(&mut run) = metrics.map(Box::new);
         *run_data::requests_mut(&mut run) = requests.map(Box::new);
+
         if let Some(external) = &self.deployment.processes.external {
             external.finish(&mut run);
         }

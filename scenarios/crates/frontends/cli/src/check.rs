@@ -143,6 +143,7 @@ fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
             return Exit::Unusable;
         }
     };
+
     let mut found = Vec::new();
     for file in scenarios {
         if let Some(diagnostics) = check_options_file(file) {
@@ -158,6 +159,7 @@ fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
             Err(error) => found.extend(error.diagnostics()),
         }
     }
+
     terminal::print(&if is_json {
         diagnostics::to_json_lines(&found)
     } else {

@@ -40,8 +40,10 @@ pub fn print(args: &CompletionsArgs) -> Exit {
     let shells = Shells::builtins();
     let completer =
         shells.completer(&shell).expect("clap_complete has a completer for every shell");
+
     let called = std::env::args_os().next().unwrap_or_default();
     let called = Path::new(&called);
+    // A relative path would stop working in another directory. A bare name is left to `PATH`.
     let command = if called.components().count() > 1
         && let Ok(path) = called.canonicalize()
     {
@@ -49,6 +51,7 @@ pub fn print(args: &CompletionsArgs) -> Exit {
     } else {
         "rehearsal".to_owned()
     };
+
     let mut script = Vec::new();
     completer
         .write_registration("COMPLETE", "rehearsal", "rehearsal", &command, &mut script)

@@ -113,11 +113,13 @@ pub fn confirm(args: &ConfirmArgs) -> Exit {
 fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
     let (mut loaded, seed) = args.run.load(args.file.as_deref())?;
     let version = real_release(args, &loaded);
+
     let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
     if let Some(directory) = &args.keep {
         outputs.directory(directory)?;
     }
     let record_file = outputs.optional(args.record.as_deref(), Kind::Recording)?;
+
     let mut plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
     // If the user requested an exact release, the scenario's expectations apply even if they were
     // written for another version.
@@ -133,6 +135,7 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
             reject_unsupported(&left_out, Some(help))?;
         }
     }
+
     let kafka_variant =
         KafkaVariant::of(&loaded.cluster).expect("the cluster has Kafka nodes").to_string();
     let progress = progress::start(None, "starting");
@@ -150,6 +153,7 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
     let recorded = record_file.map_or(Ok(()), |file| {
         file.write(recordings.iter().map(RealRecording::to_line).collect::<String>())
     });
+
     let mut exit = Exit::Pass;
     for recording in &recordings {
         let mut plan = plan.clone();
@@ -159,6 +163,7 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
             Observation::of_simulation(&plan, &loaded.cluster, seed.wrapping_add(*index))
         });
         progress.finish_and_clear();
+
         let (text, comparison) =
             differential::text::side_by_side(recording, &simulated, &terminal::stdout_style());
         if args.json {
@@ -174,6 +179,7 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
         } else {
             terminal::print(&text);
         }
+
         if recording.run.verdict == Verdict::Fail {
             exit = Exit::Fail;
         } else if exit == Exit::Pass
@@ -184,6 +190,7 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
             exit = Exit::Inconclusive;
         }
     }
+
     recorded?;
     Ok(exit)
 }
@@ -263,6 +270,7 @@ fn record(
     let on_download = || progress.set_message(format!("downloading Kafka {version} with Maven"));
     let distribution = Distribution::get(version, &sandbox, &on_download)?;
     let java = distribution.java_version().to_owned();
+
     let mut on_progress = |now| {
         progress.set_message(match now {
             ExecutionPhase::Starting => format!("starting real Kafka {version}"),
@@ -274,6 +282,7 @@ fn record(
     };
     let executed =
         executor::execute(plan, &loaded.cluster, distribution, sandbox, &mut on_progress)?;
+
     Ok(RealRecording {
         scenario: plan.scenario.clone(),
         kafka: version.to_string(),
@@ -305,6 +314,7 @@ fn command_line(
     }
     words.push(format!("--seed {seed}"));
     words.extend(args.run.deny.words());
+
     let mut target = args.run.target.for_replay(loaded);
     if args.exact_release().is_some() {
         let is_kraft = loaded.cluster.is_kraft();
@@ -334,6 +344,7 @@ fn read_recordings(
     let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string(), None))?;
     let help = "create a recording with `rehearsal confirm --record`";
     let mut recordings = RealRecording::parse_all(&text).map_err(|why| failed(why, Some(help)))?;
+
     recordings.retain(|recording| recording.is_of(plan) && recording.model == kafka_variant);
     recordings
         .retain(|recording| version.is_none_or(|version| recording.kafka == version.to_string()));

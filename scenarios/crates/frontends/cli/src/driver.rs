@@ -79,6 +79,7 @@ impl<I: Iterator<Item = RunId>, R: Send + 'static> Driver<I, R> {
     ) -> Self {
         let DriverOptions { workers, buffered_per_worker, deadline } = options;
         assert!(workers > 0 && buffered_per_worker > 0, "otherwise no run would start");
+
         let (queue, queued_runs) = channel();
         // Errors from `sender` are ignored: they mean that the command has dropped the driver.
         let (sender, inputs) = channel();
@@ -90,6 +91,7 @@ impl<I: Iterator<Item = RunId>, R: Send + 'static> Driver<I, R> {
         let runs_to_start = queued_runs.into_iter().take_while(move |_| {
             !stop_flag.load(Ordering::Relaxed) && deadline.is_none_or(|at| Instant::now() < at)
         });
+
         thread::spawn(move || {
             let _guard = ExitOnPanic;
             parallel::for_each(workers, runs_to_start, |(number, run)| {
@@ -102,6 +104,7 @@ impl<I: Iterator<Item = RunId>, R: Send + 'static> Driver<I, R> {
             drop(execute);
             _ = sender.send(DriverInput::WorkersExited);
         });
+
         Self {
             runs,
             queue: Some(queue),
@@ -122,6 +125,7 @@ impl<I: Iterator<Item = RunId>, R: Send + 'static> Driver<I, R> {
 
     /// Waits for the next event. Returns `None` once the last run has been delivered.
     pub fn next_event(&mut self) -> Option<DriverEvent<R>> {
+        // Results are delivered in the order of the runs, whichever finishes first.
         if let Some(result) = self.buffered.remove(&self.delivered) {
             self.delivered += 1;
             return match result {
@@ -132,6 +136,7 @@ impl<I: Iterator<Item = RunId>, R: Send + 'static> Driver<I, R> {
                 }
             };
         }
+
         self.fill_queue();
         match self.inputs.recv_timeout(TICK_INTERVAL) {
             Ok(DriverInput::RunEnded(number, result)) => {

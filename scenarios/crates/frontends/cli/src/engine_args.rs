@@ -54,6 +54,7 @@ impl EngineArgs {
             }
             return Ok(Engine::Model);
         }
+
         let options = EngineOptions {
             version: kafka.and_then(|kafka| kafka.number.parse().ok().filter(Version::is_exact)),
             jars: self.jars.clone(),

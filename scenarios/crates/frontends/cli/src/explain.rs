@@ -101,6 +101,7 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, CommandEr
     let (mut loaded, seed) = args.run.load_on(&args.engine, file)?;
     signals::exit_on_stop_request();
     loaded.warn_of_settings_not_simulated();
+
     let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
     let cluster = loaded.cluster.clone();
     let viewer =
@@ -108,6 +109,7 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, CommandEr
     if !args.views.show.is_empty() {
         return viewer.print().map(|()| Exit::Pass);
     }
+
     let is_random = args.run.chaos || loaded.scenario.fingerprint.is_some();
     if is_random
         && loaded.engine.is_model()
@@ -116,6 +118,7 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, CommandEr
     {
         loaded = shrunk;
     }
+
     let run = run_with_diagnosis(&loaded, seed, args.at);
     match Explanation::of(&run, args.at.map(Duration::as_micros)) {
         explanation if args.json => terminal::print_json(
@@ -138,6 +141,7 @@ fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<Loade
     if first.is_about_outages() || first.invariant == invariant_list::EXPECT.name {
         return None;
     }
+
     let shrunk = shrink::shrink_on(
         &loaded.engine,
         &loaded.scenario,
@@ -151,6 +155,7 @@ fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<Loade
     let scenario = shrunk.scenario;
     let options = loaded.cluster.import_options.permissions();
     let cluster = scenario::TargetCluster::FromScenario.resolve_with(&scenario, &options).ok()?;
+
     let (before, after) = shrunk.steps;
     terminal::print_to_stderr(&format!(
         "The run was first shrunk from {before} to {after} steps. Use `rehearsal shrink` to save \

@@ -114,6 +114,7 @@ pub fn explain(names: &[String], is_json: bool) -> Exit {
             exit = Exit::Unusable;
         }
     }
+
     let style = terminal::stdout_style();
     let mut texts = Vec::new();
     for entry in entries {
@@ -149,6 +150,7 @@ fn render_invariant(invariant: &InvariantDescription, style: &Style) -> String {
     for paragraph in invariant.paragraphs() {
         text.push_str(&format!("\n{}", style.wrap_after("", &paragraph)));
     }
+
     let exemptions: Vec<_> =
         invariant.exemptions.iter().map(|exemption| exemption.text()).collect();
     let causes: Vec<_> = invariant.exempt_during.iter().map(|cause| cause.text()).collect();

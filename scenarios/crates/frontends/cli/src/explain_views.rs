@@ -112,6 +112,7 @@ impl<'a> Viewer<'a> {
         if !engine.is_model() && args.show.contains(&View::Metrics) {
             return Err(crate::engine_args::no_metrics());
         }
+
         let from = args.from.or(at.map(|at| at.saturating_sub(AROUND))).unwrap_or_default();
         let to =
             args.to.or(at.map(|at| at + AROUND)).map_or(Instant::NEVER, |to| Instant::ZERO + to);
@@ -125,6 +126,7 @@ impl<'a> Viewer<'a> {
             let help = format!("the run lasts {}", plan.duration);
             return Err(CommandError::usage("that time is after the end of the run", help));
         }
+
         let filter = RequestFilter {
             period: Instant::ZERO + from..=to,
             nodes: args.node.clone(),
@@ -174,14 +176,19 @@ impl<'a> Viewer<'a> {
         };
         let (mut run, deployment) =
             self.engine.run_with_deployment(self.plan, self.cluster, &mut observer);
+
+        // A misspelt filter would otherwise just print nothing.
         let nodes = Vec::from_iter(deployment.nodes.keys().map(String::as_str));
         if let Some(name) = self.args.node.iter().find(|name| !nodes.contains(&name.as_str())) {
             return Err(unknown("node", name, &nodes));
         }
         let partitions = &deployment.history.kafka.partitions;
         for wanted in &self.args.partition {
-            let mut names = partitions.iter().map(|partition| &partition.name);
-            if !names.any(|name| *name.topic == **wanted || name.to_string() == *wanted) {
+            if !partitions
+                .iter()
+                .map(|partition| &partition.name)
+                .any(|name| *name.topic == **wanted || name.to_string() == *wanted)
+            {
                 let mut topics =
                     Vec::from_iter(partitions.iter().map(|partition| &*partition.name.topic));
                 topics.sort_unstable();
@@ -189,6 +196,7 @@ impl<'a> Viewer<'a> {
                 return Err(unknown("partition", wanted, &topics));
             }
         }
+
         let requests = run_data::requests_mut(&mut run).take().map(|log| log.exchanges);
         let requests = requests.into_iter().flatten().map(LogItem::Request);
         if self.shows(View::Logs) || self.shows(View::Requests) {
@@ -205,6 +213,7 @@ impl<'a> Viewer<'a> {
     /// the simulator's lines without a partition for every partition.
     fn select(&self, record: &Record<'_>) -> Option<LogLine> {
         let at = record.at.filter(|at| self.filter.period.contains(at))?;
+        // The simulator's warnings give context, so `--node` does not hide them.
         let is_context =
             record.component == machine::Component::Simulator && record.level <= Level::WARN;
         if record.level > Level::INFO && !self.args.verbose
@@ -212,6 +221,7 @@ impl<'a> Viewer<'a> {
         {
             return None;
         }
+
         let partition = record.partition.map(ToString::to_string);
         let is_selected = match &partition {
             Some(name) => self.has_partition(name),
@@ -222,6 +232,7 @@ impl<'a> Viewer<'a> {
         if !is_selected {
             return None;
         }
+
         Some(LogLine {
             at,
             level: record.level,
@@ -271,6 +282,7 @@ impl<'a> Viewer<'a> {
             });
             return json::line(ObjectType::Log, &object);
         }
+
         let text = logging::format_line(at, level, &node, &message, logger);
         match level {
             Level::ERROR => self.style.paint(Paint::Failure, &text) + "\n",
@@ -351,6 +363,7 @@ impl<'a> Viewer<'a> {
             has_node: &|name| self.has_node(name),
         });
         let now = running.now();
+
         if self.is_json {
             let object = json!({
                 "at": seconds(now.as_micros()),
@@ -363,6 +376,7 @@ impl<'a> Viewer<'a> {
             terminal::print_json(ObjectType::ClusterState, &object);
             return;
         }
+
         let mut text = self.heading(&format!("State at {now}"));
         for nodes in state.nodes {
             text += &table(nodes.columns, nodes.rows, &self.style);
@@ -370,6 +384,7 @@ impl<'a> Viewer<'a> {
         }
         // Each heading brings its own blank line.
         text.pop();
+
         if !state.topics.is_empty() {
             text += &(self.heading("kafka-topics --describe") + &state.topics);
             if !self.args.verbose && self.args.partition.is_empty() {

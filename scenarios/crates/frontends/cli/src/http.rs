@@ -140,6 +140,7 @@ async fn handle(
     if token.is_some() && !is_local(&head.headers) {
         return Response::error(403, "request rejected: foreign Host or Origin header");
     }
+
     let path = match &token {
         Some(token) => path_after(token, head.uri.path()),
         None => Some(head.uri.path().trim_start_matches('/')),
@@ -147,6 +148,7 @@ async fn handle(
     let Some(path) = path else {
         return Response::error(403, "invalid token: use the full URL that rehearsal printed");
     };
+
     let Ok(body) = Limited::new(body, BODY_BYTES_MAX).collect().await else {
         return Response::error(413, "the request body is incomplete or larger than 1 MiB");
     };
@@ -155,6 +157,7 @@ async fn handle(
         path: path.to_owned(),
         body: body.to_bytes(),
     };
+    // Handlers may block, which must not hold up other connections.
     let response = tokio::task::spawn_blocking(move || handler(&request)).await;
     response.unwrap_or_else(|_| Response::error(500, "rehearsal panicked; see its terminal output"))
 }

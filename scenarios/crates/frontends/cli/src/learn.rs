@@ -64,6 +64,7 @@ fn load(paths: &[PathBuf]) -> Result<Vec<LessonSource>, ScenarioError> {
     if paths.is_empty() {
         return Ok(library::lessons());
     }
+
     let mut lessons = Vec::new();
     let mut names = Vec::new();
     for file in paths.iter().flat_map(|path| lesson_files(path)) {
@@ -75,6 +76,7 @@ fn load(paths: &[PathBuf]) -> Result<Vec<LessonSource>, ScenarioError> {
             let help = "a lesson is a NAME.lesson.toml file next to its scenario NAME.toml";
             return Err(ScenarioError::in_file(&file, message).with_help(help));
         };
+
         let source =
             LessonSource { lesson: read_source(&file)?, scenario: read_source(&scenario_file)? };
         let name = Lesson::parse(&source)?.name;
@@ -116,6 +118,7 @@ fn check(lessons: &[LessonSource], seed: u64, is_json: bool) -> Result<Exit, Com
         if !mismatches.is_empty() {
             exit = Exit::Fail;
         }
+
         if is_json {
             let name = &lesson.name;
             let scenes: Vec<_> = scenes.iter().map(scene_json).collect();

@@ -181,6 +181,7 @@ pub fn library(args: &LibraryArgs) -> Exit {
         terminal::print(&if args.json { scenario.to_json() } else { scenario.source.to_owned() });
         return Exit::Pass;
     }
+
     let words: Vec<_> = args.words.iter().map(|word| word.to_lowercase()).collect();
     let lists_starters = words.is_empty() && !args.all && !args.json;
     let found: Vec<_> = if lists_starters {
@@ -197,6 +198,7 @@ pub fn library(args: &LibraryArgs) -> Exit {
         diagnostics::print_message(&message, Some(&suggestion(&args.words.join("-"))));
         return Exit::Unusable;
     }
+
     let style = terminal::stdout_style();
     let width = found.iter().map(|scenario| scenario.name.len()).max().unwrap_or(0);
     let mut text = String::new();
@@ -210,6 +212,7 @@ pub fn library(args: &LibraryArgs) -> Exit {
         text += &line.replacen(name, &style.paint(Paint::Bold, name), 1);
     }
     terminal::print(&text);
+
     if lists_starters {
         let others = LIBRARY.len() - found.len();
         let hint = format!(

@@ -172,6 +172,8 @@ pub fn indirect_inputs(scenario: &Scenario, cluster: &Cluster) -> Vec<PathBuf> {
         let parts = word.split([' ', '=', ':', ';', '<', '#', '"', '\'']);
         files.extend(parts.chain([word.as_str()]).map(PathBuf::from));
     }
+
+    // The program may be in any directory of the search path.
     let search_path = std::env::var_os("PATH").unwrap_or_default();
     let program = &application.process.command[0];
     files.extend(std::env::split_paths(&search_path).map(|directory| directory.join(program)));
@@ -300,6 +302,7 @@ impl TargetArgs {
             }
             return Ok(as_written);
         };
+
         let mut scenario =
             move_to_variant(&as_written.scenario, &as_written.cluster, kafka_variant)?;
         scenario.source.request_kafka(&self.kafka_versions[0].number, kafka_variant.version);
@@ -334,6 +337,7 @@ impl TargetArgs {
                 ChaosSource::Portfolio(*kafka_variant.get_or_insert(KafkaVariant::KRAFT))
             }
         };
+
         // Generating one seed validates the source. Each run gets its scenario from `at_seed`.
         let (scenario, cluster) = source.generate(1)?;
         let path = name.unwrap_or_default().to_owned();
@@ -355,13 +359,14 @@ impl TargetArgs {
     /// other code.
     pub fn select_engine(&self, loaded: &mut LoadedScenario) -> Result<(), CommandError> {
         warn_if_uncontained(&loaded.scenario);
-        let mut versions = self.kafka_versions.iter();
-        let kafka = versions.find(|given| Some(given.variant) == loaded.kafka_variant);
+        let kafka =
+            self.kafka_versions.iter().find(|given| Some(given.variant) == loaded.kafka_variant);
         let saved = loaded.scenario.apache.as_ref();
         loaded.engine = self.engine.create(kafka, &loaded.scenario, &loaded.cluster)?;
         if loaded.engine.is_model() {
             return Ok(());
         }
+
         let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, 1);
         loaded.apache = loaded.engine.prepare(&plan, &loaded.cluster)?;
         if let Some((saved, now)) = saved.zip(loaded.apache.as_ref())
@@ -417,6 +422,7 @@ impl TargetArgs {
         if rules.is_empty() {
             return;
         }
+
         let mut words = self.import.without_secrets(cluster).words();
         let style = terminal::stderr_style();
         words.extend(self.cluster.iter().map(|file| quote(&file.to_string_lossy())));

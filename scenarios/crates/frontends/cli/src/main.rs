@@ -148,6 +148,7 @@ fn command_line() -> clap::Command {
     let command = Cli::command();
     let heading = *command.get_styles().get_header();
     let literal = *command.get_styles().get_literal();
+
     let mut list = String::new();
     for (title, names) in HEADINGS {
         list += &format!("{heading}{title}:{heading:#}\n");
@@ -158,6 +159,7 @@ fn command_line() -> clap::Command {
         }
         list.push('\n');
     }
+
     let mut others: Vec<_> = command.get_subcommands().map(clap::Command::get_name).collect();
     others.retain(|name| HEADINGS.iter().all(|(_, names)| !names.contains(name)));
     list += &format!("{heading}Other commands:{heading:#} {}\n", others.join(", "));
@@ -174,6 +176,7 @@ fn main() -> ExitCode {
     if words.iter().take_while(|word| *word != "--").any(|word| word == "--json") {
         json::enable();
     }
+
     let Cli { command, color } = match parse(&words) {
         Ok(cli) => cli,
         Err(error) => {
@@ -182,6 +185,7 @@ fn main() -> ExitCode {
         }
     };
     terminal::set_colour(color);
+
     application::security::install(local_cluster::security::security_for_application);
     // A local cluster serves real clients, and has no verdict to end with.
     if !matches!(command, Command::Up(_))
@@ -189,6 +193,7 @@ fn main() -> ExitCode {
     {
         return diagnostics::exit_of(Err(error)).into();
     }
+
     let exit = match &command {
         Command::WhatIf(args) => what_if::what_if(args),
         Command::Plan(args) => plan::plan(args),

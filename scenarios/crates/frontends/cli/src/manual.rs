@@ -54,6 +54,7 @@ fn write_pages(
         files.push((outputs.file_in(directory, name, Kind::ManualPage)?, page));
     }
     files.iter().try_for_each(|(destination, page)| destination.write(page))?;
+
     let names: Vec<_> = pages.iter().map(|(name, _)| name.as_str()).collect();
     terminal::print_to_stderr(&format!(
         "wrote man pages to {}: {}\n",

@@ -67,6 +67,7 @@ impl MonitoringArgs {
             let message = "alerts need a scrape interval of at least 1s";
             return Err(CommandError::usage(message, "use the interval of your Prometheus"));
         }
+
         let mut sources = Vec::new();
         for path in &self.alerts {
             let name = path.display().to_string();
@@ -78,6 +79,7 @@ impl MonitoringArgs {
                 }
             }
         }
+
         let rules = Rules::parse(&sources)?;
         rules.check()?;
         Ok(Some(rules))
@@ -103,6 +105,7 @@ impl MonitoringArgs {
         let interval = self.scrape_interval.unwrap_or(ALERT_SCRAPE_INTERVAL);
         let tester =
             AlertTester::new(rules, self.exporter(cases[0].cluster, Some(rules)), interval);
+
         let progress = progress::start(None, "testing alerts");
         let on_progress = |name: &str, at: machine::Instant| {
             progress
@@ -111,6 +114,7 @@ impl MonitoringArgs {
         let mut report = tester.test(cases, &on_progress)?;
         report.notes.extend(notes);
         progress.finish_and_clear();
+
         if is_json {
             terminal::print_json(ObjectType::Alerts, &report);
         } else {

@@ -210,6 +210,7 @@ fn rehearse(
     }
     args.jobs.apply();
     signals::exit_on_stop_request();
+
     let source = what_if::read_source(&args.files, &args.import.options());
     let indirect_inputs = source.iter().flat_map(|source| &source.cluster.source_files);
     let inputs = args.files.iter().chain(indirect_inputs).cloned();
@@ -221,12 +222,14 @@ fn rehearse(
         source.request_kafka(&requested.number, requested.variant.version);
     }
     let junit = junit?;
+
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
     let mut runbook = None;
     if let Some(directory) = &args.save {
         outputs.directory(directory)?;
         runbook = Some(outputs.file_in(directory, RUNBOOK, Kind::Runbook)?);
     }
+
     let progress = progress::start(None, "starting");
     let requested = args.kafka_version.requested();
     let options = PlanOptions {
@@ -244,6 +247,7 @@ fn rehearse(
         on_progress: &|done, all| progress.set_message(format!("{done} of {all} runs")),
     };
     let report = operations::rehearse(&source, request, &options)?;
+
     let mut files = Vec::new();
     if runbook.is_some() {
         files = runbook_files(&report);
@@ -258,6 +262,7 @@ fn rehearse(
         }
     }
     progress.finish_and_clear();
+
     if is_json {
         terminal::print_json(
             ObjectType::Plan,
@@ -273,6 +278,7 @@ fn rehearse(
     if let Some(html) = html {
         html.write(report.to_html(false))?;
     }
+
     let mut last_line =
         "Use `--save DIR` to write the runbook and an HTML report for each run.".to_owned();
     if let Some(runbook) = runbook {

@@ -67,10 +67,12 @@ fn shrink_and_save(args: &ShrinkArgs) -> Result<Exit, CommandError> {
     let kind = if args.rust { Kind::RustTest } else { Kind::Scenario };
     let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
     let save = outputs.optional(args.save.as_deref(), kind)?;
+
     let files = args.run.target.files();
     let (shrunk, interruption) = with_progress(&loaded, files, seed, Preserve::MainViolation)?;
     let text = record::saved_text(&shrunk.scenario);
     let text = if args.rust { record::rust_test(&loaded.scenario.name, &text) } else { text };
+
     if args.json {
         terminal::print_json(
             ObjectType::Shrink,
@@ -94,6 +96,7 @@ fn shrink_and_save(args: &ShrinkArgs) -> Result<Exit, CommandError> {
     if let Some(known) = shrunk.violation.kind.known() {
         terminal::print_to_stderr(&format!("Known issue: {}\n", known.name));
     }
+
     if let Some(save) = save {
         // Shrinking can take a long time, so print the result if the file cannot be written.
         save.write(&text).inspect_err(|_| terminal::print_to_stderr(&text))?;
@@ -112,6 +115,7 @@ pub fn with_progress(
     let interruption = Arc::new(OnceLock::new());
     let shared = interruption.clone();
     signals::on_stop_request(move |exit| _ = shared.set(exit));
+
     let progress = progress::start(None, "shrinking");
     let mut on_progress = |now: ShrinkProgress| {
         progress.set_message(format!("shrinking: {} runs, {} steps left", now.runs, now.steps));
@@ -125,6 +129,7 @@ pub fn with_progress(
     let shrunk =
         shrink::shrink_on(engine, scenario, cluster, files, seed, preserve, &mut on_progress);
     progress.finish_and_clear();
+
     if interruption.get().is_some() {
         terminal::print_warning("shrinking was interrupted, so the result may not be minimal");
     }

@@ -55,16 +55,19 @@ fn take(args: &SnapshotArgs) -> Result<Exit, CommandError> {
     };
     let inputs = args.command_config.iter().chain(&config.store_files).cloned();
     let save = Outputs::new(args.output, inputs).optional(args.save.as_deref(), Kind::Snapshot)?;
+
     let progress = progress::start(None, "connecting");
     let snapshot = Snapshot::take(&args.bootstrap_server, &config, &|activity| {
         progress.set_message(activity.to_owned())
     });
     progress.finish_and_clear();
     let snapshot = snapshot?;
+
     let style = terminal::stderr_style();
     for assumption in &snapshot.assumed {
         terminal::print_to_stderr(&style.wrap_after("assumed: ", assumption));
     }
+
     let Some(save) = save else {
         terminal::print(&snapshot.to_yaml());
         return Ok(Exit::Pass);

@@ -242,6 +242,7 @@ impl ApplicationArgs {
                 *setting = value.clone().into();
             }
         }
+
         if !command.is_empty() {
             application.process.command = command.to_vec();
         }
@@ -254,6 +255,7 @@ impl ApplicationArgs {
         }
         application.results.is_in_order |= self.in_order;
         application.results.allows_at_risk |= self.allow_at_risk;
+
         if !samples.is_empty() {
             application.input.samples = samples.to_vec();
         }
@@ -261,6 +263,7 @@ impl ApplicationArgs {
             replace(&mut sample.key, &self.key);
             sample.headers.extend_from_slice(&self.headers);
         }
+
         replace(&mut application.input.http, &self.http_input);
         replace(&mut application.input.keys, &self.keys);
         replace(&mut application.input.schema, &self.schema);
@@ -318,16 +321,19 @@ fn read_samples(path: &Path) -> Result<Vec<Sample>, CommandError> {
     let error = |why: String| {
         CommandError::unusable_file(&name, format!("cannot use `{name}`: {why}"), Some(help))
     };
+
     let bytes = std::fs::read(path).map_err(|why| error(why.to_string()))?;
     let text = match str::from_utf8(&bytes) {
         Ok(text) if !text.contains(is_binary) => text,
         _ => return Ok(vec![binary_template(&bytes).into()]),
     };
+
     // A formatted JSON document is one value. Its placeholders may stand for numbers.
     let filled_in = text.replace("{id}", "1").replace("{n}", "1").replace("{key}", "1");
     if serde_json::from_str::<serde_json::Value>(&filled_in).is_ok() {
         return Ok(vec![text.trim().into()]);
     }
+
     let samples: Vec<_> =
         text.lines().filter(|line| !line.trim().is_empty()).map(Sample::from).collect();
     if samples.is_empty() { Err(error("the file is empty".to_owned())) } else { Ok(samples) }
@@ -364,8 +370,13 @@ pub fn test(args: &TestArgs) -> Exit {
 }
 
 fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), CommandError> {
-    let samples = args.application.samples.iter().map(|path| read_samples(path));
-    let samples = samples.collect::<Result<Vec<_>, _>>()?.concat();
+    let samples = args
+        .application
+        .samples
+        .iter()
+        .map(|path| read_samples(path))
+        .collect::<Result<Vec<_>, _>>()?
+        .concat();
     let apply = &|application: &mut Application| {
         args.application.apply(&args.command, &samples, application);
         let variables = args.import.options().variables.into_iter();
@@ -374,6 +385,8 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), CommandError> {
     let default_name = &args.application.name.clone().unwrap_or_else(|| name_of(&args.command));
     let mut target = TargetCluster::FromScenario;
     let overrides = ApplicationOverrides { default_name, apply };
+
+    // The first file may hold only application options, with cluster files after it.
     let mut files = &args.files[..];
     let mut options = None;
     if let [first, rest @ ..] = files
@@ -386,6 +399,7 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), CommandError> {
             files = rest;
         }
     }
+
     let ApplicationArgs { input, http_input, output, .. } = &args.application;
     let has_work = input.is_some() || http_input.is_some() || output.is_some();
     let scenario = match files {
@@ -423,6 +437,7 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), CommandError> {
             scenario
         }
     };
+
     let Some(requested) = args.kafka_version.requested() else { return Ok((scenario, target)) };
     let mut scenario = move_to_variant(&scenario, &target.resolve(&scenario)?, requested.variant)?;
     scenario.source.request_kafka(&requested.number, requested.variant.version);
@@ -492,6 +507,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
     let files = TestFiles::open(args, inputs);
     let (mut scenario, target) = loaded?;
     let files = files?;
+
     check_program_exists(&scenario)?;
     args.hosts.apply(&mut scenario)?;
     if let Some(application) = &scenario.application {
@@ -500,6 +516,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
     }
     load::warn_if_uncontained(&scenario);
     args.deny.apply(&mut scenario.expect);
+
     let progress = progress::start(None, "running the baseline");
     let signal_exit = Arc::new(OnceLock::new());
     let signal_slot = Arc::clone(&signal_exit);
@@ -507,6 +524,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
         _ = signal_slot.set(exit);
         terminal::print_to_stderr("finishing the current runs; signal again to exit at once\n");
     });
+
     let options = SearchOptions {
         seed: args.seed.or(scenario.seed).unwrap_or(1),
         time_limit: Duration::from_micros(args.time_limit.as_micros()),
@@ -546,10 +564,12 @@ fn write_files(
     if is_finding && files.save.is_none() {
         files.save = Some(files.default_failure_file(&run.scenario)?);
     }
+
     let secrets =
         Secrets::of(scenario.application.as_ref().expect("the search ran an application"));
     let words = secrets.mask_words(&load::arguments_for_reports(cluster));
     run.reproduce = shell::join(&words);
+
     if let Some(save) = &files.save {
         save.write(&found.scenario)?;
     }
@@ -563,6 +583,7 @@ fn write_files(
             terminal::print(&format!("  replay   {} --html report.html\n", run.reproduce));
         }
     }
+
     if let Some(html) = &files.html {
         html.write(render::html::page(run).expect("a search records its runs"))?;
     }
@@ -572,6 +593,7 @@ fn write_files(
 /// For the CI reports: the run that determined the verdict, and one run per point that passed.
 fn summarise(found: &Search) -> SweepSummary {
     let mut deciding = SweptRun { verdict: found.verdict, ..SweptRun::from(&found.run) };
+    // The summary derives its verdict from failures, so they must match the search's verdict.
     if found.verdict != found.run.verdict {
         deciding.failures.clear();
         if found.verdict != Verdict::Pass {
@@ -580,6 +602,7 @@ fn summarise(found: &Search) -> SweepSummary {
             deciding.failures.push(failure);
         }
     }
+
     let mut summary = SweepSummary::default();
     summary.add(&deciding);
     for point in &found.points {

@@ -114,6 +114,7 @@ impl ServerArgs {
             ("POST", "cancel") => Response::json(&cancellations.fetch_add(1, Ordering::Relaxed)),
             _ => Response::error(404, "not found"),
         };
+
         let server = match self.port {
             Some(port) => HttpServer::bind(port),
             None => HttpServer::bind(DEFAULT_PORT).or_else(|_| HttpServer::bind(0)),
@@ -121,6 +122,7 @@ impl ServerArgs {
         let server = server.map_err(CommandError::Listen)?;
         let url = server.url();
         let serving = server.spawn(handler);
+
         terminal::print(&format!("{url}\n"));
         terminal::print_to_stderr("Open this URL in a browser. Press Ctrl-C to stop the server.\n");
         if !self.no_open && terminal::is_stdout_terminal() {
@@ -128,6 +130,7 @@ impl ServerArgs {
             // If no browser is available, the user can still open the printed URL.
             let _ = Command::new(opener).arg(url).stdin(Stdio::null()).output();
         }
+
         match serving.join() {
             Ok(Err(error)) => Err(CommandError::Listen(error)),
             Err(_) => Ok(Exit::Panicked),

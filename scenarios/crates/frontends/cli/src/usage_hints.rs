@@ -35,6 +35,7 @@ pub fn add(mut error: clap::Error, words: &[OsString]) -> clap::Error {
             let unknown = unknown.or(error.get(ContextKind::InvalidArg)).map(ToString::to_string);
             let found = REPLACEMENTS.iter().find(|(old, _)| unknown.as_deref() == Some(old));
             let Some((_, replacement)) = found else { return error };
+            // Drop clap's guesses, since the replacement is known.
             error.remove(ContextKind::SuggestedSubcommand);
             error.remove(ContextKind::SuggestedArg);
             format!("use `{replacement}`")

@@ -45,10 +45,14 @@ impl MacroInput {
             Some(TokenTree::Literal(literal)) => literal.to_string(),
             _ => return Err(usage.to_owned()),
         };
-        let directory =
-            directory.strip_prefix('"').and_then(|directory| directory.strip_suffix('"'));
-        let directory =
-            directory.filter(|directory| !directory.contains('\\')).ok_or(usage)?.to_owned();
+        let directory = directory
+            .strip_prefix('"')
+            .and_then(|directory| directory.strip_suffix('"'))
+            .filter(|directory| !directory.contains('\\'))
+            .ok_or(usage)?
+            .to_owned();
+
+        // Commas between a call's arguments are inside a group token, so they do not split it.
         let mut calls = vec![TokenStream::new()];
         for token in tokens {
             match &token {
@@ -68,6 +72,7 @@ impl MacroInput {
             .map_err(|_| "CARGO_MANIFEST_DIR is not set".to_owned())?;
         let files = scenario_files(&Path::new(&package).join(&self.directory))?;
         let calls: String = self.methods.iter().map(|method| format!(".{method}")).collect();
+
         let mut text = String::new();
         let mut names: Vec<String> = Vec::new();
         for file in &files {
@@ -79,6 +84,7 @@ impl MacroInput {
                     self.directory
                 ));
             }
+
             let relative = format!("{}/{name}", self.directory);
             let absolute = file.display();
             // The unused `include_str!` makes Cargo rebuild the test when the file changes.
@@ -94,6 +100,8 @@ impl MacroInput {
             ));
             names.push(test);
         }
+
+        // Cargo does not notice a new file, so one more test checks the number of files.
         let directory = &self.directory;
         let count = files.len();
         text.push_str(&format!(

@@ -150,8 +150,13 @@ impl fmt::Display for ClusterState<'_> {
         };
         let leader = self.quorum_leader().unwrap_or_else(|| "none".to_owned());
         writeln!(f, "{kind:<11} leader with a quorum: {leader}")?;
-        let nodes = plan.cluster_nodes().chain(&plan.guests);
-        let down: Vec<_> = nodes.filter(|node| !self.is_up(node)).cloned().collect();
+
+        let down: Vec<_> = plan
+            .cluster_nodes()
+            .chain(&plan.guests)
+            .filter(|node| !self.is_up(node))
+            .cloned()
+            .collect();
         if !down.is_empty() {
             writeln!(f, "down        {}", down.join(", "))?;
         }
@@ -163,6 +168,7 @@ impl fmt::Display for ClusterState<'_> {
                 join(self.controller())
             )?;
         }
+
         for partition in self.0.partitions() {
             let topic = &*partition.topic;
             let number = partition.partition;
@@ -170,6 +176,7 @@ impl fmt::Display for ClusterState<'_> {
             let isr = join(self.isr(topic, number));
             writeln!(f, "{:<10}  leader {leader}; in sync {isr}", partition.to_string())?;
         }
+
         for client in &plan.clients {
             let acked = self.acked(&client.id);
             let failed = self.failed(&client.id);

@@ -273,12 +273,18 @@ impl Scenario {
             }
             runs.push(run);
         }
+
         let is_missing = |coverage_point: &str| {
             runs.iter()
                 .all(|run| run.coverage_points.iter().all(|reached| reached != coverage_point))
         };
-        let mut coverage_points = self.scenario.expect.sometimes.iter();
-        match coverage_points.find(|coverage_point| runs.len() > 1 && is_missing(coverage_point)) {
+        match self
+            .scenario
+            .expect
+            .sometimes
+            .iter()
+            .find(|coverage_point| runs.len() > 1 && is_missing(coverage_point))
+        {
             Some(coverage_point) => {
                 Err(ScenarioFailure::point_not_reached(coverage_point, runs.len()))
             }
@@ -453,6 +459,7 @@ impl Scenario {
         if !self.scenario.guests.is_empty() || !self.runs_on_model() {
             return None;
         }
+
         let file = quote(&self.path.as_ref()?.to_string_lossy());
         let cluster = match &self.target {
             TargetCluster::FromScenario => String::new(),
@@ -466,6 +473,7 @@ impl Scenario {
         let kafka_variant = self.scenario.cluster_section.kafka_variant;
         let kafka_variant =
             kafka_variant.map(|name| format!(" --kafka-version {name}")).unwrap_or_default();
+
         let mut allowed = String::new();
         if let Some(application) = &self.scenario.application {
             allowed += " --allow-commands";

@@ -23,6 +23,7 @@ fn choose_seeds(
         let message = format!("the seed range {own:?} is empty");
         return Err(ScenarioError::in_setup(message).with_help("put the smaller seed first"));
     }
+
     let invalid = |name: &str, value: &str, example: &str| {
         let message =
             format!("{name}=`{value}` in the environment is not a seed or a range of seeds");

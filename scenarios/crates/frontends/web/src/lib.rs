@@ -118,6 +118,7 @@ impl Backend {
             }
             lessons.push(entry);
         }
+
         let mut library = Vec::new();
         for source in &contents.library {
             let scenario = scenario::parse(source, "library")?;
@@ -127,6 +128,7 @@ impl Backend {
                 "source": source,
             }));
         }
+
         let served = self.served.as_ref().map(|playground| &playground.scenario.name.value);
         // A link is shareable only if it embeds the scenario itself.
         let subject = self.served.as_ref().map(|Playground { scenario, cluster, imported }| {
@@ -136,9 +138,11 @@ impl Backend {
             } else {
                 json!({ "scenario": record::standalone(scenario, cluster, imported).to_toml() })
             };
+            // The seed is sent as text, because a JavaScript number cannot hold every `u64`.
             let seed = self.seed.or(scenario.seed).unwrap_or(1);
             json!({ "subject": subject, "seed": seed.to_string() })
         });
+
         let site = json!({
             "version": env!("CARGO_PKG_VERSION"),
             "starts_in_playground": self.starts_in_playground,
@@ -216,6 +220,7 @@ impl Backend {
         let is_served = matches!(subject, PageSubject::Served);
         let playground = self.playground(subject)?;
         let seed = seed.or(playground.scenario.seed).or(self.seed).unwrap_or(1);
+
         let minutes = fork.extra_minutes as f64;
         let length = playground.scenario.duration.as_micros() as f64 + minutes * MICROS_PER_MINUTE;
         let mut on_progress = |now: Instant| progress(now.as_micros() as f64 / length);
@@ -225,6 +230,7 @@ impl Backend {
             ..RunObserver::default()
         };
         let (run, scenario) = playground.run_with_report(fork, seed, observer)?;
+
         let name = &playground.scenario.name.value;
         let mut command = vec![format!("rehearsal run {name}.toml")];
         if is_served {

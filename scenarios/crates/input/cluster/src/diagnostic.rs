@@ -115,17 +115,20 @@ impl Diagnostic {
         };
         let heading = format!("{}[{}]: ", self.severity.as_str(), self.code);
         let title = level.primary_title(wrapped(&self.message, heading.len())).id(self.code);
+
         let labelled = |kind: AnnotationKind, span: &Range<usize>, label: &str| {
             kind.span(self.clamp(span)).label(escape_control_chars(label))
         };
-        let related = self.related.iter();
         let snippet = Snippet::source(mask_source(&self.source))
             .path(escape_control_chars(&self.file))
             .annotation(labelled(AnnotationKind::Primary, &self.span, &self.label))
             .annotations(
-                related.map(|(span, label)| labelled(AnnotationKind::Context, span, label)),
+                self.related
+                    .iter()
+                    .map(|(span, label)| labelled(AnnotationKind::Context, span, label)),
             )
             .annotation(AnnotationKind::Visible.span(self.shown_lines()));
+
         let help = self.help.iter().map(|help| Level::HELP.message(wrapped(help, HELP_INDENT)));
         let renderer = if colour { Renderer::styled() } else { Renderer::plain() };
         let group = if self.excerpt_may_show_secret() {

@@ -57,6 +57,7 @@ impl MetadataMode {
         let Some(controller) = cluster.migration_controller() else { return };
         let line = |key: &str, value: &str| Property::new(key, value, origin.clone());
         let id = node.id().unwrap_or(-1);
+
         if self == Self::KRaft {
             node.properties.retain(|property| !is_only_for_zookeeper(&property.key));
             node.set(line("node.id", &id.to_string()));
@@ -77,6 +78,7 @@ impl MetadataMode {
                 }
             }
         }
+
         node.properties.retain(|property| property.key != MIGRATION_ENABLE);
         if self == Self::Migration {
             node.set(line(MIGRATION_ENABLE, "true"));
@@ -84,6 +86,8 @@ impl MetadataMode {
         if node.is_controller() {
             return;
         }
+
+        // The rest applies only to brokers: a controller keeps its id, role and quorum.
         node.has_generated_id = false;
         node.properties.retain(|property| !QUORUM_KEYS.contains(&&*property.key));
         if self == Self::KRaft {
@@ -97,6 +101,7 @@ impl MetadataMode {
                 node.set(line("broker.id.generation.enable", "false"));
             }
         }
+
         adapt_authorizer(node);
         if self != Self::ZooKeeper {
             add_quorum(node, controller, origin);

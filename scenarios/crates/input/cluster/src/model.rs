@@ -316,6 +316,7 @@ impl Cluster {
         let prefix = model.name.trim_end_matches(|letter: char| letter.is_ascii_digit());
         let model_number = model.name[prefix.len()..].parse().unwrap_or(model_id);
         let origin = Origin::Derived(format!("a copy of {}", model.name));
+
         let mut id = model_id;
         for _ in 0..count {
             let name = loop {
@@ -334,6 +335,7 @@ impl Cluster {
                 has_generated_id: model.has_generated_id,
                 ..model.like(&name, id, &origin)
             };
+
             let mut racks: SortedMap<&str, usize> = SortedMap::new();
             for rack in self.brokers.iter().filter_map(Broker::rack) {
                 *racks.entry(rack).or_default() += 1;
@@ -341,6 +343,7 @@ impl Cluster {
             if let Some((rack, _)) = racks.into_iter().min_by_key(|(_, brokers)| *brokers) {
                 broker.set(Property::new("broker.rack", rack, origin.clone()));
             }
+
             self.hosts.push(self.host_beside(&model.host, &name));
             self.brokers.push(broker);
             self.new_nodes.insert(name);
@@ -742,6 +745,7 @@ impl Broker {
         } else {
             node_settings.push(("broker.id", id.to_string()));
         }
+
         let mut properties = self.properties.clone();
         properties.retain(|Property { key, .. }| {
             key.starts_with("listener.")
@@ -751,6 +755,7 @@ impl Broker {
         properties.extend(
             node_settings.iter().map(|(key, value)| Property::new(key, value, origin.clone())),
         );
+
         let cluster_id = self.format.cluster_id.clone();
         let format = StorageFormat { cluster_id, ..StorageFormat::default() };
         Self { properties, format, ..Self::new(name, self.release) }
@@ -794,12 +799,14 @@ impl Broker {
             let value = if key == "broker.id" && self.has_generated_id { "0" } else { value };
             properties.push((key.clone(), value.to_owned()));
         }
+
         let (mut config, mut warnings) =
             KafkaConfig::from_properties(&properties, self.release, mechanisms)?;
         if config.listeners.len() > LISTENERS_MAX {
             let message = format!("more than {LISTENERS_MAX} listeners cannot be simulated");
             return Err(kafka::ConfigError { key: "listeners".to_owned(), message });
         }
+
         if self.has_generated_id
             && let Some(id) = self.id()
         {
@@ -808,9 +815,11 @@ impl Broker {
         }
         config.format = self.format.clone();
         config.fill_advertised_host(&self.host);
+
         // The container's wait for ZooKeeper is simulated as a longer connection timeout.
         let wait = Duration::from_millis(self.zookeeper_wait_ms.unwrap_or_default());
         config.zookeeper_connection_timeout = config.zookeeper_connection_timeout.max(wait);
+
         warnings.retain(|warning| match warning {
             KafkaWarning::NotModelled(key) => !self.is_set_by_image(key),
             _ => true,

@@ -171,6 +171,7 @@ fn secret_ranges(text: &str, syntax: Syntax) -> Vec<Range<usize>> {
     // The indentation of a secret's key, if its value follows on the next lines.
     let mut block: Option<usize> = None;
     let mut open_quotes = None;
+
     for line in text.split_inclusive('\n') {
         let content = line.trim_end();
         let indentation = content.len() - content.trim_start().len();
@@ -300,18 +301,21 @@ impl LineScanner<'_> {
         if after.is_empty() || is_port {
             return None;
         }
+
         let word = &self.line[name.clone()];
         let is_jaas_user = word.starts_with("user_") && after.starts_with("=\"");
         let is_odbc_password = before.ends_with(';') && word.eq_ignore_ascii_case("pwd");
         if !is_secret(word) && !is_jaas_user && !is_odbc_password {
             return None;
         }
+
         // The default in `${PASSWORD:-default}`.
         if before.ends_with("${") {
             let default = after.strip_prefix(':').unwrap_or(after).strip_prefix('-')?;
             let start = self.line.len() - default.len();
             return Some(start..start + default.find('}').unwrap_or(default.len()));
         }
+
         let separator = after.strip_prefix(['"', '\'']).unwrap_or(after).trim_start();
         let is_assignment = separator.starts_with('=');
         let is_json = after.starts_with('"') && separator.starts_with(':');
@@ -331,6 +335,7 @@ impl LineScanner<'_> {
             return None;
         };
         let start = self.line.len() - value.len();
+
         for quotes in ["\"\"\"", "'''"] {
             if let (Syntax::File, Some(inner)) = (self.syntax, value.strip_prefix(quotes)) {
                 let length = inner.find(quotes);
@@ -345,6 +350,7 @@ impl LineScanner<'_> {
             let inner = &value[1..];
             return Some(start + 1..start + 1 + closing_quote(inner, quote).unwrap_or(inner.len()));
         }
+
         // The value is not quoted, so its context decides where it ends.
         let lead = before.trim_start().trim_start_matches("- ").trim_start_matches(['"', '\'']);
         let is_whole_line = (lead.is_empty() || lead == "export ") && !word.starts_with('-');

@@ -188,6 +188,7 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
             names.push(name);
         }
     }
+
     let mut settings = Vec::new();
     for name in &names {
         let mut setting = describe_setting(nodes, name);
@@ -204,6 +205,7 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
             settings.push(overridden);
         }
     }
+
     // `broker.id` and `node.id` default to each other.
     let id_keys = ["broker.id", "node.id"];
     let has_id = names.iter().any(|name| id_keys.contains(name));
@@ -213,6 +215,7 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
             settings.push(describe_setting(nodes, name));
         }
     }
+
     let nodes = nodes.iter().map(|node| node.name.to_owned()).collect();
     SettingsGroup { version: software.name(), nodes, settings }
 }
@@ -263,6 +266,7 @@ fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> InspectedSetting 
         Some((_, DefaultValue::Value(value))) => Some(value.replace('~', " ")),
         _ => None,
     };
+
     let mut values = Vec::new();
     for node in nodes {
         match node.lines(name).next() {
@@ -273,6 +277,7 @@ fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> InspectedSetting 
             }
         }
     }
+
     let lines: Vec<&Property> = nodes.iter().filter_map(|node| node.lines(name).next()).collect();
     let (modelled, limitation) = match key {
         Some((key, _)) => (key.modelled, key.limitation.to_owned()),
@@ -281,11 +286,13 @@ fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> InspectedSetting 
             software.modelled_if_undocumented(name, value)
         }
     };
+    // A value that only the image sets, and that equals the default, was not the user's choice.
     let is_default = lines.iter().all(|line| {
         let is_image = matches!(line.origin, Origin::Image { .. });
         is_image && key.is_some_and(|(_, usual)| usual.is_value(line.value.trim()))
     });
     let is_member = name == MYID || name.starts_with("server.");
+
     InspectedSetting {
         key: name.to_owned(),
         values,

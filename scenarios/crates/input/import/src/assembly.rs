@@ -37,6 +37,7 @@ pub(super) fn build_cluster(
     if importer.selection.is_some() {
         nodes.retain(&|name| importer.is_selected(name));
     }
+
     let migration =
         nodes.migration_controller().map(|node| node.location_of(&[MIGRATION_ENABLE]).clone());
     if migration.is_none() {
@@ -47,10 +48,12 @@ pub(super) fn build_cluster(
         let unused = nodes.zookeepers.iter().map(|server| server.zookeeper.name.clone()).collect();
         nodes.leave_out(unused, "KRaft nodes do not use ZooKeeper");
     }
+
     let names = NameResolver { hosts: &nodes.hosts, published: &nodes.published_ports, help };
     let endpoints = check_ensembles(importer, &mut nodes.zookeepers, &names);
     let CheckedBrokers { connect, topics, clusters } =
         brokers::check_brokers(importer, &mut nodes.brokers, &nodes.zookeepers, &endpoints, &names);
+
     let all = connect_string_of_all(&nodes.zookeepers, &endpoints);
     let connect_string = match connect {
         // Scenario clients cannot reach a container's `localhost`.
@@ -64,10 +67,12 @@ pub(super) fn build_cluster(
             check_connect_string(importer, &endpoints, &names, &connect)
         }
     };
+
     if has_zookeeper_brokers && !nodes.zookeepers.is_empty() && migration.is_none() {
         nodes
             .leave_out(nodes.kraft_names(), "belongs to another cluster (select it with `--only`)");
     }
+
     let mut platform = Platform::default();
     for node in &nodes.brokers {
         if let Some(service) = &node.service {
@@ -75,6 +80,7 @@ pub(super) fn build_cluster(
             platform.services.insert(node.name().to_owned(), service.clone());
         }
     }
+
     let all = nodes.brokers.into_iter().map(|node| Broker {
         given_cluster_id: node.format.cluster_id_setting(),
         stated_version: node.version.stated(),
@@ -94,6 +100,7 @@ pub(super) fn build_cluster(
         platform,
         ..Cluster::default()
     };
+
     if let Some((location, phase)) = migration.zip(FilesPhase::of(&cluster)) {
         let message = format!("the migration to KRaft is {}", phase.describe());
         let help = "`rehearsal plan migrate` simulates the remaining steps, except for ACLs, \
@@ -110,6 +117,7 @@ fn leave_out_migration(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     let Some(first) = nodes.brokers.iter().find(|node| node.broker.has_migration_flag()) else {
         return;
     };
+
     let is_before = nodes.brokers.iter().any(ImportedBroker::uses_zookeeper);
     let what = if is_before { "the brokers that still use ZooKeeper" } else { "the KRaft nodes" };
     let message =
@@ -124,6 +132,7 @@ fn leave_out_migration(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
         message,
         help,
     );
+
     for node in &mut nodes.brokers {
         node.broker.properties.retain(|line| line.key != MIGRATION_ENABLE);
     }

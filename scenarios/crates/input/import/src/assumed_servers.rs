@@ -51,6 +51,7 @@ pub(super) fn assume_ensemble(
     let connect =
         brokers.iter().find_map(|broker| Some((broker, broker.setting("zookeeper.connect")?)));
     let Some((broker, connect)) = connect else { return Vec::new() };
+
     let mut servers: Vec<(&str, &str)> = Vec::new();
     for (host, port) in server_addresses(split_chroot(connect).0) {
         let host = if is_loopback(host) { &broker.broker.host } else { host };
@@ -61,6 +62,7 @@ pub(super) fn assume_ensemble(
     if servers.is_empty() || servers.len() > SERVERS_MAX {
         return Vec::new();
     }
+
     let location = broker.location_of(&["zookeeper.connect"]);
     let addresses: Vec<_> = servers.iter().map(|(host, port)| format!("{host}:{port}")).collect();
     let noun = if servers.len() > 1 { "an ensemble" } else { "a standalone server" };
@@ -72,6 +74,7 @@ pub(super) fn assume_ensemble(
     importer.is_incomplete = true;
     let help = "pass the ZooKeeper configuration files too, to simulate the real settings";
     importer.report(Warning, FindingCode::IncompleteFiles, location, "", message, help);
+
     let mut entries = Vec::new();
     if servers.len() > 1 {
         for (index, (host, _)) in servers.iter().enumerate() {
@@ -81,6 +84,7 @@ pub(super) fn assume_ensemble(
             entries.push((format!("server.{}", index + 1), address));
         }
     }
+
     let mut ensemble = Vec::new();
     for (index, (host, port)) in servers.iter().enumerate() {
         let id = (index + 1).to_string();
@@ -89,6 +93,7 @@ pub(super) fn assume_ensemble(
         if shares_host || brokers.iter().any(|broker| broker.name() == name) {
             name = format!("{name}-zookeeper-{id}");
         }
+
         let directory = format!("/var/lib/zookeeper-{id}");
         let lines = [
             ("tickTime", "2000"),
@@ -141,6 +146,7 @@ pub(super) fn assume_members(
     if lines.len() < 2 || servers.len() >= lines.len() || lines.len() > SERVERS_MAX {
         return;
     }
+
     let mut names = Vec::new();
     for line in &lines {
         let id = line.key.trim_start_matches("server.");
@@ -149,6 +155,7 @@ pub(super) fn assume_members(
         if is_given || is_loopback(address) || is_wildcard(address) || !is_elsewhere(address) {
             continue;
         }
+
         let ServerPlace { host, name } = place(address);
         let mut server = ZooKeeper { name: name.clone(), host, ..template.clone() };
         server.myid = Some(Property::new(MYID, id, assumed()));
@@ -165,6 +172,7 @@ pub(super) fn assume_members(
         let storage = servers[0].storage.clone();
         servers.push(ImportedZooKeeper { zookeeper: server, location: location.clone(), storage });
     }
+
     if !names.is_empty() {
         importer.is_incomplete = true;
         let message = format!(
@@ -193,6 +201,7 @@ pub(super) fn assume_controllers(
     if listed.len() <= controllers.len() || listed.len() > SERVERS_MAX {
         return;
     }
+
     let mut free_ids = (1..).filter(|id| nodes.iter().all(|node| node.broker.id() != Some(*id)));
     let mut added: Vec<ImportedBroker> = Vec::new();
     for controller in
@@ -213,10 +222,12 @@ pub(super) fn assume_controllers(
         while nodes.iter().chain(&added).any(|node| node.name() == name) {
             name = format!("{name}-controller-{id}");
         }
+
         let properties = controller_properties(&given.broker, id, controller);
         let broker = Broker { host, properties, ..Broker::new(&name, given.broker.release) };
         added.push(ImportedBroker::on_machine(broker, location.clone(), given.version));
     }
+
     if !added.is_empty() {
         importer.is_incomplete = true;
         let names: Vec<&str> = added.iter().map(ImportedBroker::name).collect();
@@ -251,6 +262,8 @@ pub(super) fn assume_brokers(
         nodes.iter().filter(|node| node.broker.is_broker()).collect();
     let [given] = brokers[..] else { return };
     let Some(own_id) = given.broker.id().filter(|id| *id >= 0) else { return };
+
+    // A broker whose quorum is on other machines is unlikely to be the only one.
     let servers =
         server_addresses(split_chroot(given.setting("zookeeper.connect").unwrap_or_default()).0);
     let controllers = given.listed_controllers().into_iter().map(|voter| voter.host);
@@ -259,6 +272,7 @@ pub(super) fn assume_brokers(
         !given.broker.is_controller() && quorum.into_iter().any(|host| !is_loopback(host));
     let factors = ["default.replication.factor", "offsets.topic.replication.factor"];
     let needed = factors.iter().filter_map(|key| given.setting(key)?.parse().ok()).max();
+
     let mut ids = SortedSet::from([own_id]);
     let mut count = others.count.unwrap_or(1);
     if is_part_of_cluster {
@@ -267,6 +281,8 @@ pub(super) fn assume_brokers(
             count = needed.unwrap_or(1);
         }
     }
+
+    // Brokers and controllers share one id space.
     let voters: Vec<i32> = given.listed_controllers().iter().filter_map(|voter| voter.id).collect();
     let mut free_ids = (own_id..i32::MAX).filter(|id| {
         !voters.contains(id) && nodes.iter().all(|node| node.broker.id() != Some(*id))
@@ -276,12 +292,14 @@ pub(super) fn assume_brokers(
     {
         ids.insert(id);
     }
+
     let mut added = Vec::new();
     for id in ids.into_iter().filter(|id| *id != own_id) {
         let name = place(&format!("kafka-{id}")).name;
         let broker = given.broker.like(&name, id, &assumed());
         added.push(ImportedBroker::on_machine(broker, given.location.clone(), given.version));
     }
+
     if !added.is_empty() {
         let names = join_names(&added.iter().map(ImportedBroker::name).collect::<Vec<_>>());
         let message = format!(
@@ -307,6 +325,7 @@ fn controller_properties(given: &Broker, id: i32, at: &ListedController<'_>) -> 
             }
         }
     }
+
     let is_combined = given.is_controller() && given.is_broker();
     let overrides = [
         ("process.roles", if is_combined { "broker,controller" } else { "controller" }),
@@ -314,6 +333,7 @@ fn controller_properties(given: &Broker, id: i32, at: &ListedController<'_>) -> 
         ("listeners", &listeners.join(",")),
         ("log.dirs", &format!("/var/lib/kafka-{id}")),
     ];
+
     let mut properties = given.properties.clone();
     let dropped = ["advertised.listeners", "broker.id", "broker.rack", "metadata.log.dir"];
     properties.retain(|line| {

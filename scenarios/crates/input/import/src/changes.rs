@@ -26,14 +26,17 @@ pub(super) fn apply_reassignment(
     let base = importer.add_file(&source.name, &source.text);
     let Some(documents) = parse_file(importer, base) else { return };
     let brokers: Vec<i32> = cluster.brokers.iter().filter_map(|broker| broker.id()).collect();
+
     for entry in documents[0].items_of("partitions") {
         let name = entry.text_at("topic").unwrap_or_default();
         let number = read_number(importer, entry, "partition").unwrap_or(-1);
-        let mut topics = cluster.topics.iter();
-        let topic =
-            topics.position(|topic| topic.name == name && topic.assignment.contains_key(&number));
+        let topic = cluster
+            .topics
+            .iter()
+            .position(|topic| topic.name == name && topic.assignment.contains_key(&number));
         let replicas =
             read_ids(entry.items_of("replicas")).filter(|ids| are_valid_replicas(ids, &brokers));
+
         let (message, help) = match (topic, replicas) {
             (Some(topic), Some(replicas)) => {
                 cluster.reassign(topic, number, replicas);
@@ -70,12 +73,14 @@ pub(super) fn apply_config_commands(
     // Join continued lines. Two spaces replace two characters, so that offsets stay valid.
     let script = source.text.replace("\\\n", "  ");
     let mut start = base;
+
     for line in script.split_inclusive('\n') {
         let span = start..start + line.trim_end().len();
         start += line.len();
         if !line.contains("kafka-configs") || line.trim_start().starts_with('#') {
             continue;
         }
+
         let words: Vec<&str> =
             line.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect();
         let mut name = option_value(&words, "--topic");
@@ -92,6 +97,7 @@ pub(super) fn apply_config_commands(
                 "only topic config changes are supported",
             );
         };
+
         let added = option_value(&words, "--add-config").unwrap_or_default().split(',');
         for (key, value) in added.filter_map(|pair| pair.split_once('=')) {
             topic.config.insert(key.to_owned(), value.to_owned());

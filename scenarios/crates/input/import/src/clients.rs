@@ -41,6 +41,7 @@ pub(super) fn add_client_settings(
 ) {
     let base = importer.add_file(&source.name, &source.text);
     let name = Path::new(&source.name).file_name().unwrap_or_default().to_string_lossy();
+
     let mut documents: Vec<Vec<ClientSetting>> = Vec::new();
     if name.ends_with(".yml") || name.ends_with(".yaml") {
         for root in parse_file(importer, base).unwrap_or_default() {
@@ -61,6 +62,7 @@ pub(super) fn add_client_settings(
             start += text.len();
         }
     }
+
     let mut found = active_settings(importer, documents);
     let is_spring = found.iter().any(|setting| setting.key.starts_with("spring."));
     if let Some(setting) =
@@ -70,6 +72,7 @@ pub(super) fn add_client_settings(
             "Spring Cloud Stream settings are not imported; note that it defaults to acks=1";
         importer.leave_out(&setting.span, message);
     }
+
     // More specific keys sort later and take precedence
     // (`KafkaProperties.buildProducerProperties`).
     found.sort_by_key(|ClientSetting { key, .. }| {
@@ -77,6 +80,7 @@ pub(super) fn add_client_settings(
     });
     let by_file_name =
         AppliesTo { producer: !name.contains("consumer"), consumer: !name.contains("producer") };
+
     for ClientSetting { key, value, span } in found {
         let (applies_to, key) = if is_spring {
             let Some(key) = key.strip_prefix(SPRING) else { continue };
@@ -88,6 +92,7 @@ pub(super) fn add_client_settings(
         let shell = if value.starts_with("${") { value.replacen(':', ":-", 1) } else { value };
         let value = interpolate(&shell, &|name| importer.variable(name), &importer.expansion)
             .map_or(shell, |(text, _)| text);
+
         let is_unreadable = match &*key {
             "acks" => !matches!(&*value.to_lowercase(), "all" | "-1" | "1" | "0"),
             _ if key == "retries" || key.ends_with("timeout.ms") => value.parse::<u32>().is_err(),
@@ -98,6 +103,7 @@ pub(super) fn add_client_settings(
             importer.leave_out(&span, format!("cannot parse the value of `{key}`; {help}"));
             continue;
         }
+
         let value = if key == "acks" { value.to_lowercase() } else { value };
         let property = Property::new(&key, &value, importer.origin(&span));
         if applies_to.producer {
@@ -129,6 +135,7 @@ fn active_settings(
         .or(written.filter(|profiles| !profiles.contains('$')));
     let active_profiles: Vec<&str> =
         active.as_deref().unwrap_or("default").split(',').map(str::trim).collect();
+
     let mut found = Vec::new();
     for document in documents {
         let keys = ["spring.config.activate.on-profile", "spring.profiles"];
@@ -198,8 +205,10 @@ fn check_bootstrap_servers(
     cluster: &Cluster,
 ) {
     let host = list.rsplit_once(':').map_or(list, |(host, _)| host);
-    let mut brokers = cluster.brokers.iter();
-    let only = brokers.find(|broker| broker.host == host || broker.client_address() == list);
+    let only = cluster
+        .brokers
+        .iter()
+        .find(|broker| broker.host == host || broker.client_address() == list);
     let count = cluster.brokers.len();
     if let Some(only) = only
         && count > 1

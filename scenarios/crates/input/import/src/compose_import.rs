@@ -29,10 +29,12 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
         return Cluster::default();
     };
     let services = compose::read_services(importer, &root);
+
     let mut nodes = ImportedNodes::default();
     for service in &services {
         add_service(importer, &mut nodes, service);
     }
+
     if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         assume_zookeepers(importer, &mut nodes, &services, &root);
     }
@@ -44,6 +46,7 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
         let message = format!("cannot simulate broker {name}: {reason}");
         importer.refuse(FindingCode::UnsimulatedBroker, &span, message, "", UNKNOWN_BROKER_HELP);
     }
+
     // Report a broker that has neither `process.roles` nor a connect string.
     if nodes.lacks_zookeeper()
         && importer.errors.is_empty()
@@ -54,6 +57,7 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
         let message = format!("{}: {}", service.name, error.message);
         importer.refuse(error.rule, &service.image_span, message, "", error.help);
     }
+
     if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         let span = services.first().map_or(0..0, |service| service.span.clone());
         let connects =
@@ -79,6 +83,7 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
             help,
         );
     }
+
     add_servers_elsewhere(importer, &mut nodes);
     add_docker_host(importer, &mut nodes);
     nodes.published_ports.extend(brokers::ports_on_docker_host(&nodes.brokers));
@@ -138,6 +143,7 @@ fn assume_zookeepers(
         .any(|attached| is_shared_network(root, attached));
     let advertised = advertised_hosts(&nodes.brokers);
     let hosts: Vec<&str> = nodes.brokers.iter().flat_map(brokers::zookeeper_hosts).collect();
+
     // Assuming a server behind a name that cannot resolve would hide a mistake in the files.
     let may_all_exist = hosts.iter().all(|name| {
         let is_service = services.iter().any(|service| service.name == **name);
@@ -149,6 +155,7 @@ fn assume_zookeepers(
     if hosts.is_empty() || !may_all_exist {
         return;
     }
+
     let place = &mut nodes.hosts;
     nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
         let is_machine = address == DOCKER_HOST
@@ -195,6 +202,7 @@ fn add_service(importer: &mut Importer<'_>, nodes: &mut ImportedNodes, service: 
             return nodes.not_deployed.push(format!("{}: {reason}", service.name));
         }
     };
+
     let host = host_of_service(importer, service);
     if let Some(mut zookeeper) = zookeeper {
         zookeeper.zookeeper.host.clone_from(&host.name);
@@ -206,6 +214,7 @@ fn add_service(importer: &mut Importer<'_>, nodes: &mut ImportedNodes, service: 
         broker.broker.container = Some(service.container);
         nodes.brokers.push(broker);
     }
+
     if service.startup_failure.is_none() && !service.uses_host_network {
         nodes.published_ports.extend(published_ports(service, DOCKER_HOST, &host.name));
     }
@@ -236,6 +245,7 @@ pub(super) fn host_of_service(importer: &mut Importer<'_>, service: &Service) ->
         let network = Network { name: "host".to_owned(), aliases: vec![DOCKER_HOST.to_owned()] };
         return Host { name: DOCKER_HOST.to_owned(), networks: vec![network], machine: None };
     }
+
     let mut names = vec![service.name.clone()];
     if let Some(name) = &service.container_name {
         names.push(name.value.clone());
@@ -256,6 +266,7 @@ pub(super) fn host_of_service(importer: &mut Importer<'_>, service: &Service) ->
         );
         names.push(hostname.value.clone());
     }
+
     let mut networks = Vec::new();
     for attached in &service.networks {
         let mut seen = SortedSet::new();
@@ -290,6 +301,7 @@ fn add_docker_host(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
             }
         }
     }
+
     for server in &nodes.zookeepers {
         let Some(address) = own_address(server) else { continue };
         let is_on_docker_host = server.zookeeper.host == DOCKER_HOST || is_docker_host(address);
@@ -297,15 +309,19 @@ fn add_docker_host(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
             addresses.entry(address.to_owned()).or_insert(server.location.clone());
         }
     }
+
     let is_needed = nodes.zookeepers.iter().any(|server| server.zookeeper.host == DOCKER_HOST)
         && nodes.hosts.iter().all(|host| host.name != DOCKER_HOST);
     if addresses.is_empty() && !is_needed {
         return;
     }
+
     for (name, location) in addresses.iter().filter(|(name, _)| is_numeric(name)) {
         let message = format!("`{name}` is assumed to be the Docker host");
         importer.remark(Information, FindingCode::UnknownHost, location, "", message);
     }
+
+    // The Docker host joins every network, so that all containers can reach it.
     let networks = nodes.hosts.iter().flat_map(|host| &host.networks);
     let names: SortedSet<String> = networks.map(|network| network.name.clone()).collect();
     let aliases: Vec<String> = addresses.into_keys().chain([DOCKER_HOST.to_owned()]).collect();

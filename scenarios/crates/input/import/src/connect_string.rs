@@ -56,6 +56,7 @@ pub(super) fn check_connect_string(
         let help = "write the chroot once, after the last server: `a:2181,b:2181/kafka`";
         importer.report(Error, FindingCode::SeveralKafkaClusters, at, "", message, help);
     }
+
     let mut ensembles: SortedSet<usize> = SortedSet::new();
     let mut used = Vec::new();
     for (name, port) in server_addresses(list) {
@@ -63,6 +64,7 @@ pub(super) fn check_connect_string(
             if is_loopback(name) { connect.loopback_host.as_deref().unwrap_or(name) } else { name };
         let number = port.parse().unwrap_or_default();
         used.push(format!("{name}:{port}"));
+
         if is_loopback(name) {
             for (broker, host) in &connect.brokers {
                 if !endpoints
@@ -79,6 +81,7 @@ pub(super) fn check_connect_string(
             }
             continue;
         }
+
         let Some(place) = names.destination_anywhere(name, number) else {
             let message = format!("unknown host `{name}` in the connect string");
             importer.report(Error, FindingCode::UnknownHost, at, "", message, names.help);
@@ -98,6 +101,7 @@ pub(super) fn check_connect_string(
                 );
             }
         }
+
         if let Some(endpoint) = endpoint_at(endpoints, Some(place)) {
             if endpoint.has_quorum {
                 ensembles.insert(endpoint.ensemble);
@@ -116,6 +120,7 @@ pub(super) fn check_connect_string(
             importer.report(Error, FindingCode::PublishedPortUsed, at, "", message, help);
         }
     }
+
     if ensembles.len() > 1 {
         let message = format!(
             "the connect string lists servers from {} separate ensembles, and each client connects \

@@ -217,6 +217,7 @@ impl DeclaredCluster {
             );
             self.version = DetectedVersion::assumed(3, 9, 1);
         }
+
         let release =
             if is_kraft { self.version.kraft_release() } else { self.version.kafka_release() };
         if let Some(difference) = self.version.difference("Kafka", release.name()) {
@@ -228,6 +229,7 @@ impl DeclaredCluster {
                 difference,
             );
         }
+
         let mut nodes = ImportedNodes::default();
         for node in &self.nodes {
             let name = node.name.clone();
@@ -237,6 +239,7 @@ impl DeclaredCluster {
                 nodes.zookeepers.push(self.zookeeper(node));
                 continue;
             }
+
             let mut broker = Broker {
                 container: node.container,
                 volume: node.volume,
@@ -249,6 +252,7 @@ impl DeclaredCluster {
             let location = node.location.clone();
             nodes.brokers.push(ImportedBroker::on_machine(broker, location, self.version));
         }
+
         let zones =
             self.nodes.iter().filter_map(|node| Some((node.name.clone(), node.zone.clone()?)));
         let cluster = build_cluster(importer, nodes, None, "");
@@ -260,6 +264,7 @@ impl DeclaredCluster {
         let for_clients = format!("PLAINTEXT://{}:9092", node.name);
         let for_voters = format!("CONTROLLER://{}:9093", node.name);
         set("log.dirs", "/kafka");
+
         if !is_kraft {
             let servers = self.zookeepers().map(|server| format!("{}:2181", server.name));
             set("broker.id", &node.id.to_string());
@@ -272,6 +277,7 @@ impl DeclaredCluster {
             let origin = Origin::Default("the simulation".to_owned());
             return broker.set(Property::new("broker.id.generation.enable", "false", origin));
         }
+
         let (roles, listeners) = match node.role {
             DeclaredRole::Combined => ("broker,controller", format!("{for_clients},{for_voters}")),
             DeclaredRole::Controller => ("controller", for_voters),
@@ -281,6 +287,7 @@ impl DeclaredCluster {
         set("process.roles", roles);
         set("listeners", &listeners);
         set("controller.listener.names", "CONTROLLER");
+
         let voters = self.with_role(DeclaredRole::is_controller);
         if self.has_dynamic_voters {
             let addresses: Vec<_> = voters.map(|voter| format!("{}:9093", voter.name)).collect();
@@ -312,6 +319,7 @@ impl DeclaredCluster {
                 Property::new(&format!("server.{}", server.id), &address, generated())
             }));
         }
+
         let version = self.version.bundled_zookeeper();
         let zookeeper = ZooKeeper {
             name: node.name.clone(),

@@ -54,10 +54,12 @@ pub(super) fn check_ensembles(
     let is_only = servers.len() == 1;
     let configs: Vec<_> =
         servers.iter_mut().map(|server| read_config(importer, server, is_only)).collect();
-    let starting = servers.iter().zip(configs);
-    let all: Vec<StartingServer<'_>> = starting
+    let all: Vec<StartingServer<'_>> = servers
+        .iter()
+        .zip(configs)
         .filter_map(|(server, config)| Some(StartingServer { server, config: config? }))
         .collect();
+
     for member in &all {
         let is_alone =
             servers.iter().filter(|other| other.zookeeper.host == member.host()).count() < 2;
@@ -76,9 +78,11 @@ pub(super) fn check_ensembles(
             );
         }
     }
+
     let ensembles = group_into_ensembles(&all, names);
     check_duplicate_ids(importer, &all, &ensembles);
     check_equal_lists(importer, &all, &ensembles);
+
     let endpoints = all.iter().zip(ensembles).filter_map(|(member, ensemble)| {
         let address = member.config.client_port_address.as_deref()?;
         Some(ZooKeeperEndpoint {
@@ -155,6 +159,7 @@ fn report_config_error(
         ),
         _ => (FindingCode::MissingQuorumLimits, "fix the setting so that the server can start"),
     };
+
     let problem = match error.kind {
         ConfigErrorKind::Refused => "startup fails",
         ConfigErrorKind::NotModelled => "cannot be simulated",
@@ -216,6 +221,7 @@ fn report_config_warning(
         }
         ConfigWarningKind::Repeated => (FindingCode::DuplicateKey, Warning, "remove the duplicate"),
     };
+
     // Do not report the default server list of an image.
     let is_logged =
         warning.kind == ConfigWarningKind::Logged && rule != FindingCode::OneServerEntry;
@@ -349,6 +355,7 @@ fn check_equal_lists(importer: &mut Importer<'_>, all: &[StartingServer<'_>], en
         if has_same_ids || !reported.insert(*ensemble) {
             continue;
         }
+
         let message = format!(
             "the server list has ids {}, but the list on {} has {}, so the servers disagree on the \
              quorum",

@@ -201,6 +201,7 @@ fn by_content(text: &str) -> Option<FileKind> {
     if text.lines().any(|line| line.trim_end() == "services:" || line.starts_with("services: ")) {
         return Some(FileKind::Compose);
     }
+
     let zookeeper_keys = [
         "tickTime",
         "dataDir",
@@ -215,6 +216,7 @@ fn by_content(text: &str) -> Option<FileKind> {
     if keys.iter().any(|key| matches!(*key, "bootstrap.servers" | "acks" | "group.id")) {
         return Some(FileKind::Client);
     }
+
     // The file belongs to the server that knows more of its keys.
     let zookeeper = keys
         .iter()

@@ -101,6 +101,7 @@ impl Image {
     pub fn parse(text: &str) -> Self {
         let text = text.trim();
         let name = text.split('@').next().unwrap_or_default();
+        // A colon before a slash belongs to the registry's port, and does not start a tag.
         let (path, tag) = match name.rsplit_once(':') {
             Some((path, tag)) if !tag.contains('/') => (path, tag),
             _ => (name, "latest"),
@@ -109,6 +110,7 @@ impl Image {
             Some((registry, rest)) if is_registry(registry) => (registry, rest),
             _ => ("docker.io", path),
         };
+
         let is_mirrored = !registry.ends_with("docker.io");
         let (repository, vendor, server) = known_image(path, is_mirrored).unwrap_or_else(|| {
             let server = if path.ends_with("zookeeper") {
@@ -120,6 +122,7 @@ impl Image {
             };
             (path, Vendor::Unknown, server)
         });
+
         let repository = repository.strip_prefix("library/").unwrap_or(repository);
         let text = text.to_owned();
         let repository = repository.to_owned();

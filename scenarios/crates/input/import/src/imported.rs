@@ -77,6 +77,7 @@ impl Storage {
                 .copied()
                 .filter(|volume| is_within(directory, volume))
                 .max_by_key(|volume| volume.len());
+            // The innermost mount hides those above it.
             let mount = mounts.iter().filter(|mount| mount.contains(directory));
             let mount = mount.max_by_key(|mount| mount.target.len());
             // Docker mounts an anonymous volume on each directory that the image declares as a
@@ -87,6 +88,7 @@ impl Storage {
             {
                 continue;
             }
+
             storage.lost.push((*directory).to_owned());
             storage.is_in_container |= volume.is_none() && mount.is_none();
             if let Some(mount) = mount.filter(|mount| mount.source.is_some()) {

@@ -385,6 +385,7 @@ impl<'a> Importer<'a> {
                 None => groups.push((vec![node], finding)),
             }
         }
+
         groups.sort_by_key(|(_, finding)| finding.severity);
         let mut findings = Vec::new();
         for (nodes, mut finding) in groups {

@@ -135,6 +135,7 @@ impl Interpolation<'_> {
         if depth > DEPTH_MAX {
             return Err(format!("defaults are nested more than {DEPTH_MAX} levels deep"));
         }
+
         let mut rest = text;
         while let Some((before, after)) = rest.split_once('$') {
             self.text.push_str(before);
@@ -243,6 +244,7 @@ pub(super) fn parse_env_lines(text: &str) -> Vec<EnvLine> {
         if content.is_empty() || content.starts_with('#') {
             continue;
         }
+
         let content = content.strip_prefix("export ").unwrap_or(content);
         // Compose also reads `NAME: value` (compose-go, `locateKeyName`).
         let (name, value) = match content.split_once(['=', ':']) {

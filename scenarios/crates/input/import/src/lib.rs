@@ -106,6 +106,7 @@ pub fn import_files_with(
 ) -> Result<Cluster, Vec<Diagnostic>> {
     let named_files = options.listed_in.as_ref().map_or(files, std::slice::from_ref);
     let project = Project::new(named_files, &options.readable);
+
     let mut sources = Vec::new();
     let mut errors = Vec::new();
     for file in files {
@@ -140,6 +141,7 @@ pub fn import_files_with(
     if !errors.is_empty() {
         return Err(errors);
     }
+
     let source_files = std::cell::RefCell::new(files.to_vec());
     let first_outside = std::cell::OnceCell::new();
     let find = |path: &str| {
@@ -155,6 +157,7 @@ pub fn import_files_with(
         source_files.borrow_mut().push(path.to_owned());
         read_limited(path).ok()
     };
+
     // Masking a secret here keeps it out of every output, wherever a file uses it.
     let secret_names = std::cell::RefCell::new(SortedSet::new());
     let masked_variable = |name: &str| {
@@ -165,11 +168,13 @@ pub fn import_files_with(
         }
         Some(masked)
     };
+
     let cluster =
         import_with(&sources, Environment { file: &find, variable: &masked_variable }, options);
     if let Some(outside) = first_outside.get() {
         return Err(vec![outside_error(&files[0], outside)]);
     }
+
     // A name only suggests a secret. If the value matters, the masked cluster is not the user's.
     let secret_names = Vec::from_iter(secret_names.take());
     let unmasked = Environment { file: &find, variable: &environment_variable };
@@ -293,10 +298,12 @@ fn import_chosen_cluster(
         |name: &str| options.variables.get(name).cloned().or_else(|| (surroundings.variable)(name));
     let surroundings = Environment { variable: &variable, ..surroundings };
     let cluster = import_nodes(sources, surroundings, options, None)?;
+
     let Some(only) = &options.only else { return Ok(cluster) };
     if let Some(nodes) = cluster.kafka_clusters.iter().find(|nodes| nodes.contains(only)) {
         return import_nodes(sources, surroundings, options, Some(nodes.iter().cloned().collect()));
     }
+
     let brokers = cluster.kafka_nodes().map(|broker| &*broker.name);
     let names: Vec<&str> =
         brokers.chain(cluster.zookeepers.iter().map(|server| &*server.name)).collect();
@@ -304,6 +311,7 @@ fn import_chosen_cluster(
     if names.iter().any(|name| name == only || name.starts_with(&format!("{only}-"))) {
         return Ok(cluster);
     }
+
     let error = Diagnostic::error(
         "E0301",
         (&sources[0].name, "".into()),
@@ -322,6 +330,7 @@ impl<'s> InputFiles<'s> {
     fn sort(sources: &'s [Source]) -> Result<Self, Vec<Diagnostic>> {
         let kinds: Vec<_> = sources.iter().map(file_kind::detect_kind).collect();
         let has_inventory = kinds.contains(&Some(FileKind::Inventory));
+
         let mut files = Vec::new();
         let mut errors = Vec::new();
         for (source, kind) in sources.iter().zip(kinds) {
@@ -334,6 +343,7 @@ impl<'s> InputFiles<'s> {
                 ));
                 continue;
             }
+
             let (message, help) = match kind {
                 Some(FileKind::Unsupported(what)) => {
                     (format!("`{name}` is {what}, which is not supported"), declared::SNAPSHOT_HELP)
@@ -399,11 +409,13 @@ fn import_nodes(
         )]);
     };
     let files = InputFiles::sort(sources)?;
+
     let mut importer = Importer::new(surroundings);
     importer.selection = selection;
     let resources = Resources::read(&mut importer, &files.of_kind(FileKind::Kubernetes));
     let tools = ToolOutput::read(&mut importer, &files.of_kind(FileKind::ToolOutput));
     let mut cluster = import_servers(&mut importer, &files, &resources, &tools, options);
+
     if importer.errors.is_empty() {
         tools.apply_to(&mut importer, &mut cluster);
         topics::add_created_topics(&mut importer, &mut cluster);
@@ -427,6 +439,7 @@ fn import_nodes(
         }
         weaknesses::check_weaknesses(&mut importer, &cluster, &Location::line(&first.name, 1));
     }
+
     if importer.expansion.is_exceeded() {
         let message = format!("the files expand to more than {} MiB", EXPANSION_BYTES_MAX >> 20);
         let help = "look for variables, templates or included files that repeat each other";
@@ -437,6 +450,7 @@ fn import_nodes(
         importer.errors.sort_by_key(|error| (error.span.start, error.code));
         return Err(importer.errors);
     }
+
     // Runbooks use these names as shell words, whichever importer has chosen them.
     for name in cluster.nodes().flat_map(|(node, host)| [node, host]) {
         if let Err(invalid) = name.parse::<HostName>() {
@@ -448,9 +462,10 @@ fn import_nodes(
             return Err(vec![Diagnostic { help: Some(invalid.help().to_owned()), ..error }]);
         }
     }
+
     cluster.findings = importer.take_findings();
-    let ignored = std::mem::take(&mut importer.ignored).into_iter();
-    cluster.ignored_settings = ignored
+    cluster.ignored_settings = std::mem::take(&mut importer.ignored)
+        .into_iter()
         .filter(|setting| setting.node.is_empty() || importer.is_selected(&setting.node))
         .collect();
     Ok(cluster)
@@ -469,6 +484,8 @@ fn import_servers(
         Auxiliary, Broker, Compose, HelmValues, Inventory, Kubernetes, Snapshot, Terraform,
         ZooKeeper,
     };
+
+    // In order of preference.
     let mut kinds =
         vec![Snapshot, Compose, Kubernetes, HelmValues, Terraform, Inventory, Broker, ZooKeeper];
     if resources.are_only_topics() {
@@ -476,6 +493,7 @@ fn import_servers(
     }
     let main = kinds.iter().copied().find(|kind| !files.of_kind(*kind).is_empty());
     let mut read = main.map(|kind| files.of_kind(kind)).unwrap_or_default();
+
     let cluster = match main {
         Some(Snapshot) => {
             read.truncate(1);
@@ -504,6 +522,7 @@ fn import_servers(
         }
         None => tools.import(importer),
     };
+
     if cluster.is_none() && importer.errors.is_empty() {
         let error = file_error(
             FindingCode::NoCluster,
@@ -514,6 +533,7 @@ fn import_servers(
             format!("pass the broker configuration files too, or {}", declared::SNAPSHOT_HELP);
         importer.errors.push(Diagnostic { help: Some(help), ..error });
     }
+
     for (kind, source) in &files.0 {
         let is_about_nodes = kinds.contains(kind)
             || *kind == FileKind::Variables

@@ -67,8 +67,10 @@ fn ids_of_services(importer: &mut Importer<'_>, file: &Source) -> SortedMap<Stri
         }
         let listed =
             service.items_of("environment").iter().filter_map(|item| item.text()?.split_once('='));
-        let mapped = service.entries_of("environment").iter();
-        let mapped = mapped.filter_map(|(key, value)| Some((&*key.text, value.text()?)));
+        let mapped = service
+            .entries_of("environment")
+            .iter()
+            .filter_map(|(key, value)| Some((&*key.text, value.text()?)));
         let id = listed.chain(mapped).find(|(name, _)| ID_VARIABLES.contains(name));
         if let Some((_, id)) = id
             && let Ok((id, _)) =
@@ -94,10 +96,12 @@ pub(super) fn import_machines(importer: &mut Importer<'_>, files: &[&Source]) ->
         importer.name_prefix.clear();
     }
     add_listed_addresses(&mut nodes);
+
     let location = Location::line(&files[0].name, 1);
     let message =
         format!("{} files with different ids: each is treated as a separate machine", files.len());
     importer.remark(Information, FindingCode::OverlookedInput, &location, "", message);
+
     if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         let hosts = &mut nodes.hosts;
         nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
@@ -116,6 +120,7 @@ pub(super) fn import_machines(importer: &mut Importer<'_>, files: &[&Source]) ->
             "pass the files for all machines",
         );
     }
+
     build_cluster(importer, nodes, None, NAME_HELP)
 }
 
@@ -143,6 +148,7 @@ fn add_machine(
             names.push(&name.value);
         }
     }
+
     let mut addresses = vec![machine.clone()];
     for service in services {
         let ContainerServers { zookeeper, broker } = match start_container(importer, service) {
@@ -163,6 +169,7 @@ fn add_machine(
             nodes.hosts.push(host);
             name
         };
+
         if let Some(mut server) = zookeeper {
             server.zookeeper.name = format!("{machine}-{}", server.zookeeper.name);
             server.zookeeper.host.clone_from(&host);
@@ -189,6 +196,7 @@ fn add_machine(
             nodes.brokers.push(broker);
         }
     }
+
     // An address that does not name a container is one of the machine's.
     addresses
         .retain(|name| !names.contains(&name.as_str()) && !is_loopback(name) && !is_wildcard(name));

@@ -148,6 +148,7 @@ fn unescape(letters: &[char]) -> String {
             text.push(*letter);
             continue;
         }
+
         let Some(escape) = letters.get(at) else { break };
         at += 1;
         if let ('u', Some(unit)) = (escape, code_unit(letters, at)) {

@@ -35,9 +35,11 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
         return None;
     };
     check_keys(importer, &root)?;
+
     for line in root.items_of("assumed") {
         importer.assume(&line.span, line.text().unwrap_or_default());
     }
+
     let stated_version = version.stated();
     let lacks_elr = root.at("features").is_some_and(|features| {
         matches!(features.get_text("eligible.leader.replicas.version"), None | Some("0"))
@@ -48,11 +50,13 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
         importer.assume(&location, message);
         version = DetectedVersion::parse("4.0").expect("the literal is a valid version");
     }
+
     let mut declared = DeclaredCluster::new(version, location);
     declared.platform.cluster_id = root.text_at("cluster-id").map(str::to_owned);
     declared.platform.metadata_version = feature_level(&root, "metadata.version");
     declared.has_dynamic_voters =
         feature_level(&root, "kraft.version").is_some_and(|level| level != 0);
+
     let common = read_settings(importer, root.at("settings"));
     let mut state = CapturedState::default();
     for (key, role) in [
@@ -73,12 +77,14 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
             }
         }
     }
+
     if !declared.has_quorum() || root.items_of("brokers").is_empty() {
         let message =
             "this snapshot has no brokers, or has neither controllers nor ZooKeeper servers";
         importer.refuse(FindingCode::NoCluster, &(base..base), message, "", "take a new snapshot");
         return None;
     }
+
     let mut cluster = Cluster { state, ..declared.build(importer) };
     for node in cluster.kafka_nodes_mut() {
         node.stated_version = stated_version;
@@ -86,10 +92,12 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
     share_machines(importer, root.items_of("brokers"), &mut cluster);
     let groups = root.items_of("groups").iter().filter_map(|group| group.text_at("name"));
     cluster.state.groups.extend(groups.map(str::to_owned));
+
     for topic in root.items_of("topics") {
         let draft = read_topic(importer, topic)?;
         add_topic_draft(importer, draft, &mut cluster);
     }
+
     // Volumes come last, because their usable space depends on the sizes of the topics.
     for entry in root.items_of("brokers") {
         add_volume(importer, entry, &mut cluster);
@@ -215,6 +223,7 @@ fn add_node(
         );
         return None;
     };
+
     let location: Location = importer.location(&entry.span);
     if role == DeclaredRole::Controller
         && let Some(broker) = cluster.nodes.iter_mut().find(|node| node.id == id)
@@ -222,6 +231,7 @@ fn add_node(
         broker.role = DeclaredRole::Combined;
         return Some(broker.name.clone());
     }
+
     let prefix = match role {
         DeclaredRole::ZooKeeper => "zk",
         DeclaredRole::Controller => "controller",
@@ -235,6 +245,7 @@ fn add_node(
     if let Some(rack) = entry.text_at("rack") {
         node.settings.push(Property::new("broker.rack", rack, importer.origin(&entry.span)));
     }
+
     let name = node.name.clone();
     cluster.nodes.push(node);
     Some(name)

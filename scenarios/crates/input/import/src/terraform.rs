@@ -104,6 +104,7 @@ pub(super) fn import_terraform(
     let (cluster, inputs) = module.find_cluster(importer)?;
     let group = cluster.child("broker_node_group_info").unwrap_or(cluster);
     let value = |block: Placed<'_>, key| module.evaluate(importer, block.get(key)?, 0);
+
     let zones = match value(group, inputs.map_or("client_subnets", |inputs| inputs.subnets)) {
         Some(TerraformValue::List(count @ 1..)) => Some(count.min(3)),
         _ => None,
@@ -116,6 +117,7 @@ pub(super) fn import_terraform(
         }
         (None, None) => zones,
     };
+
     let version = value(cluster, "kafka_version").and_then(TerraformValue::text);
     let instance = value(group, "instance_type").or(value(group, "broker_node_instance_type"));
     let is_express =
@@ -123,18 +125,21 @@ pub(super) fn import_terraform(
     let is_tiered = value(cluster, "storage_mode")
         .and_then(TerraformValue::text)
         .is_some_and(|mode| mode == "TIERED");
+
     let storage = group.child("storage_info").and_then(|info| info.child("ebs_storage_info"));
     let gibibytes = storage.and_then(|storage| value(storage, "volume_size"));
     let gibibytes = gibibytes.or(value(group, "ebs_volume_size")).and_then(TerraformValue::number);
     // With tiered storage, the disks hold only a part of the data.
     let disk_size =
         gibibytes.filter(|_| !is_tiered).map(|size| (size as u64).saturating_mul(1 << 30));
+
     let Some(brokers @ 1..=NODES_MAX) = brokers else {
         return refuse_unknown(importer, cluster, "number_of_broker_nodes");
     };
     let Some(numbers) = version.as_deref().and_then(DetectedVersion::parse) else {
         return refuse_unknown(importer, cluster, "kafka_version");
     };
+
     let location = importer.location(&cluster.span(""));
     let zones = zones.unwrap_or_else(|| {
         let zones = if brokers.is_multiple_of(3) { 3 } else { 2 };
@@ -145,10 +150,12 @@ pub(super) fn import_terraform(
         }
         zones
     });
+
     let mut settings = defaults(zones, is_express || is_tiered);
     settings.extend(module.configuration(importer, cluster, inputs)?);
     let mut declared = DeclaredCluster::new(numbers, location.clone());
     declared.platform.kind = PlatformKind::Msk;
+
     let zone = |index: usize| Some(format!("zone-{}", index + 1));
     for (id, index) in (1..).zip(0..brokers) {
         let mut node =
@@ -159,6 +166,7 @@ pub(super) fn import_terraform(
         node.use_zone_as_rack(&Origin::Derived("the zone of its subnet".to_owned()));
         declared.nodes.push(node);
     }
+
     let is_kraft =
         numbers.is_at_least(4, 0) || version.is_some_and(|version| version.ends_with("kraft"));
     let (role, noun) = if is_kraft {
@@ -171,6 +179,7 @@ pub(super) fn import_terraform(
     }
     importer
         .assume(&location, format!("Amazon manages the {noun}: assuming 3 of them, one per zone"));
+
     // Amazon does not document the settings of the internal topics.
     importer.is_incomplete = true;
     let mut cluster = declared.build(importer);
@@ -214,11 +223,13 @@ impl Module {
                 sources.extend(importer.read(&name).map(|text| Source { name, text }));
             }
         }
+
         let json = join_path(&sources[0].name, "terraform.tfvars.json");
         if importer.read(&json).is_some() {
             let message = "variables in `terraform.tfvars.json` are not imported";
             importer.leave_out(&Location::line(&json, 1), message);
         }
+
         // Use Terraform's precedence order, in which later values override earlier ones.
         sources.sort_by_key(|source| match &source.name {
             name if name.ends_with(".tf") => (0, None),
@@ -226,6 +237,7 @@ impl Module {
             name if name.ends_with(".auto.tfvars") => (2, Some(name.clone())),
             _ => (3, None),
         });
+
         let mut files = Vec::new();
         for Source { name, text } in sources {
             let base = importer.add_file(&name, &text);
@@ -319,6 +331,7 @@ impl Module {
                 }
             }
         };
+
         let Some(expression) = block.get(key) else { return Some(Vec::new()) };
         let pairs: Option<Vec<(String, String)>> = match self.evaluate(importer, expression, 0) {
             Some(TerraformValue::Text(text)) => Some(
@@ -333,6 +346,7 @@ impl Module {
             _ => None,
         };
         let Some(pairs) = pairs else { return refuse_unknown(importer, block, key) };
+
         let span = block.span(key);
         let property = |(key, value): &(String, String)| {
             let at = span.start + importer.text_in(&span).find(key.trim()).unwrap_or_default();
@@ -392,12 +406,14 @@ impl Module {
         if depth > DEPTH_MAX || !importer.expansion.admit(length) {
             return None;
         }
+
         let evaluate = |inner: &Expression| self.evaluate(importer, inner, depth + 1);
         let element = |element: &Element| match element {
             Element::Literal(text) => Some(text.to_string()),
             Element::Interpolation(inner) => evaluate(&inner.expr)?.text(),
             Element::Directive(_) => None,
         };
+
         Some(match expression {
             Expression::Bool(flag) => TerraformValue::Text(flag.value().to_string()),
             Expression::Number(number) => TerraformValue::Text(number.value().to_string()),
@@ -485,6 +501,7 @@ impl Module {
             }
             _ => return None,
         };
+
         for operator in rest {
             let (TraversalOperator::GetAttr(key), TerraformValue::Map(entries)) = (operator, value)
             else {

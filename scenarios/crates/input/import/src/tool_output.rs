@@ -93,6 +93,7 @@ impl ToolOutput {
         let mut section = ConfigSection::None;
         let is_about_quorum =
             source.text.contains("CurrentVoters:") || source.text.contains("LogEndOffset");
+
         for line in source.text.split_inclusive('\n') {
             let content = line.trim();
             let first = start + (line.len() - line.trim_start().len());
@@ -108,6 +109,7 @@ impl ToolOutput {
                 section = next;
                 continue;
             }
+
             let setting = content.split(" sensitive=").next().and_then(|pair| pair.split_once('='));
             match (&section, setting) {
                 (_, Some((_, "null" | ""))) => {}
@@ -138,6 +140,7 @@ impl ToolOutput {
         if let ["MaxFollowerLagTimeMs:", time] = words[..] {
             self.has_silent_voter = !matches!(time.parse::<i64>(), Ok(0..=VOTER_SILENCE_MS));
         }
+
         if let Some(list) = line.strip_prefix("CurrentVoters:") {
             self.voters.extend(node_ids(list));
         } else if let Some(list) = line.strip_prefix("CurrentObservers:") {
@@ -179,6 +182,7 @@ impl ToolOutput {
         brokers.extend(self.observers.iter().chain(self.broker_settings.keys().flatten()).copied());
         let settings = self.settings_of(*brokers.first()?);
         let setting = |key: &str| Some(&*settings.iter().rfind(|line| line.key == key)?.value);
+
         let servers = setting("zookeeper.connect").map(|list| list.split(',').count());
         let listed = ListedController::all(&setting).into_iter().filter_map(|voter| voter.id);
         let voters: Vec<i32> = if self.voters.is_empty() && servers.is_none() {
@@ -186,6 +190,7 @@ impl ToolOutput {
         } else {
             self.voters.iter().copied().collect()
         };
+
         let is_kraft = !voters.is_empty()
             || setting("process.roles").is_some()
             || (servers.is_none() && self.has_topic_ids);
@@ -195,6 +200,7 @@ impl ToolOutput {
             (false, false) => DetectedVersion::assumed(2, 5, 0),
             _ => DetectedVersion::assumed(3, 9, 1),
         });
+
         let location = &self.location;
         let mut declared = DeclaredCluster::new(version, location.clone());
         let ids: SortedSet<i32> = brokers.iter().chain(&voters).copied().collect();
@@ -207,6 +213,7 @@ impl ToolOutput {
             let node = DeclaredNode::new(format!("{prefix}-{id}"), id, role, location);
             declared.nodes.push(DeclaredNode { settings: self.settings_of(id), ..node });
         }
+
         if voters.is_empty() {
             let (role, noun) = if is_kraft {
                 (DeclaredRole::Controller, "dedicated controllers")
@@ -218,6 +225,7 @@ impl ToolOutput {
             let hint = "for KRaft, add the output of `kafka-metadata-quorum describe --status`";
             importer.assume(location, format!("assuming a quorum of {count} {noun}; {hint}"));
         }
+
         if self.broker_settings.is_empty() {
             let message = format!(
                 "assuming brokers with no racks and Kafka {version} defaults; for the real \
@@ -226,6 +234,7 @@ impl ToolOutput {
             );
             importer.assume(location, message);
         }
+
         let cluster = declared.build(importer);
         if self.broker_settings.is_empty() {
             // Withdraw the findings that would be based only on assumed settings.
@@ -258,12 +267,14 @@ impl ToolOutput {
                  of `kafka-metadata-quorum describe --replication`";
             importer.leave_out(&self.location, message);
         }
+
         let active = self
             .active_controller
             .and_then(|id| cluster.kafka_nodes().find(|node| node.id() == Some(id)));
         if let Some(node) = active {
             cluster.state.active_controller = Some(node.name.clone());
         }
+
         for node in cluster.kafka_nodes_mut() {
             // The cluster-wide defaults come first, so that the broker's settings override them.
             let described =

@@ -158,6 +158,7 @@ pub(super) fn add_topic_draft(
     let span = draft.span.clone();
     let states = std::mem::take(&mut draft.states);
     let Some(mut topic) = finish_topic(importer, draft, &cluster.brokers) else { return };
+
     if let Some(place) = cluster.topics.iter().position(|known| known.name == topic.name) {
         if topic.assignment.is_empty() || !cluster.topics[place].assignment.is_empty() {
             let message =
@@ -173,6 +174,7 @@ pub(super) fn add_topic_draft(
         }
         cluster.topics.remove(place);
     }
+
     adopt_internal_topic(importer, &mut topic, &span, cluster);
     if !states.is_empty() && !topic.assignment.is_empty() {
         cluster.state.partitions.insert(topic.name.to_string(), states);
@@ -324,6 +326,7 @@ fn read_partition_line(
             help,
         );
     };
+
     // If columns are missing, assume that the partition is healthy. The tool prints `none` or -1 if
     // there is no leader.
     let isr = match line.get("Isr") {
@@ -355,6 +358,7 @@ fn finish_topic(
     let partitions = partitions.unwrap_or_default().max(highest);
     let most = assignment.values().map(Vec::len).max().unwrap_or_default();
     let factor = factor.unwrap_or_else(|| i16::try_from(most).unwrap_or(i16::MAX));
+
     if partitions < 1 || factor < 1 {
         let message = format!("topic `{name}` has no partitions or no replicas");
         let help = "include both the PartitionCount line and the partition lines";
@@ -367,6 +371,8 @@ fn finish_topic(
         importer.refuse(FindingCode::IncompleteFiles, &span, message, "too many to simulate", help);
         return None;
     }
+
+    // Complete a truncated listing.
     if let Some(first) = assignment.values().next().cloned()
         && described < partitions
     {
@@ -380,6 +386,7 @@ fn finish_topic(
             assignment.entry(number).or_insert_with(|| first.clone());
         }
     }
+
     let topic = Topic { name, partitions, replication_factor: factor, assignment, sizes, config };
     check_replicas(importer, &topic, &span, brokers);
     Some(topic)
@@ -398,6 +405,7 @@ fn check_replicas(
     missing.sort_unstable();
     missing.dedup();
     let missing: Vec<String> = missing.into_iter().map(ToString::to_string).collect();
+
     let name = &topic.name;
     let factor = topic.replication_factor;
     let count = brokers.len();
@@ -412,6 +420,7 @@ fn check_replicas(
     } else {
         return;
     };
+
     let help = "pass the files for all brokers, or omit the topic";
     importer.report(Error, FindingCode::IncompleteFiles, span, "", message, help);
 }

@@ -41,6 +41,7 @@ fn check_voters(importer: &mut Importer<'_>, cluster: &Cluster, start: &Location
     if zones.len() < 2 || voters.len() < 2 {
         return;
     }
+
     for (zone, nodes) in zones {
         let in_zone: Vec<&str> = nodes.into_iter().filter(|node| voters.contains(node)).collect();
         if voters.len() - in_zone.len() < majority_of(voters.len()) {
@@ -74,6 +75,7 @@ fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&
             .or_default()
             .push(topic);
     }
+
     let is_capped = cluster.brokers.iter().any(Broker::caps_min_isr);
     let are_pods = cluster
         .brokers
@@ -92,9 +94,14 @@ fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&
             importer.report(Warning, FindingCode::MinIsrTooHigh, &location, "", message, help);
         }
     }
-    if cluster.brokers.len() < 2 {
-        return;
+
+    if cluster.brokers.len() > 1 {
+        check_unreplicated(importer, topics);
     }
+}
+
+/// Reports topics with a single replica.
+fn check_unreplicated(importer: &mut Importer<'_>, topics: &[&Topic]) {
     let single = topics.iter().copied().filter(|topic| topic.replication_factor == 1);
     let (offsets, others): (Vec<_>, Vec<_>) =
         single.partition(|topic| topic.name == CONSUMER_OFFSETS);
@@ -112,6 +119,7 @@ fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&
             "add replicas with a partition reassignment",
         );
     }
+
     if let Some((names, location)) = describe(importer, &others) {
         let message = format!(
             "the replication factor of {names} is 1, so a partition is offline while its broker \
@@ -134,6 +142,7 @@ fn check_zones(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&Topic]
     if zones.len() < 2 {
         return;
     }
+
     let mut zone_of: SortedMap<i32, &str> = SortedMap::new();
     for broker in &cluster.brokers {
         let zone = zones.iter().find(|(_, nodes)| nodes.contains(&&*broker.name));
@@ -143,6 +152,7 @@ fn check_zones(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&Topic]
             zone_of.insert(id, zone);
         }
     }
+
     let mut crowded = Vec::new();
     for topic in topics {
         let min_isr = cluster.min_insync_replicas(topic);
@@ -158,6 +168,7 @@ fn check_zones(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&Topic]
             crowded.push(*topic);
         }
     }
+
     if let Some((names, location)) = describe(importer, &crowded) {
         let message = format!(
             "replicas of {names} share a zone, and losing that zone leaves fewer replicas than \
@@ -188,6 +199,7 @@ fn check_state(
             help,
         );
     }
+
     let mut affected = Vec::new();
     let mut behind: SortedSet<i32> = SortedSet::new();
     let mut partitions = 0;
@@ -210,6 +222,7 @@ fn check_state(
             affected.push(*topic);
         }
     }
+
     if let Some((names, location)) = describe(importer, &affected) {
         let ids = join_names(&behind.iter().map(ToString::to_string).collect::<Vec<_>>());
         let all: i32 = affected.iter().map(|topic| topic.partitions).sum();
@@ -243,6 +256,7 @@ fn check_unclean_election(
     let help = format!(
         "set `{UNCLEAN_ELECTION}` to false, unless availability matters more than durability"
     );
+
     let default =
         cluster.deciding_node(UNCLEAN_ELECTION).and_then(|node| node.property(UNCLEAN_ELECTION));
     if let Some(line) = default.filter(|line| line.value.trim().eq_ignore_ascii_case("true")) {
@@ -257,6 +271,7 @@ fn check_unclean_election(
             help,
         );
     }
+
     let unclean: Vec<&Topic> = topics
         .iter()
         .copied()

@@ -171,6 +171,7 @@ pub fn parse(text: &str, base: usize) -> Result<Vec<Rc<YamlNode>>, YamlError> {
     let mut documents = Vec::new();
     let mut tree = TreeBuilder { text, base, ..TreeBuilder::default() };
     let settings = options! { flow_nesting_limit: DEPTH_MAX, block_nesting_limit: DEPTH_MAX };
+
     for event in Parser::new_from_str_with_options(text, settings) {
         let (event, span) = event
             .map_err(|error| yaml_error(tree.offset(*error.marker()), &error.kind().to_string()))?;

@@ -33,6 +33,7 @@ pub(super) fn parse_file(importer: &mut Importer<'_>, base: usize) -> Option<Vec
         );
         return None;
     }
+
     let mut starts = Vec::new();
     let mut visited = 0;
     for root in &documents {

@@ -449,6 +449,8 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
         }
         _ => {}
     }
+
+    // The remaining commands take a `topic`.
     let is_needed = !matches!(verb, "describe-topic" | "elect-leaders");
     if is_needed {
         fields.require("topic", "add the topic name, such as `topic = \"orders\"`");
@@ -463,6 +465,7 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
     let topic = topic.map(|topic| topic.value);
     // A missing or invalid `topic` has already been reported, so any placeholder value works.
     let name = topic.clone().unwrap_or_default();
+
     Some(match verb {
         "create-topic" => {
             let name = name.parse().or_else(|_| "placeholder".parse()).ok();
@@ -523,12 +526,14 @@ fn read_reassignment(topic: String, fields: &mut TableReader<'_>) -> Option<Admi
         "The replication throttle, in bytes per second per broker",
         limits::THROTTLE,
     );
+
     if fields.flag("verify", "Remove the throttles if all reassignments are complete") {
         for key in ["replicas", "partition", "cancel", "admin-client", "throttle"] {
             fields.not_both("verify", key);
         }
         return Some(AdminToolCommand::VerifyReassignment { topic });
     }
+
     fields.not_both("throttle", "cancel");
     fields.not_both("throttle", "admin-client");
     fields.not_both("replicas", "cancel");
@@ -537,6 +542,7 @@ fn read_reassignment(topic: String, fields: &mut TableReader<'_>) -> Option<Admi
             "add the new assignment, such as `replicas = [[2, 3, 4]]`, or set `cancel = true`",
         );
     }
+
     let replicas: SortedMap<_, _> = if cancels {
         first.map(|number| (number, None)).into_iter().collect()
     } else {
@@ -590,6 +596,7 @@ pub(crate) fn write(admin: &AdminAction, table: &mut Table) {
         }
         _ => {}
     }
+
     table.unless_empty("bootstrap", Value::texts(&admin.bootstrap));
     Keys::write(common_keys, admin, table);
 }

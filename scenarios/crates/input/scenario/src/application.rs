@@ -416,8 +416,10 @@ pub(crate) fn read(
             "The application name. Its instances are the nodes NAME-1, NAME-2, …",
         ),
     };
+
     let mut application = Application::new("");
     Keys::read(keys, &mut application, fields);
+
     // These two are shorthands, which are saved as parts of each sample.
     let key = text(fields, "key", "The record key of the samples that have none");
     let headers = fields.plain_texts("headers", "Headers for all samples, each as NAME=VALUE");
@@ -425,6 +427,7 @@ pub(crate) fn read(
         sample.key = sample.key.take().or(key.clone());
         sample.headers.extend_from_slice(&headers);
     }
+
     application.name = name.as_ref()?.value.clone();
     if let Some(overrides) = overrides {
         (overrides.apply)(&mut application);

@@ -109,11 +109,13 @@ impl Dependency {
             "tcp" => (Protocol::Tcp, ""),
             _ => return None,
         };
+
         let split = |address: &str| {
             let (host, port) = address.rsplit_once(':').unwrap_or((address, default_port));
             let is_host = !host.is_empty() && !host.contains(['@', '/']);
             is_host.then_some((host.to_lowercase(), port.parse::<u16>().ok()?))
         };
+
         let (address, server) = rest.split_once('=').unwrap_or((rest, rest));
         let server = match server.strip_prefix("stub:").or((server == "stub").then_some("{}")) {
             Some(_) if matches!(protocol, Protocol::Postgres | Protocol::Tcp) => return None,
@@ -121,10 +123,12 @@ impl Dependency {
             None => split(server)
                 .map(|(host, port)| DependencyServer::Real(format!("{host}:{port}")))?,
         };
+
         if address.starts_with('/') {
             return Some(Self { protocol, address: address.to_owned(), server });
         }
         let (host, port) = split(address)?;
+        // All spellings of the loopback address name the same dependency.
         let is_loopback = host.starts_with("127.") || host == "[::1]" || host == "0.0.0.0";
         let host = if is_loopback { "localhost" } else { &host };
         Some(Self { protocol, address: format!("{host}:{port}"), server })

@@ -119,6 +119,7 @@ impl Secrets {
             .map(|number| format!("REHEARSAL_SECRET_{number}"))
             .filter(|name| !original.contains(name))
             .filter(|name| self.variables.iter().all(|(taken, _)| taken != name));
+
         let mut variables = Vec::new();
         let mut refer = |secret: &str| {
             let index = known.iter().position(|(_, value)| value == secret).unwrap_or_else(|| {
@@ -134,6 +135,7 @@ impl Secrets {
             }
             format!("{REFERENCE_START}{name}}}")
         };
+
         application.process.command = self.replace(&application.process.command, &mut refer);
         for (option, setting) in other_settings(application) {
             *setting = self.replace(&[option.to_owned(), setting.clone()], &mut refer).remove(1);
@@ -173,6 +175,7 @@ fn declared_secrets(words_before: &[String], word: &str) -> Vec<Range<usize>> {
     let option = option.map_or("", String::as_str);
     let is_script =
         matches!(option, "-c" | "-ec" | "-euc" | "-exc" | "-lc" | "-xc" | "--reset" | "--results");
+
     let mut ranges = if is_script { find_secrets_in_script(word) } else { find_secrets(word) };
     if is_secret(option) && !word.starts_with("--") {
         ranges.clear();
@@ -192,6 +195,7 @@ fn declared_secrets(words_before: &[String], word: &str) -> Vec<Range<usize>> {
         ranges.clear();
         ranges.push(user.len() + 1..word.len());
     }
+
     // References are replaced when the program starts, by rehearsal or by a shell.
     let is_reference = |text: &str| {
         let is_variable = |name: &str| {

@@ -30,9 +30,11 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
             check_bootstrap(addresses, fields);
         }
     }
+
     for name in client.work.topic().into_iter().chain(client.work.written_topics()) {
         topic::check_name(&fields.locate("topic", name.to_owned()), fields.cx);
     }
+
     match &client.work {
         ClientWorkload::Produce(produce) => {
             check_load(produce, fields);
@@ -85,6 +87,7 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
             .report_missing("keys")
             .help("tombstones need keyed records; add a key count, such as `keys = 10`");
     }
+
     if let Some(transactions) = &produce.transactions {
         if produce.idempotent != Some(true) {
             let message = "a transactional producer must be idempotent";
@@ -98,6 +101,7 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
         fields.check_interval("commit-after", transactions.duration);
     }
     check_delivery(produce, fields);
+
     let needs_idempotence = produce.idempotent == Some(true) || produce.transactions.is_some();
     if needs_idempotence && let Some((key, help)) = idempotence_blocker(produce) {
         let producer = if produce.transactions.is_some() {
@@ -109,6 +113,7 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
         let report = cx.error("E0114", &fields.key_span(key), message);
         report.label("the producer would not start").help(help);
     }
+
     let batch_size = produce.properties.number(&client::BATCH_SIZE).unwrap_or(DEFAULT_BATCH_BYTES);
     let batch = u64::from(produce.bytes.max(batch_size));
     if produce.properties.number(&client::BUFFER_MEMORY).is_some_and(|buffer: u64| buffer < batch) {
@@ -153,10 +158,12 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
             report.help("remove `rate`, `every`, `records`, `batches` and `max-block`");
         }
     }
+
     let has_transactions =
         consume.output.as_ref().is_some_and(|output| output.transactions.is_some());
     let commit_interval = ("commit-interval", consume.properties.has(&client::COMMIT_INTERVAL));
     fields.not_both_set(("output", has_transactions), commit_interval);
+
     let has_group = consume.group.is_some() || fields.has("group-id");
     fields.not_both_set(("group-id", has_group), ("partitions", consume.partitions.is_some()));
     let of_groups = [
@@ -180,6 +187,7 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
     if consume.group.as_ref().is_some_and(|group| !(1..=255).contains(&group.len())) {
         cx.error("E0305", &fields.text_span("group-id"), "a group id must be 1 to 255 bytes long");
     }
+
     let heartbeat =
         consume.properties.time(&client::HEARTBEAT_INTERVAL).unwrap_or(DEFAULT_HEARTBEAT_INTERVAL);
     if let Some(timeout) = consume.properties.time(&client::GROUP_SESSION_TIMEOUT)
@@ -189,6 +197,7 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
             format!("`session-timeout` must be greater than the heartbeat interval ({heartbeat})");
         cx.error("E0105", &fields.text_span("session-timeout"), message);
     }
+
     if let Some(partitions) = &consume.partitions {
         fields.check_range("partitions", partitions.iter().min().copied(), 0..=u64::MAX);
         if partitions.is_empty() {
@@ -197,6 +206,7 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
                 .help("remove `partitions` to consume all partitions");
         }
     }
+
     if let Some(GroupProtocol::Consumer { assignor }) = &consume.protocol {
         check_consumer_protocol(consume, assignor.as_deref(), fields);
     }

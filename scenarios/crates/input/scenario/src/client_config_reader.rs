@@ -177,6 +177,7 @@ pub(crate) fn read_with<T>(
     let Some(config) = fields.value("config", description, config_schema) else {
         return read(fields, for_java);
     };
+
     let cx = fields.cx;
     let mut translated: Vec<(Located<&str>, Translated)> = Vec::new();
     let mut names = Vec::new();
@@ -194,12 +195,15 @@ pub(crate) fn read_with<T>(
             }
             continue;
         };
+
         let translation = translate(&name, key, &value.value);
         if let Some(closest) = closest_simulated_value(key, &translation) {
             let message = format!("{name}={} is not simulated", value.value);
             cx.error("E0107", &value.span, message).help(format!("use {closest}"));
             continue;
         }
+
+        // Setting the same text under both names is not a conflict.
         let written = fields.entries().get(key).and_then(|written| written.get_ref().as_str());
         if written == Some(&value.value) {
             continue;
@@ -216,6 +220,7 @@ pub(crate) fn read_with<T>(
         names.push((name.to_string(), value.span.clone()));
         translated.push((Located { value: key, span: value.span }, translation));
     }
+
     // Unlike the Java producer, librdkafka is not idempotent by default.
     let librdkafka_name =
         names.iter().find(|(name, _)| PRODUCER_ALIASES.iter().any(|(alias, _)| alias == name));
@@ -227,10 +232,14 @@ pub(crate) fn read_with<T>(
         let key = Located { value: "idempotent", span: span.clone() };
         translated.push((key, Translated::Flag(false)));
     }
+
     if let Some(first) = ignored.first() {
         let properties = ignored.iter().map(|name| name.value.clone()).collect();
         cx.approximate(NotSimulated::IgnoredClientProperties { properties }, &first.span);
     }
+
+    // Build the table as if the scenario's own keys had been used. They keep the spans of the
+    // properties, so that errors point at what the user wrote.
     let mut table: DeTable<'_> = fields.entries().clone();
     table.remove("config");
     for (key, value) in &translated {
@@ -248,6 +257,8 @@ pub(crate) fn read_with<T>(
         );
     }
     check_assignor_property(&table, &names, cx);
+
+    // Unknown keys are reported by the reader of the new table.
     fields.ignore_others();
     TableReader::new(cx, &table, fields.span.clone(), &fields.name)
         .read_all(|fields| read(fields, for_java))

@@ -32,6 +32,7 @@ pub fn schema() -> Json {
 pub fn read(fields: &mut TableReader<'_>) -> Option<ClientEntry> {
     let id = fields.required_text("id", "The name of the client and of its node");
     let start = fields.duration("start", "The time at which the client starts (default: 0s)");
+
     let written: Vec<_> = WORKLOADS.into_iter().filter(|(work, _)| fields.has(work)).collect();
     let [(work, description)] = written[..] else {
         if let [(first, _), (second, _), ..] = written[..] {
@@ -48,9 +49,11 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClientEntry> {
         fields.ignore_others();
         return None;
     };
+
     fields.require(work, "");
     let workload = fields.table(work, description, |fields| read_workload(work, fields));
     fields.name = format!("this `{work}` client");
+
     let (servers, timeout) = if matches!(work, "produce" | "consume") {
         let addresses = read_bootstrap(fields);
         (addresses.map_or(KnownServers::All, KnownServers::BootstrapServers), None)
@@ -64,6 +67,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClientEntry> {
         let connect = connect.map(|connect| KnownServers::ConnectString(connect.value));
         (connect.or(servers.map(KnownServers::Selected)).unwrap_or(KnownServers::All), timeout)
     };
+
     Some(ClientEntry {
         id: id?,
         work: workload?,
@@ -428,6 +432,7 @@ fn read_consume(
         ..Default::default()
     };
     Keys::read(subscription_keys, &mut consume, fields);
+
     let is_static = fields.flag(
         "static",
         "Use static membership (group.instance.id), so that a restart causes no rebalance",
@@ -437,9 +442,11 @@ fn read_consume(
     fields.not_both("instance-id", "static");
     consume.is_static = is_static || instance_id.is_some();
     consume.instance_id = instance_id.map(|id| id.value);
+
     consume.protocol = read_protocol(fields);
     consume.properties.read(CONSUMER_PROPERTIES, fields);
     Keys::read(processing_keys, &mut consume, fields);
+
     consume.topic = topic?;
     client_checks::check_consumer(&consume, fields);
     Some(consume)
@@ -501,9 +508,11 @@ fn read_properties<T>(
             .map(|(key, value)| (Spanned::new(NOWHERE, key.into()), Spanned::new(NOWHERE, value)))
             .collect()
     }
+
     let config = table(lines.iter().map(|(key, text)| (key, DeValue::String(text.into()))));
     let entries = [("topic", DeValue::String(topic.into())), ("config", DeValue::Table(config))];
     let workload = table(entries.into_iter());
+
     let cx = FileContext::new("", "");
     let mut fields = TableReader::new(&cx, &workload, NOWHERE, "this client");
     let mut found = None;
@@ -511,6 +520,7 @@ fn read_properties<T>(
         || "the client settings".to_owned(),
         || found = read_with(properties, &mut fields, read),
     );
+
     // A workload has no way to pass approximations on to the report, so ignored properties are
     // errors here.
     for ignored in cx.to_source().approximations {
@@ -564,6 +574,7 @@ fn write_producer(produce: &ProducerWorkload) -> Table {
     }
     Keys::write(load_keys, produce, &mut table);
     Keys::write(record_keys, produce, &mut table);
+
     match produce.acks {
         // acks=all is the default, but is always written because it determines which records the
         // run may lose.
@@ -571,6 +582,7 @@ fn write_producer(produce: &ProducerWorkload) -> Table {
         Acks::Leader => table.set("acks", 1),
         Acks::None => table.set("acks", 0),
     }
+
     match &produce.transactions {
         None => table.optional("idempotent", produce.idempotent),
         Some(transactions) => {

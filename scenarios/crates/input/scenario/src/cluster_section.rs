@@ -316,6 +316,7 @@ impl ClusterSection {
         if let Some(kafka_variant) = self.kafka_variant {
             generated_nodes::move_to(&mut cluster, kafka_variant);
         }
+
         for server in &mut cluster.zookeepers {
             server.release = self.zookeeper_version.unwrap_or(server.release);
             let from = "zookeeper-config in the scenario";
@@ -324,6 +325,7 @@ impl ClusterSection {
             }
         }
         self.hardware.apply_to(&mut cluster.hardware);
+
         if cluster.connect_string.is_empty() {
             cluster.connect_string = generated_nodes::connect_string(&cluster);
         }
@@ -337,10 +339,12 @@ impl ClusterSection {
         }
         let new_nodes = nodes_matching(&cluster, self.new_nodes.iter().map(|node| node.as_str()));
         cluster.new_nodes.extend(new_nodes);
+
         if self.has_only_own_topics {
             cluster.topics.clear();
         }
         self.configure_kafka(&mut cluster);
+
         if let Some(count) = &self.added_voters {
             quorum_changes::add_unlisted_voters(&mut cluster, count.value);
         }
@@ -348,6 +352,8 @@ impl ClusterSection {
         cluster.add_brokers(self.added_brokers);
         let left_out = nodes_matching(&cluster, self.left_out.iter().map(|node| node.as_str()));
         cluster.remove_brokers(&left_out);
+
+        // A topic of the scenario replaces an imported topic with the same name.
         for topic in &self.topics {
             cluster.topics.retain(|there| there.name != topic.name);
             cluster.topics.push(topic.value.clone());
@@ -449,6 +455,7 @@ fn check_source_keys(has: &dyn Fn(&str) -> bool, fields: &TableReader<'_>) {
     if has("controllers") {
         return;
     }
+
     let mut keys = LAYOUT_KEYS.to_vec();
     if !has("from") && !has("migrate-to") {
         keys.extend(KRAFT_KEYS);
@@ -458,6 +465,7 @@ fn check_source_keys(has: &dyn Fn(&str) -> bool, fields: &TableReader<'_>) {
             report_no_controllers(key, fields);
         }
     }
+
     not_both("zookeeper", "from");
     not_both("from", "server-entries");
     if !has("from") && !has("zookeeper") {
@@ -888,13 +896,16 @@ fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
         "Whether the `server.N` lines in zoo.cfg are correct or contain a common misconfiguration",
         &SERVER_LISTS,
     );
+
     let description = "The number of KRaft voters: controller-1, controller-2, …";
     let voters = fields.number("controllers", description, limits::SERVERS);
     let mut layout = ControllerLayout::default();
     Keys::read(layout_keys, &mut layout, fields);
     check_spares(layout, fields);
+
     fields.needs_one_of(&["zookeeper", "controllers", "from"]);
     check_source_keys(&|key| fields.has(key), fields);
+
     if fields.has("controllers") {
         return Some(ServerSource::Controllers { voters: voters?, layout });
     }

@@ -700,9 +700,11 @@ fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
         lexer.expect("exists", CODE)?;
         return Ok(Condition::TopicExists(topic));
     }
+
     if let Some(left) = parse_number(lexer)? {
         return parse_comparison(left, lexer);
     }
+
     for word in ["session", "lock"] {
         if lexer.take_call(word) {
             let selector = clients_named(NameKind::ClientWithSession, parse_clients(lexer)?);
@@ -717,14 +719,18 @@ fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
             return Ok(Condition::Is { selector, negated, predicate });
         }
     }
+
     let is_call = is_word(lexer.peek()) && lexer.peek_second() == "(";
     if is_call && !selector::SELECTOR_FUNCTIONS.contains(&lexer.peek()) {
         return Err(report_unknown_function(lexer));
     }
+
+    // All other conditions start with a selector.
     let selector = selector::parse_union(lexer)?;
     if lexer.take_if(".size") {
         return parse_comparison(NumericExpr::Size(selector), lexer);
     }
+
     let negated = parse_is(lexer)?;
     if lexer.take_if("nobody") {
         let operator = if negated { ComparisonOperator::More } else { ComparisonOperator::Equal };
@@ -822,6 +828,7 @@ fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
         lexer.take_if(word);
         return Ok(Some(NumericExpr::Literal(literal)));
     }
+
     for (word, is_log_end) in [("metadata.high-watermark", false), ("metadata.log-end", true)] {
         if lexer.take_keyword(word) {
             let seen_by = selector::parse_seen_by(lexer)?;
@@ -847,6 +854,7 @@ fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
             return Ok(Some(NumericExpr::Migration(metric)));
         }
     }
+
     if lexer.take_call("count") {
         let selector = selector::parse_union(lexer)?;
         lexer.expect("is", CODE)?;
@@ -863,6 +871,7 @@ fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
             return Ok(Some(NumericExpr::NodeMetric { aggregation, metric, seen_by }));
         }
     }
+
     if Metric::named(word).is_some()
         && ["<", "<=", "=", "==", "!=", ">=", ">"].contains(&lexer.peek_second())
     {
@@ -872,6 +881,7 @@ fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
         lexer.cx.error(CODE, &name.span, message).help(help);
         return Err(SyntaxError);
     }
+
     if lexer.take_call("lost") {
         return Ok(Some(NumericExpr::Lost(lexer.take_topic(CODE)?)));
     }

@@ -79,12 +79,14 @@ impl Expectations {
         if let Some(recovery) = &self.recovery {
             claims.push(recovery.to_string());
         }
+
         if self.lists_outages && self.outages.is_empty() {
             claims.push("no outages".to_owned());
         }
         for outage in self.outages.iter().filter(|outage| !outage.allows_anything()) {
             claims.push(format!("outage of {} ({})", outage.text, outage.opens.value));
         }
+
         for (keyword, entries) in
             [("eventually", &self.eventually), ("never", &self.never), ("always", &self.always)]
         {
@@ -642,6 +644,7 @@ fn read_outage(fields: &mut TableReader<'_>) -> Option<ExpectedOutage> {
     fields.require("operation", "add the operation, such as `operation = \"produce(orders)\"`");
     let operation = fields.phrase("operation", description, "E0203", parse_client_work);
     let text = fields.text("operation", description);
+
     let begins = fields.time("begins", "The window in which the outage must begin", time::window);
     let may_begin =
         fields.time("may-begin", "The window in which an optional outage may begin", time::window);
@@ -654,12 +657,14 @@ fn read_outage(fields: &mut TableReader<'_>) -> Option<ExpectedOutage> {
         "The length of the outage: `<= 5s`, `>= 5s` or `2s..5s`",
         time::duration_range,
     );
+
     fields.not_both("begins", "may-begin");
     if !fields.has("begins") && !fields.has("may-begin") {
         let help = "add a window such as `begins = \"10s..12s\"`, or use `may-begin` if the \
              outage does not occur with every seed";
         fields.report_missing("begins").help(help);
     }
+
     let (work, clients) = operation?.value;
     Some(ExpectedOutage {
         text: text?.value,
@@ -701,12 +706,14 @@ fn read_loss(fields: &mut TableReader<'_>) -> Option<WrittenLoss> {
             lexer.take_topic("E0203").map(Some)
         },
     );
+
     fields.require("rule", "add the cause of the loss, such as `rule = \"unclean-election\"`");
     let exception = fields.word(
         "rule",
         "The cause of the loss, which must be one that Kafka's design permits",
         &LossCause::ALL,
     )?;
+
     match topic?.value {
         Some(topic) => Some(WrittenLoss::Records(LossEntry { topic, exception })),
         None if exception == LossCause::ExternalDamage => Some(WrittenLoss::Metadata),

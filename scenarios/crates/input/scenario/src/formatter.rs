@@ -122,6 +122,7 @@ fn normalize_breaks(tokens: Vec<TomlToken<'_>>) -> Vec<TomlToken<'_>> {
     // For each open bracket, whether it starts a multi-line array.
     let mut open: Vec<bool> = Vec::new();
     let mut after_open = false;
+
     for (token, is_multiline) in tokens.into_iter().zip(is_multiline) {
         if after_open && !matches!(token.kind, TomlTokenKind::Newline | TomlTokenKind::Comment) {
             output.push(NEWLINE);
@@ -214,6 +215,7 @@ fn render_lines(lines: &[Line<'_>]) -> String {
     let mut text = String::new();
     let mut before: Option<&Line<'_>> = None;
     let mut had_empty_line = false;
+
     for (index, (line, width)) in lines.iter().zip(widths).enumerate() {
         if line.tokens.is_empty() {
             had_empty_line = true;
@@ -230,6 +232,7 @@ fn render_lines(lines: &[Line<'_>]) -> String {
                 text.push('\n');
             }
         }
+
         text.push_str(&"  ".repeat(line.level));
         write_line(line, width, &mut text);
         text.push('\n');

@@ -198,6 +198,7 @@ fn add_controllers(
             set(broker, &map.key, &format!("{},CONTROLLER:PLAINTEXT", map.value));
         }
     }
+
     let ids = (FIRST_CONTROLLER_ID..)
         .filter(|id| cluster.brokers.iter().all(|broker| broker.id() != Some(*id)));
     for (id, NodePlacement { name, host }) in ids.zip(places) {
@@ -216,6 +217,8 @@ fn add_controllers(
         set(&mut node, "log.dirs", "/kafka");
         cluster.controllers.push(node);
     }
+
+    // Now that all controllers exist, tell every node about the quorum.
     let mut all = Vec::new();
     for (number, node) in (1_u128..).zip(cluster.all_controllers()) {
         // Any distinct directory ids work, except for the first 100, which Kafka reserves.
@@ -224,6 +227,7 @@ fn add_controllers(
     }
     let addresses: Vec<_> = all.iter().map(|(_, address, _)| address.as_str()).collect();
     let entries: Vec<_> = all.iter().map(|(id, address, _)| format!("{id}@{address}")).collect();
+
     for (index, node) in cluster.controllers.iter_mut().chain(&mut cluster.brokers).enumerate() {
         set(node, "controller.listener.names", "CONTROLLER");
         if layout.is_dynamic {
@@ -242,6 +246,7 @@ pub fn add_voters(cluster: &mut Cluster, count: u64) {
     let Some(version) = cluster.brokers.first().map(|broker| broker.release) else { return };
     let is_kraft = cluster.is_kraft();
     let hosts = cluster.hosts.len();
+
     // The voters are replaced in ZooKeeper mode, and a KRaft cluster is then converted back.
     move_to(cluster, KafkaVariant { version, is_kraft: false });
     // Remove the hosts that `move_to` added for the old voters.
@@ -250,6 +255,7 @@ pub fn add_voters(cluster: &mut Cluster, count: u64) {
         host.networks.push(Network { name: NETWORK.to_owned(), aliases: Vec::new() });
         host.networks.dedup_by(|added, existing| added.name == existing.name);
     }
+
     let places = add_hosts(cluster, "new-voter", count);
     let release =
         cluster.zookeepers.first().map_or(ZooKeeperRelease::DEFAULT, |server| server.release);
@@ -263,6 +269,7 @@ pub fn add_voters(cluster: &mut Cluster, count: u64) {
             "the fix",
         );
     }
+
     move_to(cluster, KafkaVariant { version, is_kraft });
     for node in cluster.kafka_nodes_mut() {
         node.release = version;
@@ -274,6 +281,7 @@ pub fn add_voters(cluster: &mut Cluster, count: u64) {
 pub fn add_migration_controllers(cluster: &mut Cluster, count: u64, layout: ControllerLayout) {
     let brokers = cluster.brokers.clone();
     let Some(first) = brokers.first() else { return };
+
     let places = add_hosts(cluster, "controller", count);
     // The controllers join every network, so that they and all other nodes can reach each other.
     let networks: SortedSet<_> = cluster
@@ -288,6 +296,7 @@ pub fn add_migration_controllers(cluster: &mut Cluster, count: u64, layout: Cont
             .map(|name| Network { name: name.clone(), aliases: vec![host.name.clone()] })
             .collect();
     }
+
     add_controllers(cluster, &places, places.len(), layout);
     let map = cluster.brokers[0].property("listener.security.protocol.map");
     let shared = first.properties.iter().filter(|line| {
@@ -300,6 +309,7 @@ pub fn add_migration_controllers(cluster: &mut Cluster, count: u64, layout: Cont
         cluster::migration::adapt_authorizer(node);
         cluster.new_nodes.insert(node.name.clone());
     }
+
     // `add_controllers` switched the brokers to KRaft mode, but they start in ZooKeeper mode.
     cluster.brokers = brokers;
 }
@@ -325,9 +335,12 @@ pub fn move_to(cluster: &mut Cluster, kafka_variant: KafkaVariant) {
             .config
             .retain(|key, _| !broker::config::is_removed_topic_key(key, kafka_variant.version));
     }
+
     if cluster.is_kraft() == kafka_variant.is_kraft {
         return;
     }
+
+    // The mode changes, so each old voter gives way to a new one on the same machine.
     let servers = cluster.zookeepers.iter().map(|node| (node.name.clone(), node.host.clone()));
     let others = cluster.all_controllers().map(|node| (node.name.clone(), node.host.clone()));
     let mut places: Vec<_> =
@@ -337,6 +350,7 @@ pub fn move_to(cluster: &mut Cluster, kafka_variant: KafkaVariant) {
             host.networks.push(Network { name: NETWORK.to_owned(), aliases: Vec::new() });
         }
     }
+
     for (number, NodePlacement { name, host }) in (1..).zip(&mut places) {
         // A combined node keeps its name as a broker.
         if cluster.brokers.iter().any(|broker| broker.name == *name) {
@@ -346,14 +360,18 @@ pub fn move_to(cluster: &mut Cluster, kafka_variant: KafkaVariant) {
         *host = format!("quorum-{number}");
         add_host(cluster, host, Some(machine));
     }
+
     cluster.zookeepers.clear();
     cluster.controllers.clear();
     cluster.connect_string.clear();
     if kafka_variant.is_kraft {
         return add_controllers(cluster, &places, places.len(), ControllerLayout::default());
     }
+
     cluster.zookeepers = zookeepers(&places, ServerLists::Correct, ZooKeeperRelease::DEFAULT);
     cluster.connect_string = connect_string(cluster);
+
+    // Switch the brokers to ZooKeeper mode, which has no controller listeners.
     for broker in &mut cluster.brokers {
         let id = broker.id().unwrap_or(-1).to_string();
         let names = broker.property("controller.listener.names");

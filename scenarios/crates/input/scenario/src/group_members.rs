@@ -23,6 +23,7 @@ impl Scenario {
         if is_expanded || self.clients.iter().all(|client| client.work.group().is_none()) {
             return Cow::Borrowed(self);
         }
+
         let mut clients = Vec::new();
         for client in &self.clients {
             match declared_members(client) {
@@ -30,6 +31,7 @@ impl Scenario {
                 None => clients.push(client.clone()),
             }
         }
+
         let mut expanded = Self { clients, ..self.clone() };
         for step in &mut expanded.steps {
             let ActionKind::AddMembers { group, count } = &step.action.kind else { continue };
@@ -59,6 +61,12 @@ impl Scenario {
 
 /// Reports groups that are not simulated. `expanded` is the result of `scenario.with_members()`.
 pub fn check(scenario: &Scenario, expanded: &Scenario, cx: &FileContext) {
+    check_members_agree(scenario, cx);
+    check_additions_fire_once(scenario, cx);
+    check_instance_ids(&expanded.clients, cx);
+}
+
+fn check_members_agree(scenario: &Scenario, cx: &FileContext) {
     for client in &scenario.clients {
         let first = client.work.group().and_then(|group| scenario.first_member_of(group));
         let Some(first) = first else { continue };
@@ -75,6 +83,10 @@ pub fn check(scenario: &Scenario, expanded: &Scenario, cx: &FileContext) {
                 .help("give all members the same `protocol` and `assignor`");
         }
     }
+}
+
+/// The members that a step adds are created before the run, so there is only one set of them.
+fn check_additions_fire_once(scenario: &Scenario, cx: &FileContext) {
     for step in &scenario.steps {
         let fires_once = match step.when {
             StepTime::At(_) | StepTime::CoveragePoint { .. } | StepTime::Request { .. } => true,
@@ -86,7 +98,9 @@ pub fn check(scenario: &Scenario, expanded: &Scenario, cx: &FileContext) {
             report.help("write a separate step for each addition");
         }
     }
-    let clients = &expanded.clients;
+}
+
+fn check_instance_ids(clients: &[ClientEntry], cx: &FileContext) {
     for (index, client) in clients.iter().enumerate() {
         if let Some(instance @ (_, id)) = instance_of(client)
             && client.member_of.is_some()

@@ -58,6 +58,7 @@ impl<'t> Lexer<'t> {
             is_verbatim,
             comparisons: Vec::new(),
         };
+
         let mut at = 0;
         while let Some(letter) = text.value[at..].chars().next() {
             if letter.is_whitespace() {

@@ -149,8 +149,12 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
                 continue;
             };
             let chosen = if *is_list {
-                let values = list(value, &format!("`{}`", key.value), cx).into_iter();
-                Some(values.filter_map(|value| read_word(value, &key, words, cx)).collect())
+                Some(
+                    list(value, &format!("`{}`", key.value), cx)
+                        .into_iter()
+                        .filter_map(|value| read_word(value, &key, words, cx))
+                        .collect(),
+                )
             } else {
                 read_word(value, &key, words, cx)
             };
@@ -217,12 +221,15 @@ pub fn deviations<M: Serialize + DeserializeOwned + Default>(
     baseline: &M,
 ) -> Vec<(String, Vec<String>)> {
     let baseline = serde_json::to_value(baseline).expect("mechanisms serialise to strings");
-    let known = MechanismOverrides::<M>::known().into_iter();
-    let deviations = known.map(|MechanismField { name, words, .. }| {
-        let words =
-            words.iter().filter(|word| baseline[&name] != **word).map(|word| scenario_word(word));
-        (scenario_word(&name), words.collect())
-    });
+    let deviations = MechanismOverrides::<M>::known().into_iter().map(
+        |MechanismField { name, words, .. }| {
+            let words = words
+                .iter()
+                .filter(|word| baseline[&name] != **word)
+                .map(|word| scenario_word(word));
+            (scenario_word(&name), words.collect())
+        },
+    );
     deviations.collect()
 }
 

@@ -85,6 +85,7 @@ impl ScenarioNames {
             declared_hosts: scenario.hosts.keys().cloned().collect(),
             ..Self::of_cluster(cluster)
         };
+
         for client in &scenario.clients {
             if let Some(topic) = client.work.topic() {
                 names.client_topics.push((client.id.value.clone(), topic.to_owned()));
@@ -100,11 +101,13 @@ impl ScenarioNames {
             names.instances = application.nodes();
             names.members.insert(application.name.clone(), application.nodes());
         }
+
         for (zone, nodes) in cluster.nodes_by_zone() {
             names
                 .zones
                 .insert(format!("zone({zone})"), nodes.into_iter().map(Into::into).collect());
         }
+
         let servers = cluster.zookeepers.iter().map(|server| (&*server.host, &server.name));
         let brokers = cluster.controllers.iter().chain(&cluster.brokers);
         let brokers = brokers.map(|broker| (&*broker.host, &broker.name));
@@ -118,6 +121,8 @@ impl ScenarioNames {
         for (host, node) in nodes.chain(programs) {
             names.hosts.entry(host.to_owned()).or_default().push(node.clone());
         }
+
+        // An entry of `[hosts]` replaces a machine with the same name.
         for (host, patterns) in &scenario.hosts {
             let nodes = patterns.iter().flat_map(|pattern| names.nodes(pattern)).collect();
             names.hosts.insert(host.clone(), nodes);
@@ -297,6 +302,7 @@ fn topics(scenario: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i3
             _ => {}
         }
     }
+
     // Kafka creates topics automatically by default. Here the setting must be explicit, because an
     // unknown topic is more likely to be a typo.
     let config = &scenario.cluster_section.kafka_config;
@@ -307,6 +313,7 @@ fn topics(scenario: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i3
             topics.entry(topic.to_string()).or_insert(None);
         }
     }
+
     if scenario.clients.iter().any(|client| client.work.is_transactional()) {
         topics.insert(broker::topic_names::TRANSACTION_STATE.to_owned(), None);
     }
@@ -400,10 +407,12 @@ pub fn check(
         let names = [application.name.clone()].into_iter().chain(application.nodes());
         programs.extend(names.map(|value| Located { value, span: application.span.clone() }));
     }
+
     let clients: Vec<_> =
         scenario.clients.iter().map(|client| &client.id).chain(&programs).collect();
     check_ids(IdKind::Client, &clients, cx);
     check_ids(IdKind::Step, &scenario.steps.iter().map(|step| &step.id).collect::<Vec<_>>(), cx);
+
     let names = cluster.map(|cluster| ScenarioNames::new(scenario, cluster));
     if let (Some(names), Some(cluster)) = (&names, cluster) {
         let checker = NameChecker { scenario, names, cx };
@@ -428,12 +437,15 @@ pub fn check(
                 .help("choose another name");
         }
     }
+
     let names = names.unwrap_or_default();
     let checker = NameChecker { scenario, names: &names, cx };
     for reference in references::of_scenario(declared) {
         let check = || match cluster {
             Some(cluster) => checker.check(&reference, cluster),
-            None => _ = checker.check_in_script(&reference),
+            None => {
+                checker.check_in_script(&reference);
+            }
         };
         match reference.owner {
             Owner::Client(index) => {
@@ -586,6 +598,7 @@ impl NameChecker<'_> {
         if self.check_in_script(reference) {
             return;
         }
+
         match reference.kind {
             ReferenceKind::Node => self.check_node(name, span),
             ReferenceKind::NodeOrState if names.nodes(name).is_empty() => {
@@ -696,6 +709,7 @@ impl NameChecker<'_> {
             report.label("unknown step").suggest(name, steps.iter().map(|step| step.id.as_str()));
             return;
         };
+
         if reference.kind == ReferenceKind::StepWithPoint
             && !matches!(step.when, StepTime::CoveragePoint { .. } | StepTime::Request { .. })
         {
@@ -705,6 +719,7 @@ impl NameChecker<'_> {
                 .help("`trigger-node` needs a step with `on`, `request` or `response`");
             return;
         }
+
         let has_no_nodes = !step.action.kind.has_targets();
         let what = match reference.kind {
             ReferenceKind::StepWithVictims if has_no_nodes => "target nodes",
@@ -734,6 +749,7 @@ impl NameChecker<'_> {
         let name = reference.name.as_str();
         let span = &reference.span;
         let clients = &self.scenario.clients;
+        // The name is tried as a pattern of client ids, then as a topic, then as a group.
         let mut selected: Vec<_> =
             clients.iter().filter(|client| matches_pattern(name, &client.id)).collect();
         if selected.is_empty() {
@@ -742,6 +758,7 @@ impl NameChecker<'_> {
         if selected.is_empty() {
             selected = clients.iter().filter(|client| client.belongs_to(name)).collect();
         }
+
         let Some(first) = selected.first() else {
             let report =
                 self.cx.error("E0303", span, format!("no client `{name}` in this scenario"));
@@ -751,6 +768,7 @@ impl NameChecker<'_> {
             report.label("unknown client").suggest(name, ids.chain(topics));
             return;
         };
+
         let mut workloads = selected.iter().map(|client| &client.work);
         let id = &first.id;
         let does = first.work.keyword();
@@ -772,6 +790,7 @@ impl NameChecker<'_> {
             }
             _ => return,
         };
+
         let report = self.cx.error(code, span, message).also(&id.span, "defined here");
         report.help(format!(
             "this is a `{does}` client; name another client, or change its workload"
@@ -875,6 +894,7 @@ impl NameChecker<'_> {
             let report = self.cx.error("E0319", &client.id.span, message);
             report.help("use a `produce` or `consume` workload, or a cluster in ZooKeeper mode");
         }
+
         if let Some(connect) = section.kafka_config.get("zookeeper.connect") {
             let message = "the scenario sets `zookeeper.connect`, which KRaft does not use";
             self.cx.error("E0319", &connect.span, message).help("remove `zookeeper.connect`");
@@ -887,6 +907,7 @@ impl NameChecker<'_> {
                 .error("E0319", &self.scenario.name.span, message)
                 .help("remove `server-entries`, or run the scenario in ZooKeeper mode");
         }
+
         for (step, admin) in self.scenario.admin_steps() {
             let nodes = self.names.static_nodes(&step.action.targets).unwrap_or_default();
             if admin.command == AdminToolCommand::UnregisterBroker
@@ -899,6 +920,7 @@ impl NameChecker<'_> {
                 );
             }
         }
+
         for step in self.scenario.steps.iter().filter(|step| step.action.kind.changes_voters()) {
             let targets = &step.action.targets;
             let is_wrong = match self.names.static_nodes(targets) {
@@ -1052,8 +1074,8 @@ impl NameChecker<'_> {
         }
         for (step, admin) in self.scenario.admin_steps() {
             // The admin clients that create the cluster's topics are also nodes.
-            let mut topics = cluster.topics.iter();
-            let creates = topics.any(|topic| *step.id == format!("create-{}", topic.name));
+            let creates =
+                cluster.topics.iter().any(|topic| *step.id == format!("create-{}", topic.name));
             if creates || self.names.all().contains(&step.id) {
                 let message = format!("`{}` is already the name of a node", step.id.value);
                 let report = self.cx.error("E0309", &step.id.span, message);
@@ -1130,6 +1152,7 @@ impl NameChecker<'_> {
                 }
             }
         }
+
         let Some(settings) = settings else { return };
         for topic in &section.topics {
             // Unknown configs were already reported when the topic was read.

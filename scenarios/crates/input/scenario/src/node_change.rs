@@ -99,6 +99,7 @@ impl NodeChange {
             words.push(message!("change-mode", "in {mode} mode"));
         }
         let text = Message::join(words, " ");
+
         let mut parts = Vec::new();
         if let Some(version) = &self.kafka_version {
             parts.push(verbatim!("Kafka {version}"));
@@ -114,6 +115,7 @@ impl NodeChange {
         if self.has_new_address {
             parts.push(message!("change-address", "a new address"));
         }
+
         if parts.is_empty() {
             return text;
         }
@@ -155,6 +157,8 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
         has_new_address: fields
             .flag("new-address", "Give the node a new IP address, like a replacement pod"),
     };
+
+    // `remove-config` covers both files. The keys that zoo.cfg does not claim are Kafka's.
     let description = "Properties to remove from server.properties or zoo.cfg";
     let mut removed = fields.texts("remove-config", description);
     for key in removed.extract_if(.., |key| zoo_cfg::is_supported(key)) {
@@ -165,6 +169,7 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
         zoo_cfg::check_changeable(&Located { value: key.clone(), span: value.span }, cx);
         change.zookeeper_config.insert(key, Some(value.value));
     }
+
     let description = "Properties to set in server.properties";
     let written =
         fields.value("kafka-config", description, || json!({ "$ref": "#/$defs/broker-settings" }));
@@ -182,6 +187,7 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
             change.kafka_config.insert(key, Some(value));
         }
     }
+
     if change == NodeChange::default() { None } else { Some(Box::new(change)) }
 }
 

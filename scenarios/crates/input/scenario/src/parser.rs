@@ -150,6 +150,7 @@ pub(crate) fn read(
     if let Some(duration) = &duration {
         validation::check_duration(duration, cx);
     }
+
     let cluster_section = read_cluster_section(fields);
     let hosts = read_hosts(fields);
     let clients = fields.list(
@@ -168,6 +169,7 @@ pub(crate) fn read(
         _ => fields
             .table("application", about_application, |fields| application::read(fields, overrides)),
     };
+
     let steps = fields.table("timeline", "The faults and operations of the run", read_steps);
     let about_expect = "The expected results. Safety invariants are always checked";
     let expect = fields.table("expect", about_expect, expect::read);
@@ -176,12 +178,14 @@ pub(crate) fn read(
         "Limits on the random faults that `run --chaos` injects",
         chaos::read,
     );
+
     let about_seed = "The seed of a saved run, which `rehearsal run` uses by default";
     let seed = fields.number("seed", about_seed, 0..=u64::MAX);
     let about_fingerprint = "The fingerprint of a saved run, which `rehearsal run` verifies";
     let fingerprint = fields.text("fingerprint", about_fingerprint);
     let about_apache = "The code that a saved run executed. Selects `--engine apache` by default";
     let apache = fields.table("apache", about_apache, read_apache_build);
+
     if let Some(name) = &name {
         names::check_id(IdKind::Scenario, name, &name.span, cx);
     }

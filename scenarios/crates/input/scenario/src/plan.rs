@@ -330,6 +330,7 @@ impl<'n> Planner<'n> {
                 connect = servers.map(client_address).collect::<Vec<_>>().join(",");
             }
         }
+
         let mut work = client.work.clone();
         let producer = match &mut work {
             ClientWorkload::Produce(produce) => Some(produce),
@@ -342,6 +343,7 @@ impl<'n> Planner<'n> {
             // Brokers reject records without keys on a compacted topic.
             produce.keys.get_or_insert(COMPACTED_TOPIC_KEYS);
         }
+
         Client {
             id: client.id.value.clone(),
             work,
@@ -569,8 +571,11 @@ impl<'n> Planner<'n> {
     fn clients_with_workload(&self, outage: &ExpectedOutage) -> Vec<String> {
         let mut chosen: Vec<String> = Vec::new();
         for id in outage.clients.iter().flat_map(|pattern| self.names.clients(pattern)) {
-            let mut clients = self.scenario.clients.iter();
-            if clients.any(|client| *client.id == id && performs(client, &outage.work))
+            if self
+                .scenario
+                .clients
+                .iter()
+                .any(|client| *client.id == id && performs(client, &outage.work))
                 && !chosen.contains(&id)
             {
                 chosen.push(id);

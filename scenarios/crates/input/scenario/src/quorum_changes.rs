@@ -115,8 +115,8 @@ pub fn list_all_servers(cluster: &mut Cluster) {
 
 /// The `N` of the only `server.N` line that has the server's own host.
 fn listed_id(server: &ZooKeeper) -> Option<&str> {
-    let lines = server.properties.iter();
-    let with_host = lines.filter(|line| line.value.split(':').next() == Some(&server.host));
+    let with_host =
+        server.properties.iter().filter(|line| line.value.split(':').next() == Some(&server.host));
     match Vec::from_iter(with_host.filter_map(|line| line.key.strip_prefix("server.")))[..] {
         [id] => Some(id),
         _ => None,

@@ -316,6 +316,7 @@ impl<'s> Collector<'s> {
                 self.located_window(window);
             }
         }
+
         for (index, (stated, window)) in expect.eventually.iter().chain(&expect.always).enumerate()
         {
             self.stated_condition(Owner::Expected(index), stated);
@@ -331,6 +332,7 @@ impl<'s> Collector<'s> {
         for recovery in expect.recovery_goals() {
             self.located_window(&recovery.within);
         }
+
         // The remaining expectations have no source location of their own.
         self.enter(Owner::Other, &NOWHERE);
         self.start = 0;

@@ -47,6 +47,8 @@ pub fn read(fields: &mut TableReader<'_>, moment: Moment) -> Option<Located<Requ
     let topic = fields.text("topic", "Only match requests for this topic");
     let nth =
         fields.number("nth", "Trigger on the nth matching request (default: 1)", limits::POSITIVE);
+
+    // Return only after all keys are read, so that the errors in each are reported.
     let name = name?;
     let Some(api) = Api::ALL.iter().copied().find(|api| api.name() == name.as_str()) else {
         let report = cx.error("E0106", &name.span, format!("unknown Kafka API `{}`", name.value));
@@ -56,6 +58,7 @@ pub fn read(fields: &mut TableReader<'_>, moment: Moment) -> Option<Located<Requ
     if let Some(from) = &from {
         cx.mention(from, &from.span);
     }
+
     let pattern = RequestPattern {
         moment,
         api: name.value,
@@ -89,6 +92,7 @@ pub fn read_fault(
     if fields.has("after") {
         report_delay(fields);
     }
+
     let lasts =
         fields.duration("for", "Also apply the fault to all matching requests during this time");
     let fault = match verb {

@@ -113,6 +113,7 @@ impl Roll {
             restarts_crashed: true,
             ..shell.clone()
         };
+
         match tool {
             "shell" => shell,
             "statefulset" => Self { order: RollOrder::Reverse, ..pods },

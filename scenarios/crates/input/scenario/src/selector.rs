@@ -304,20 +304,24 @@ impl Selector {
                 observers.iter().flat_map(|node| role.nodes(Some(node), cluster)).collect()
             }
             (Self::Replicas { partition }, Some(cluster)) => cluster.replicas(partition),
-            (Self::InState(state, _), Some(cluster)) => {
-                let servers = cluster.servers().into_iter();
-                servers.filter(|node| cluster.has_role(node, *state)).collect()
-            }
+            (Self::InState(state, _), Some(cluster)) => cluster
+                .servers()
+                .into_iter()
+                .filter(|node| cluster.has_role(node, *state))
+                .collect(),
             (Self::Victims { step }, Some(cluster)) => cluster.victims(step),
             (Self::Peers { step }, Some(cluster)) => cluster.peers(step),
             (Self::TriggerNode { step }, Some(cluster)) => {
                 Vec::from_iter(cluster.trigger_node(step))
             }
-            (Self::ServerOf(clients), Some(cluster)) => {
-                let clients = clients.resolve(cluster).into_iter();
-                clients.filter_map(|client| cluster.server_of(&client)).collect()
-            }
+            (Self::ServerOf(clients), Some(cluster)) => clients
+                .resolve(cluster)
+                .into_iter()
+                .filter_map(|client| cluster.server_of(&client))
+                .collect(),
         };
+
+        // Remove duplicates, but keep the order of selection.
         let mut nodes: Vec<String> = Vec::new();
         for node in found {
             if !nodes.contains(&node) {
@@ -353,12 +357,14 @@ pub fn matches_pattern(pattern: &str, name: &str) -> bool {
     if !is_pattern(pattern) {
         return pattern == name;
     }
+
     let pattern: Vec<char> = pattern.chars().collect();
     let name: Vec<char> = name.chars().collect();
     let mut p = 0;
     let mut n = 0;
     // The position of the last `*`, and the position in `name` up to which it matches.
     let mut star = None;
+
     while n < name.len() {
         if p < pattern.len() && pattern[p] == '*' {
             star = Some((p, n));
@@ -424,6 +430,7 @@ fn parse_choice(lexer: &mut Lexer<'_>) -> Parse<Selector> {
             }
         };
         lexer.expect("of", CODE)?;
+
         let first = lexer.position();
         let group = GROUPS.into_iter().find(|(word, _)| lexer.take_if(word));
         let selector = match group {
@@ -493,6 +500,7 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Selector> {
         lexer.expect(")", CODE)?;
         return Ok(inner);
     }
+
     let name = lexer.take_word("a node, a pattern or a role", CODE)?;
     if lexer.take_if("(") {
         return parse_call(&name, lexer);
@@ -501,6 +509,7 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Selector> {
     if CONTROLLER_SELECTORS.contains(&name.value) && name.value != "controller.leader" {
         lexer.cx.mention(&name, &name.span);
     }
+
     Ok(match name.value {
         "zk.servers" => Selector::Servers,
         "controllers" => Selector::Controllers,
@@ -545,8 +554,9 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
             Selector::node(&node)
         }
         "server-of" => {
-            let names = parse_clients(lexer)?.into_iter();
-            let clients = names.map(|name| Selector::Named(NameKind::ClientWithSession, name));
+            let clients = parse_clients(lexer)?
+                .into_iter()
+                .map(|name| Selector::Named(NameKind::ClientWithSession, name));
             Selector::ServerOf(Box::new(Selector::Union(clients.collect())))
         }
         "host" | "zone" => {

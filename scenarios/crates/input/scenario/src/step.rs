@@ -164,8 +164,12 @@ pub(crate) fn check(step: &StepEntry, fields: &TableReader<'_>) {
         report_no_undo(fields);
     }
     match &step.when {
-        StepTime::Every { period, .. } => _ = check_period(period, fields),
-        StepTime::CoveragePoint { name, .. } => _ = known_point(name.clone(), fields),
+        StepTime::Every { period, .. } => {
+            check_period(period, fields);
+        }
+        StepTime::CoveragePoint { name, .. } => {
+            known_point(name.clone(), fields);
+        }
         StepTime::Request { request, .. } => request::check(request, fields),
         StepTime::At(_) | StepTime::Condition { .. } => {}
     }
@@ -180,7 +184,9 @@ pub(crate) fn check(step: &StepEntry, fields: &TableReader<'_>) {
                 request::error_code(&name, request.api, fields);
             }
         }
-        _ => _ = fields.report_missing("request").help("a request fault needs a `request` trigger"),
+        _ => {
+            fields.report_missing("request").help("a request fault needs a `request` trigger");
+        }
     }
 }
 
@@ -214,6 +220,7 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
     let description = "Run just before a client receives the response to a matching request";
     let response =
         fields.table("response", description, |table| request::read(table, Moment::Response));
+
     let description = "The time of the first repetition, or when to start waiting for a coverage \
          point or request";
     let starting = fields.time("starting", description, time::time_point);
@@ -224,6 +231,7 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
         "after",
         "The delay between the condition, coverage point or request and the action",
     );
+
     let first = trigger_key(|key| fields.has(key), fields)?;
     let keys = TimeKeys {
         at,
@@ -255,6 +263,7 @@ pub(crate) fn trigger_key(
         );
         return None;
     };
+
     if let Some(second) = written.next() {
         let message =
             format!("a step can only have one trigger, but this step has `{first}` and `{second}`");
@@ -263,6 +272,7 @@ pub(crate) fn trigger_key(
         report.help("remove one of them; use `starting` to set the first time of a repeated step");
         return None;
     }
+
     let allowed: &[&str] = match first {
         "at" => &[],
         "every" => &["starting", "times"],

@@ -409,8 +409,9 @@ impl<'a> TableReader<'a> {
         let lists = lists.map(|value| entries(value, &format!("[{key}]"), cx)).unwrap_or_default();
         let mut groups = Vec::new();
         for (name, value) in lists {
-            let nodes = list(value, &format!("{what} `{}`", name.value), cx).into_iter();
-            let nodes = nodes.filter_map(|node| text(node, &format!("each node of a {what}"), cx));
+            let nodes = list(value, &format!("{what} `{}`", name.value), cx)
+                .into_iter()
+                .filter_map(|node| text(node, &format!("each node of a {what}"), cx));
             groups.push((Located { value: name.to_string(), span: name.span }, nodes.collect()));
         }
         groups

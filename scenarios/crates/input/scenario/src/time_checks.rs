@@ -37,8 +37,11 @@ impl<'s> TimeChecker<'s> {
         // If the time of a step is unknown, it depends on a condition or on itself.
         let cycle = self.times.dependency_cycle(step);
         // A cycle is reported once, at its first step.
-        let mut steps = self.scenario.steps.iter();
-        let first = steps.find(|other| cycle.iter().any(|member| member.id == other.id));
+        let first = self
+            .scenario
+            .steps
+            .iter()
+            .find(|other| cycle.iter().any(|member| member.id == other.id));
         if first.is_some_and(|first| first.id == step.id) {
             let message = format!("the time of step `{}` depends on itself", step.id.value);
             let mut report = self
@@ -50,6 +53,7 @@ impl<'s> TimeChecker<'s> {
                 report = report.also(other.when.span(), "through this step");
             }
         }
+
         let mut span = step.when.span().clone();
         if let StepTime::At(window) = &step.when {
             self.check_order(window);
@@ -121,9 +125,14 @@ impl<'s> TimeChecker<'s> {
     /// nothing if any step could restore the majority, or if the scenario defines the voters
     /// itself.
     fn check_lost_quorum(&self) {
-        let mut settings = self.scenario.cluster_section.zookeeper_config.keys();
         let voting = ["server.", "group.", "weight."];
-        if settings.any(|key| voting.iter().any(|prefix| key.starts_with(prefix))) {
+        if self
+            .scenario
+            .cluster_section
+            .zookeeper_config
+            .keys()
+            .any(|key| voting.iter().any(|prefix| key.starts_with(prefix)))
+        {
             return;
         }
         if let ServerSource::Controllers { layout, .. } = self.scenario.cluster_section.source
@@ -166,6 +175,7 @@ impl<'s> TimeChecker<'s> {
             }
         }
         faults.sort_by_key(|(at, _)| *at);
+
         let mut gone: SortedSet<String> = SortedSet::new();
         for (at, step) in faults {
             let mut chosen = 0;

@@ -106,9 +106,11 @@ pub fn read_options(name: Option<TopicName>, fields: &mut TableReader<'_>) -> Op
         fields.number("min-insync-replicas", MIN_INSYNC, limits::REPLICAS);
     let mut config = read_config(fields, SettingsOf::Topics);
     let assignment = read_replicas(true, fields)?;
+
     let replicas = assignment.values().next().map_or(0, Vec::len) as u64;
     let partitions = reconcile_count(partitions, assignment.len() as u64, "partitions", fields);
     let factor = reconcile_count(factor, replicas, "replication-factor", fields);
+
     if let Some(min_insync) = min_insync
         && let Some(before) = config.insert(MIN_INSYNC.to_string(), min_insync.to_string())
     {
@@ -118,6 +120,7 @@ pub fn read_options(name: Option<TopicName>, fields: &mut TableReader<'_>) -> Op
             .also(&fields.key_span("config"), "also set here")
             .help("remove one of the two settings");
     }
+
     Some(Topic {
         name: name?,
         partitions: i32::try_from(partitions).ok()?,
@@ -156,8 +159,9 @@ pub fn read_replicas(
     let description =
         "The replica assignment: a list of broker ids for each partition, preferred leader first";
     let partitions = fields.list("replicas", description, schema, |value| {
-        let ids = table_reader::list(value, "the replicas of each partition", cx).into_iter();
-        let ids = ids.map(|id| table_reader::int32(id, "a broker id", cx));
+        let ids = table_reader::list(value, "the replicas of each partition", cx)
+            .into_iter()
+            .map(|id| table_reader::int32(id, "a broker id", cx));
         Some((ids.collect::<Option<Vec<i32>>>()?, value.span()))
     });
     let partitions: Vec<_> = partitions.into_iter().collect::<Option<_>>()?;

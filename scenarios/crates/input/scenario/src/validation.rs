@@ -67,12 +67,14 @@ fn check_tables(scenario: &Scenario, cx: &FileContext) {
     for host in scenario.hosts.keys() {
         names::check_id(IdKind::Host, host, &NOWHERE, cx);
     }
+
     let section = &scenario.cluster_section;
     TableReader::check_value(cx, &NOWHERE, None, |fields| cluster_section::check(section, fields));
     for topic in &section.topics {
         let subject = Some(("topic", topic.name.as_str()));
         TableReader::check_value(cx, &topic.span, subject, |fields| topic::check(topic, fields));
     }
+
     for client in &scenario.clients {
         let subject = Some(("client", client.id.as_str()));
         TableReader::check_value(cx, &client.id.span, subject, |fields| {
@@ -85,10 +87,12 @@ fn check_tables(scenario: &Scenario, cx: &FileContext) {
             application::check(application, fields)
         });
     }
+
     for step in &scenario.steps {
         let subject = Some(("step", step.id.as_str()));
         TableReader::check_value(cx, &step.span, subject, |fields| step::check(step, fields));
     }
+
     if let Some(limit) = scenario.expect.outage_max {
         crate::expect::check_outage_limit(&limit.into(), cx);
     }

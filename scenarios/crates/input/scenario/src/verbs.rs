@@ -764,6 +764,7 @@ pub(crate) fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Act
         fields.ignore_others();
         return None;
     };
+
     fields.name = format!("this `{}` step", verb.name);
     let (mut targets, peers) = read_targets(verb.targets, fields);
     let kind = match &verb.keys {
@@ -779,6 +780,7 @@ pub(crate) fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Act
             ActionKind::Request { fault, lasts }
         }
     };
+
     // These verbs suit only some clusters, so a later check may need their position.
     if verb.needs_kraft() || matches!(kind, ActionKind::ZooKeeperShell(_)) {
         fields.cx.mention(verb.name, &fields.value_span("do"));
@@ -822,12 +824,15 @@ pub(crate) fn check(action: &Action, fields: &TableReader<'_>) {
     if let Some(change) = &action.change {
         node_change::check(change, fields);
     }
+
     match &action.kind {
         ActionKind::Roll(roll) => roll::check(roll, fields),
         ActionKind::Admin(admin) => admin::check(admin, fields),
         ActionKind::ZooKeeperShell(
             ShellCommand::Delete { path } | ShellCommand::Set { path, .. },
-        ) => _ = look_up(&fields.locate("path", path.clone()), "path", "E0106", &ZNODES, cx),
+        ) => {
+            look_up(&fields.locate("path", path.clone()), "path", "E0106", &ZNODES, cx);
+        }
         ActionKind::Latency { bounds: Some((min, max)) }
         | ActionKind::Disk(DiskAction::SyncLatency { bounds: Some((min, max)) }) => {
             check_bounds(&fields.locate("min", *min), &fields.locate("max", *max), cx);
@@ -986,6 +991,7 @@ fn read_targets(targets: Targets, fields: &mut TableReader<'_>) -> (Selector, Op
     if targets == Targets::None {
         return (Selector::NOBODY, None);
     }
+
     if targets != Targets::Nodes {
         let has_sides = targets == Targets::Link || fields.has("from") || fields.has("to");
         if has_sides {
@@ -999,6 +1005,7 @@ fn read_targets(targets: Targets, fields: &mut TableReader<'_>) -> (Selector, Op
         let peers = if has_sides { Some(to.unwrap_or(Selector::NOBODY)) } else { None };
         return (from.unwrap_or(Selector::NOBODY), peers);
     }
+
     let description =
         "The target nodes: names, patterns, roles, or a choice such as `any 2 of zk-*`";
     let nodes = selector::read(fields, "nodes", description);

@@ -50,8 +50,8 @@ impl ClientConfig {
     /// # Errors
     /// See [`ClientConfig::read`].
     pub fn parse(text: &str) -> Result<Self, Error> {
-        let entries = properties::parse(text).into_iter();
-        let settings: BTreeMap<String, String> = entries
+        let settings: BTreeMap<String, String> = properties::parse(text)
+            .into_iter()
             .map(|entry| (entry.key.trim().to_owned(), entry.value.trim().to_owned()))
             .collect();
         let protocol = settings
@@ -61,8 +61,11 @@ impl ClientConfig {
             let help = "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
             return Err(Error::new(format!("unknown `security.protocol`: `{protocol}`"), help));
         }
-        let stores = ["ssl.keystore.location", "ssl.truststore.location"].into_iter();
-        let store_files = stores.filter_map(|key| settings.get(key)).map(PathBuf::from).collect();
+        let store_files = ["ssl.keystore.location", "ssl.truststore.location"]
+            .into_iter()
+            .filter_map(|key| settings.get(key))
+            .map(PathBuf::from)
+            .collect();
         let mut config = Self { store_files, ..Self::default() };
         if protocol.starts_with("SASL") {
             config.login = Some(Login::of(&settings)?);
@@ -127,6 +130,7 @@ pub fn jaas_options(config: &str) -> BTreeMap<String, String> {
         }
         tokens.push(token);
     }
+
     // Skip the module name and `required`.
     tokens.chunks_exact(2).skip(1).map(|pair| (pair[0].clone(), pair[1].clone())).collect()
 }

@@ -150,6 +150,7 @@ impl Connection {
                 "check `sasl.mechanism` and `sasl.jaas.config`",
             )
         };
+
         let mechanism = StrBytes::from_string(login.mechanism.clone());
         let handshake = self.ask(&m::SaslHandshakeRequest::default().with_mechanism(mechanism))?;
         if handshake.error_code != error::NONE {
@@ -161,11 +162,14 @@ impl Connection {
                 offered.join(", ")
             )));
         }
+
         let config =
             SASLConfig::with_credentials(None, login.username.clone(), login.password.clone());
         let name = Mechname::parse(login.mechanism.as_bytes()).map_err(|error| refused(&error))?;
         let client = SASLClient::new(config.map_err(|error| refused(&error))?);
         let mut session = client.start_suggested(&[name]).map_err(|error| refused(&error))?;
+
+        // The mechanism decides the number of round trips: PLAIN takes one, and SCRAM two.
         let mut challenge: Option<Bytes> = None;
         loop {
             let mut answer = Vec::new();

@@ -67,9 +67,11 @@ impl Snapshot {
             }
         }
         let (metadata, mut first) = attempt?;
+
         let mut reader = SnapshotReader::default();
         reader.add_metadata(metadata);
         reader.read_topic_settings(&mut first);
+
         let brokers = reader
             .snapshot
             .brokers
@@ -82,6 +84,7 @@ impl Snapshot {
                 Err(error) => reader.fail(Part::Broker, id.to_string(), error.message),
             }
         }
+
         reader.read_quorum(&mut first);
         reader.read_version(&first);
         Ok(reader.finish())
@@ -174,6 +177,7 @@ impl SnapshotReader {
     fn add_metadata(&mut self, metadata: m::MetadataResponse) {
         let snapshot = &mut self.snapshot;
         snapshot.cluster_id = metadata.cluster_id.unwrap_or_default().to_string();
+
         for broker in metadata.brokers {
             let host = if broker.host.contains(':') {
                 format!("[{}]", broker.host)
@@ -186,6 +190,7 @@ impl SnapshotReader {
                 .brokers
                 .insert(broker.node_id.0, Broker { address, rack, ..Broker::default() });
         }
+
         for mut described in
             metadata.topics.into_iter().filter(|topic| !topic.partitions.is_empty())
         {
@@ -359,6 +364,7 @@ impl SnapshotReader {
         let quorum = response.topics.iter().flat_map(|topic| &topic.partitions).next();
         let quorum = quorum.ok_or_else(|| Error::without_help("empty response"))?;
         check(quorum.error_code)?;
+
         // The timestamps are from the leader's clock, so the latest one stands for the present.
         let now = quorum
             .current_voters
@@ -372,6 +378,7 @@ impl SnapshotReader {
                 !is_active && voter.last_fetch_timestamp < now.saturating_sub(VOTER_SILENCE_MS);
             self.snapshot.controllers.insert(voter.replica_id.0, Voter { is_active, is_down });
         }
+
         if self.snapshot.controllers.keys().any(|id| !self.snapshot.brokers.contains_key(id)) {
             let text = "the controllers were not queried: assuming the same configs as the brokers";
             self.snapshot.assumed.push(text.to_owned());
@@ -384,8 +391,9 @@ impl SnapshotReader {
     /// is at most the broker's release.
     fn read_version(&mut self, connection: &Connection) {
         let versions = &connection.versions;
-        let finalized = versions.finalized_features.iter();
-        self.snapshot.features = finalized
+        self.snapshot.features = versions
+            .finalized_features
+            .iter()
             .map(|feature| (feature.name.to_string(), feature.max_version_level))
             .collect();
         let supported = versions
@@ -432,6 +440,8 @@ impl SnapshotReader {
                 }
             });
         }
+
+        // The metadata log is never listed as a topic, so its absence is no sign of missing rights.
         self.hidden_topics.remove("__cluster_metadata");
         if !self.hidden_topics.is_empty() {
             self.snapshot.assumed.push(format!(

@@ -136,6 +136,7 @@ impl Snapshot {
             format!("cluster-id: {}", quoted(&self.cluster_id)),
             format!("kafka-version: {}", quoted(&self.kafka_version)),
         ];
+
         let mut common = self.inherited.clone();
         common.extend(self.common_settings());
         let features = self.features.iter().map(|(name, level)| format!("{name}: {level}"));
@@ -158,6 +159,7 @@ impl Snapshot {
             format!("- {{ name: {}, state: {} }}", quoted(name), quoted(state))
         });
         push_section(&mut lines, "groups", groups);
+
         lines.join("\n") + "\n"
     }
 }

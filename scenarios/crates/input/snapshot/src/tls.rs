@@ -25,6 +25,7 @@ pub(crate) fn client_config(
     };
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted.iter().cloned());
+
     #[allow(
         deprecated,
         reason = "the provider with post-quantum key exchange takes minutes to build"
@@ -39,6 +40,7 @@ pub(crate) fn client_config(
             .get("ssl.endpoint.identification.algorithm")
             .is_none_or(|how| !how.is_empty()),
     };
+
     let builder = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(setup_error)?

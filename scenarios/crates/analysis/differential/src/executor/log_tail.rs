@@ -43,12 +43,14 @@ impl LogTail {
             self.last = None;
             self.end = None;
         }
+
         let current = self.last.as_ref().map(|last| last.segment);
         for segment in segments.into_iter().filter(|segment| Some(*segment) >= current) {
             let (mut position, mut bytes) = match rest.take() {
                 Some(rest) => rest,
                 None => (0, self.read(segment, 0)),
             };
+            // An empty segment ends at its base offset.
             self.end = self.end.max(Some(segment));
             while let Some(batch) = EncodedBatch::split_from(&mut bytes) {
                 self.last = Some(LastBatch { segment, position, bytes: batch.bytes.clone() });

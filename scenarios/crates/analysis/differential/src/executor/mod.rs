@@ -29,7 +29,7 @@ use cluster::Cluster;
 use history::{History, NodeEvent, RealEvent};
 use kafka_client::cluster_contents::ClusterContents;
 use kafka_client::event::{AdminCommandResult, KafkaClientEvent, RequestFailure};
-use kafka_client::{AdminConfig, ClientKind, Command};
+use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command};
 use kafka_wire::id::TopicPartition;
 use report::run::{InconclusiveKind, Run};
 use runner::RunObserver;
@@ -117,6 +117,7 @@ pub fn execute(
         load: None,
         started_at: Instant::now(),
     };
+
     executor.run_to_end(on_progress)?;
     on_progress(ExecutionPhase::ReadingBack);
     let unread = executor.read_back()?;
@@ -137,6 +138,7 @@ fn warm_up(plan: &Plan, cluster: &Cluster, real: &mut RealCluster) -> Result<(),
     for client in &plan.clients {
         real.start_program(&client.id, "Clients")?;
     }
+
     let mut commands = Vec::new();
     if let Some(broker) = cluster.brokers.first() {
         let list = ["--bootstrap-server", &real.client_address(&broker.name), "--list"];
@@ -150,6 +152,7 @@ fn warm_up(plan: &Plan, cluster: &Cluster, real: &mut RealCluster) -> Result<(),
             }
         }
     }
+
     for (classes, arguments) in commands {
         // Use a name that no node has, so that the tool's result is ignored.
         let source = format!("warming up {}", classes[0]);
@@ -195,6 +198,7 @@ impl Executor<'_> {
                 Some(event) => self.handle(event)?,
                 None => self.advance_to(Instant::now())?,
             }
+
             if Instant::now() >= poll_at && !self.run.is_over() {
                 self.advance_to(Instant::now())?;
                 self.poll_servers();
@@ -203,6 +207,7 @@ impl Executor<'_> {
                 self.load = self.load.max(load_per_core());
                 on_progress(ExecutionPhase::Running(self.started_at.elapsed()));
             }
+
             if due.elapsed() > LATENESS_MAX {
                 self.inconclusive_reasons
                     .insert("this machine was too busy to run the steps on schedule".into());
@@ -214,6 +219,7 @@ impl Executor<'_> {
     fn advance_to(&mut self, at: Instant) -> Result<(), LaunchError> {
         let micros = at.saturating_duration_since(self.started_at).as_micros() as u64;
         self.run.advance_to(machine::Instant::from_micros(micros));
+
         let faults = self.run.take_faults();
         let mut have_links_changed = false;
         for fault in faults {
@@ -237,6 +243,7 @@ impl Executor<'_> {
                 other => unreachable!("{other:?} is not supported on real Kafka"),
             }
         }
+
         if have_links_changed && self.has_relays {
             self.update_links();
         }
@@ -258,6 +265,7 @@ impl Executor<'_> {
         if let Some((_, tool)) = deployment.admin_tools.of_steps.first() {
             nodes.push((TOOLS, *tool));
         }
+
         for (from_name, from) in &nodes {
             for (to_name, to) in &nodes {
                 let from = world.host_of(*from);
@@ -277,12 +285,15 @@ impl Executor<'_> {
         if let Some(ActionKind::ZooKeeperShell(command)) = action {
             return self.start_zookeeper_shell(node, command.clone());
         }
+
+        // A node without a client configuration is a server.
         let Some(mut client) = deployment.client_config(node) else {
             if let Some(files) = deployment.files_of(node) {
                 self.real.reconfigure(files)?;
             }
             return self.real.start_server(&name);
         };
+
         let bootstrap = self.real_addresses(&client.bootstrap);
         if let Some(ActionKind::Roll(_)) = action {
             client.bootstrap = bootstrap.split(',').map(str::to_owned).collect();
@@ -314,6 +325,7 @@ impl Executor<'_> {
                 "a step edits a znode, but there is no ZooKeeper",
             ));
         };
+
         let make = move |_| ZooKeeperShell::new(connect.clone(), command.clone());
         let tool = OwnTool::start(make, &self.real.addresses_for_tools(), self.real.scratch_dir())?;
         self.own_tools.insert(node, tool);
@@ -322,6 +334,7 @@ impl Executor<'_> {
 
     fn poll_own_tools(&mut self) {
         self.own_tools.retain(|node, tool| {
+            // Check for the exit first, so that no event before it is missed.
             let exit = tool.wait(Duration::ZERO);
             for event in tool.events() {
                 self.run.report(*node, &NodeEvent::KafkaClient(event));
@@ -350,8 +363,11 @@ impl Executor<'_> {
     }
 
     fn poll_servers(&mut self) {
-        let modes = self.zk_modes.poll().into_iter();
-        let modes = modes.map(|(name, mode)| (name, RealEvent::ModeChanged(mode)));
+        let modes = self
+            .zk_modes
+            .poll()
+            .into_iter()
+            .map(|(name, mode)| (name, RealEvent::ModeChanged(mode)));
         let events = self.files.poll(&self.run.deployment().history.kafka);
         for (name, event) in modes.chain(events) {
             let deployment = self.run.deployment();
@@ -374,6 +390,7 @@ impl Executor<'_> {
             }
             return Ok(());
         };
+
         // Steps that were due before this event are only executed now, and may kill the process
         // that sent the event.
         let incarnation = self.run.deployment().world.incarnation(node);
@@ -382,6 +399,7 @@ impl Executor<'_> {
         let is_late = self.run.is_over()
             || world.machine(node).is_none()
             || world.incarnation(node) != incarnation;
+
         match event.kind {
             EventKind::Printed(line) => self.handle_line(node, &line, is_late),
             EventKind::PrintedBeforeKill(line) => self.handle_line(node, &line, true),
@@ -416,6 +434,7 @@ impl Executor<'_> {
                 .insert(format!("{} printed an unexpected line: `{line}`", client.id));
             return;
         };
+
         // If the client has restarted, invariants would attribute the old process's late events to
         // the new one.
         let has_successor = is_late && self.real.is_running(&client.id);
@@ -443,6 +462,7 @@ impl Executor<'_> {
         if self.cluster.brokers.is_empty() {
             return Ok(Vec::new());
         }
+
         let node = self.run.add_final_read_back();
         let client =
             self.run.deployment().client_config(node).expect("the read-back node is a client");
@@ -456,6 +476,7 @@ impl Executor<'_> {
             attempt += 1;
             self.wait(READ_BACK_BACKOFF);
         };
+
         self.report_retries(&contents);
         self.run.report(node, &NodeEvent::Real(RealEvent::LogsRead(contents.clone())));
         let ClientKind::Admin(admin) = &client.kind else {
@@ -463,22 +484,9 @@ impl Executor<'_> {
         };
         self.run.report_late(node, &command_started(admin));
         self.run.report_late(node, &KafkaClientEvent::ReadBack(contents));
-        let earlier = self.run.take_stale_responses();
-        if !earlier.is_empty() {
-            // Give a broker that is merely lagging time to catch up.
-            self.wait(CATCH_UP_TIME);
-            let mut contents = read_back::read_back(client.clone(), self.cluster, &self.real)?;
-            self.drop_outdated_logs(&mut contents);
-            self.run.report_late(node, &command_started(admin));
-            self.run.report_late(node, &KafkaClientEvent::ReadBack(Arc::new(contents)));
-            let mut answers = self.run.take_stale_responses();
-            answers.retain(|answer| earlier.iter().any(|old| old.is_like(answer)));
-            for message in self.run.evaluate_stale_responses(answers) {
-                self.inconclusive_reasons.insert(format!(
-                    "a possibly partitioned broker returned stale data: {message}"
-                ));
-            }
-        }
+
+        self.recheck_stale_responses(node, &client, admin)?;
+
         let with_records = unread.iter().find(|name| self.sent.keys().any(|(to, _)| to == *name));
         if let Some(name) = with_records {
             self.inconclusive_reasons.insert(format!(
@@ -486,6 +494,35 @@ impl Executor<'_> {
             ));
         }
         Ok(unread.iter().map(ToString::to_string).collect())
+    }
+
+    /// Reads everything back again if a broker has returned stale data.
+    fn recheck_stale_responses(
+        &mut self,
+        node: NodeId,
+        client: &ClientConfig,
+        admin: &AdminConfig,
+    ) -> Result<(), LaunchError> {
+        let earlier = self.run.take_stale_responses();
+        if earlier.is_empty() {
+            return Ok(());
+        }
+
+        // Give a broker that is merely lagging time to catch up.
+        self.wait(CATCH_UP_TIME);
+        let mut contents = read_back::read_back(client.clone(), self.cluster, &self.real)?;
+        self.drop_outdated_logs(&mut contents);
+        self.run.report_late(node, &command_started(admin));
+        self.run.report_late(node, &KafkaClientEvent::ReadBack(Arc::new(contents)));
+
+        let mut answers = self.run.take_stale_responses();
+        // Only a response that is stale both times counts.
+        answers.retain(|answer| earlier.iter().any(|old| old.is_like(answer)));
+        for message in self.run.evaluate_stale_responses(answers) {
+            self.inconclusive_reasons
+                .insert(format!("a possibly partitioned broker returned stale data: {message}"));
+        }
+        Ok(())
     }
 
     /// Waits after the run has ended, discarding any events.
@@ -515,6 +552,7 @@ impl Executor<'_> {
                 Some(partition.leader) == kafka.leader(&name.topic, name.partition)
             })
         });
+
         let names = kafka.active_partitions().map(|(_, partition)| &partition.name);
         let unread: Vec<_> = names
             .filter(|name| !kafka_wire::topic_names::is_internal(&name.topic))
@@ -539,6 +577,7 @@ impl Executor<'_> {
                 let Some(&(node, batch)) = self.sent.get(&(partition.clone(), copy.crc)) else {
                     continue;
                 };
+
                 let client = self.plan.clients.iter().find(|client| client.id == self.name(node));
                 let producer = client.and_then(|client| client.work.producer());
                 let retries =

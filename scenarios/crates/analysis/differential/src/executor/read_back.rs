@@ -29,12 +29,14 @@ pub fn read_back(
         addresses.push((host.to_owned(), real.direct_address(&broker.name)));
         config.bootstrap.push(address);
     }
+
     let mut tool = OwnTool::client(config, &addresses, real.scratch_dir())?;
     tool.wait(TIMEOUT);
     let read = tool.events().find_map(|event| match event {
         KafkaClientEvent::ReadBack(contents) => Some(ClusterContents::clone(&contents)),
         _ => None,
     });
+
     let mut contents = read.unwrap_or_default();
     apache::clients::split_batches(&mut contents);
     Ok(contents)

@@ -79,13 +79,15 @@ impl ServerFiles {
             read_at: SystemTime::UNIX_EPOCH,
             uncommitted: BTreeMap::new(),
         });
-        let brokers = cluster.brokers.iter();
+
         Self {
             voters: voters.collect(),
             committed: Offset::ZERO,
             zookeepers: zookeepers.collect(),
             last_zxid: Zxid::ZERO,
-            brokers: brokers
+            brokers: cluster
+                .brokers
+                .iter()
                 .map(|broker| (id_of(broker), (broker.name.clone(), real.data_dir(&broker.name))))
                 .collect(),
             leaders: BTreeMap::new(),
@@ -135,12 +137,15 @@ impl ServerFiles {
                 }
             }
         }
+
         if self.committed > Offset::ZERO
             && self.voters.iter().all(|voter| voter.log.end().is_none())
         {
             self.problems
                 .insert("the metadata log was reset and can no longer be tracked".to_owned());
         }
+
+        // Commit batches in order, for as long as a majority has the same next one.
         loop {
             let next = self
                 .voters
@@ -153,6 +158,7 @@ impl ServerFiles {
             for voter in &mut self.voters {
                 voter.uncommitted = voter.uncommitted.split_off(&self.committed);
             }
+
             let errors =
                 batch.records.iter().filter_map(|record| MetadataRecord::decode(record).err());
             self.problems.extend(errors.map(|error| format!("in the real metadata log: {error}")));
@@ -175,6 +181,8 @@ impl ServerFiles {
                 }
             }
         }
+
+        // A transaction counts as committed once a majority has logged it.
         let zxids = self.zookeepers.iter().flat_map(|server| server.uncommitted.keys().copied());
         for zxid in BTreeSet::from_iter(zxids) {
             let copies =
@@ -184,6 +192,7 @@ impl ServerFiles {
                 self.last_zxid = zxid;
             }
         }
+
         for server in &mut self.zookeepers {
             server.uncommitted.retain(|zxid, _| *zxid > self.last_zxid);
         }
@@ -197,10 +206,12 @@ impl ServerFiles {
             if topic_names::is_internal(&name.topic) {
                 continue;
             }
+
             if self.leaders.get(name).is_none_or(|(followed, _)| *followed != leader) {
                 let log = LogTail::new(dir.join(name.to_string()));
                 self.leaders.insert(name.clone(), (leader, log));
             }
+
             let (_, log) = self.leaders.get_mut(name).expect("the leader's log is being followed");
             let before = log.end();
             log.poll();

@@ -48,11 +48,13 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
     let settings =
         format!("default.api.timeout.ms={timeout}\nrequest.timeout.ms={request_timeout}\n");
     let settings = write_file(files, "properties", settings)?;
+
     let (bootstrap_option, settings_option) = match admin.command {
         Command::DescribeQuorum => ("--bootstrap-controller", "--command-config"),
         Command::ElectLeaders { .. } => ("--bootstrap-server", "--admin.config"),
         _ => ("--bootstrap-server", "--command-config"),
     };
+
     let mut line = Vec::new();
     let mut add = |words: &[&str]| line.extend(words.iter().map(|word| (*word).to_owned()));
     add(&[bootstrap_option, bootstrap, settings_option, &settings]);
@@ -79,6 +81,7 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
         }
         Command::AlterConfig { topic, config } => {
             let entries = config.iter().map(|(key, value)| {
+                // Without brackets, the tool would take a comma for the start of the next entry.
                 if value.contains(',') {
                     format!("{key}=[{value}]")
                 } else {

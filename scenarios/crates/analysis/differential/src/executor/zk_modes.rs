@@ -31,6 +31,7 @@ impl ZkModes {
                     if let Some(mode) = query_mode(address) {
                         let _ = sender.send((name.clone(), mode));
                     }
+                    // Sleeps until the next query, but wakes up as soon as the sender is dropped.
                     if stopped.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout) {
                         return;
                     }
@@ -56,6 +57,7 @@ fn query_mode(address: SocketAddr) -> Option<ZkServerMode> {
     stream.write_all(b"srvr").ok()?;
     let mut response = String::new();
     stream.read_to_string(&mut response).ok()?;
+
     Some(match field(&response, "Mode: ") {
         Some("standalone") => ZkServerMode::Standalone,
         Some("leader") => {

@@ -95,6 +95,7 @@ pub fn generate(
 ) -> Option<AimedFault> {
     let usable: Vec<_> = FAULTS.iter().filter(|(kind, _)| swarm.faults.contains(kind)).collect();
     let (kind, make_step) = rng.choose(&usable)?;
+
     let room = healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
     let (shortest, longest) = swarm.lasts;
     let longest = longest.as_millis().min(room / 3).max(1);
@@ -103,7 +104,9 @@ pub fn generate(
     let longest_delay = [0, 1_000, 10_000][rng.below(3) as usize];
     let after = Duration::from_micros(rng.between(0, longest_delay));
     let starting = FIRST_FAULT_AT + Duration::from_millis(rng.below((room / 2).max(1)));
+    // The step stops waiting once its fault could no longer end by `healed_at`.
     let within = healed_at.saturating_sub(starting + after + lasts);
+
     let others: Vec<_> = swarm.nodes.iter().filter(|node| !lost.contains(node)).collect();
     let trigger_node = lost
         .iter()
@@ -117,6 +120,7 @@ pub fn generate(
     } else {
         (*kind, make_step(trigger_node))
     };
+
     let step =
         step.id(id).on(rng.choose(coverage_points)?).starting(starting).within(within).after(after);
     if within == Duration::ZERO {

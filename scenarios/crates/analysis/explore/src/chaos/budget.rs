@@ -83,6 +83,7 @@ impl FaultBudget {
             None if zones.len() > 1 => FailureDomain::Zone,
             None => FailureDomain::Host,
         };
+
         let zones = match domain {
             FailureDomain::Cluster => return Ok(None),
             FailureDomain::Host => Vec::new(),
@@ -94,28 +95,16 @@ impl FaultBudget {
             }
             FailureDomain::Zone => zones,
         };
-        // These affect the whole cluster, or only matter together with another fault.
-        let unbounded = [
-            ChaosFault::LyingFsync,
-            ChaosFault::Roll,
-            ChaosFault::DeleteTopic,
-            ChaosFault::UnregisterBroker,
-        ];
-        if let Some(fault) = section.faults.iter().find(|fault| unbounded.contains(fault)) {
-            let message = format!(
-                "`{}` cannot be tested on one {} at a time",
-                fault.keyword(),
-                domain.keyword()
-            );
-            let help = "remove it from `faults`, or add `failure-domain = \"cluster\"`";
-            return Err(ScenarioError::in_file("[chaos]", message).with_help(help));
-        }
+
+        reject_unbounded_faults(section, domain)?;
+
         let domains = domains(&zones, base, section, names);
         if domains.is_empty() {
             let message = "`nodes` selects no server or broker";
             return Err(ScenarioError::in_file("[chaos]", message)
                 .with_help("use a selector such as `brokers`"));
         }
+
         let needed = property.outage_limit().unwrap_or_default() + BEYOND_LIMIT;
         Ok(Some(Self {
             faults: if section.faults.is_empty() {
@@ -137,6 +126,7 @@ impl FaultBudget {
         let rng = &mut stream(seed, "episodes");
         let (kinds, domains) = (self.faults.len() as u64, self.domains.len() as u64);
         let round = seed.wrapping_sub(1) % TOUR_PERIOD / kinds;
+
         let mut chosen = Vec::new();
         if round < TOUR_ROUNDS {
             // Another round continues with the next domains, or takes them in another order.
@@ -153,6 +143,7 @@ impl FaultBudget {
                 chosen.push((rng.below(kinds), rng.below(domains), self.length(rng)));
             }
         }
+
         let mut at = FIRST_FAULT_AT;
         let mut episodes = Vec::new();
         for (kind, domain, lasts) in chosen {
@@ -160,9 +151,11 @@ impl FaultBudget {
             let mut others = self.domains.clone();
             let mut nodes = others.swap_remove(domain as usize);
             rng.shuffle(&mut others);
+            // The first round always fails as many domains at once as the budget allows.
             let more =
                 if round == 0 { self.at_once - 1 } else { rng.below(self.at_once as u64) as usize };
             nodes.extend(others[..more].concat());
+
             at = at + Duration::from_millis(rng.below(5_000));
             episodes.push(Episode { kind, nodes, at, lasts });
             // TCP may take as long to retransmit as the network was down.
@@ -198,6 +191,26 @@ impl fmt::Display for FaultBudget {
     }
 }
 
+fn reject_unbounded_faults(
+    section: &ChaosSection,
+    domain: FailureDomain,
+) -> Result<(), ScenarioError> {
+    // These affect the whole cluster, or only matter together with another fault.
+    let unbounded = [
+        ChaosFault::LyingFsync,
+        ChaosFault::Roll,
+        ChaosFault::DeleteTopic,
+        ChaosFault::UnregisterBroker,
+    ];
+    if let Some(fault) = section.faults.iter().find(|fault| unbounded.contains(fault)) {
+        let message =
+            format!("`{}` cannot be tested on one {} at a time", fault.keyword(), domain.keyword());
+        let help = "remove it from `faults`, or add `failure-domain = \"cluster\"`";
+        return Err(ScenarioError::in_file("[chaos]", message).with_help(help));
+    }
+    Ok(())
+}
+
 /// The target nodes of each zone, and of each host outside these zones.
 fn domains(
     zones: &[String],
@@ -209,6 +222,8 @@ fn domains(
     if let Some(selected) = section.nodes.as_ref().and_then(|nodes| names.static_nodes(nodes)) {
         remaining.retain(|node| selected.contains(node));
     }
+
+    // Each node belongs to the first domain that contains it, so zones take priority over hosts.
     let mut domains: Vec<Vec<String>> = Vec::new();
     let zones = zones.chunks(1).map(|zone| names.on_hosts(zone));
     for nodes in zones.chain(power_groups(base, names).into_values()) {
@@ -240,6 +255,7 @@ pub(super) fn timeline(
     let mut faults = Vec::new();
     for (number, episode) in episodes.iter().enumerate() {
         let mut steps = episode.steps(number, generator, names);
+        // After the last episode, the recovery phase restarts the nodes.
         if number + 1 < episodes.len() {
             let restart = start(Selector::nodes(names.cluster_nodes()));
             let repeated = restart.every(super::RESTART_INTERVAL).times(5).starting(episode.end());
@@ -262,6 +278,7 @@ impl Episode {
         let nodes = Selector::nodes(&self.nodes);
         let others: Vec<_> =
             names.cluster_nodes().filter(|node| !self.nodes.contains(node)).collect();
+
         let step = match kind {
             ChaosFault::Kill => kill(nodes),
             // The service manager may request the restart first, while the node is still stopping.
@@ -276,6 +293,7 @@ impl Episode {
             _ => {
                 let mut steps = Vec::new();
                 for (index, node) in self.nodes.iter().enumerate() {
+                    // The number selects the random streams, so each node needs its own.
                     let number = number * names.cluster_nodes().count() + index;
                     steps.extend(generator.steps(number, kind, node, &[], at, lasts));
                 }

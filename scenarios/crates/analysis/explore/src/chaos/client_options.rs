@@ -25,6 +25,7 @@ pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_generated:
         .filter(|broker| broker.property("replica.selector.class").is_some())
         .filter_map(|broker| broker.rack())
         .collect();
+
     for client in clients {
         if let ClientWorkload::Consume(consumer) = &mut client.work
             && let Some(rack) = rng.choose(&racks)
@@ -36,12 +37,14 @@ pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_generated:
                 .properties
                 .set_time(&client::METADATA_MAX_AGE, Duration::from_secs(rng.between(5, 30)));
         }
+
         // With acks=0, a batch that is larger than a segment is lost without an error.
         if let ClientWorkload::Produce(producer) = &mut client.work
             && producer.acks == Acks::None
         {
             producer.properties.set(client::BATCH_SIZE.name, SEGMENT_BYTES_MIN);
         }
+
         if !has_options {
             continue;
         }
@@ -79,6 +82,7 @@ fn three_servers(is_kafka: bool, cluster: &Cluster, rng: &mut Rng) -> KnownServe
     };
     rng.shuffle(&mut names);
     names.truncate(3);
+
     if is_kafka {
         KnownServers::BootstrapServers(addresses(&names, 9092))
     } else if rng.random_ratio(1, 2) {
@@ -117,6 +121,7 @@ fn vary_consumer(consumer: &mut ConsumerWorkload, rng: &mut Rng) {
         consumer.partitions = sometimes(rng, |_| vec![0]);
         return;
     }
+
     vary_seconds(&mut consumer.properties, &client::MAX_POLL_INTERVAL, 10..=30, rng);
     if !matches!(consumer.protocol, Some(GroupProtocol::Consumer { .. })) {
         vary_number(&mut consumer.properties, &client::HEARTBEAT_INTERVAL, 300..=2_000, rng);

@@ -80,6 +80,7 @@ impl<'a> FaultGenerator<'a> {
         let mut times = self.generate_times(lost.len());
         let mut broken: Vec<BrokenNode> = Vec::new();
         let mut generated = Vec::new();
+        // Each permanent loss takes one of the times. The temporary faults get the rest.
         for (number, node) in lost.iter().enumerate() {
             let at = times.swap_remove(number % times.len());
             let mut rng = self.rng(number, "loss");
@@ -94,11 +95,13 @@ impl<'a> FaultGenerator<'a> {
             let step = step(Selector::node(node)).id(&format!("{LOST}{}", number + 1)).at(at);
             generated.push((at, GeneratedFault { kind, step }));
         }
+
         let mut has_replaced_disk = false;
         let mut replaced_disk = None;
         for (number, at) in times.into_iter().enumerate() {
             let kind = *self.rng(number, "kind").choose(&self.swarm.faults).expect("not empty");
             let lasts = self.generate_duration(number, at);
+
             let busy: SortedSet<_> = broken
                 .iter()
                 .filter(|period| period.from < at + lasts && at < period.to)
@@ -112,12 +115,15 @@ impl<'a> FaultGenerator<'a> {
                 nodes.retain(|node| !lost.contains(node));
             }
             let Some(node) = self.rng(number, "node").choose(&nodes).cloned() else { continue };
+
+            // At most one disk is replaced in a run.
             if kind == ChaosFault::ReplaceDisk {
                 if has_replaced_disk {
                     continue;
                 }
                 has_replaced_disk = true;
             }
+
             let mut steps = self.steps(number, kind, &node, lost, at, lasts);
             if kind == ChaosFault::ReplaceDisk && !steps.is_empty() {
                 replaced_disk = Some(node.clone());
@@ -128,11 +134,27 @@ impl<'a> FaultGenerator<'a> {
             for peer in self.choose_peers(number, kind, &node, lost) {
                 steps.extend(self.steps(number, kind, peer, lost, at, lasts));
             }
+
             broken.push(BrokenNode { node, from: at, to: at + lasts });
             for step in steps {
                 generated.push((at, GeneratedFault { kind: kind.keyword(), step }));
             }
         }
+
+        generated.extend(self.combined_faults(lost));
+        generated.extend(self.quiet_read_back(&broken));
+
+        generated.sort_by_key(|(at, _)| *at);
+        // Faults are generated without knowing the cluster state at injection time.
+        let faults = generated
+            .into_iter()
+            .map(|(_, fault)| GeneratedFault { step: fault.step.best_effort(true), ..fault });
+        Timeline { faults: faults.collect(), replaced_disk }
+    }
+
+    /// The sequences of related faults that the swarm configuration enables.
+    fn combined_faults(&self, lost: &[String]) -> Vec<(Duration, GeneratedFault)> {
+        let mut generated = Vec::new();
         if self.swarm.splits_successors && lost.is_empty() {
             generated.extend(self.successor_faults());
         }
@@ -158,13 +180,7 @@ impl<'a> FaultGenerator<'a> {
             generated.extend(self.topic_deletion(topic, clients));
         }
         generated.extend(self.retirement());
-        generated.extend(self.quiet_read_back(&broken));
-        generated.sort_by_key(|(at, _)| *at);
-        // Faults are generated without knowing the cluster state at injection time.
-        let faults = generated
-            .into_iter()
-            .map(|(_, fault)| GeneratedFault { step: fault.step.best_effort(true), ..fault });
-        Timeline { faults: faults.collect(), replaced_disk }
+        generated
     }
 
     /// A percentage of the period in which faults occur.
@@ -183,15 +199,16 @@ impl<'a> FaultGenerator<'a> {
         let coverage_points =
             aimed::coverage_points(self.swarm, self.names, self.cluster.is_kraft());
         let count = self.rng(0, "aimed-count").between(1, 4) as usize;
-        let faults = (1..=count).filter_map(|number| {
-            let rng = &mut self.rng(number, "aimed");
-            let coverage_points = rng.choose(&coverage_points)?;
-            let id = format!("aimed-{number}");
-            let AimedFault { starting, kind, step } =
-                aimed::generate(&id, coverage_points, self.swarm, lost, self.healed_at, rng)?;
-            Some((starting, GeneratedFault { kind: kind.keyword(), step }))
-        });
-        faults.collect()
+        (1..=count)
+            .filter_map(|number| {
+                let rng = &mut self.rng(number, "aimed");
+                let coverage_points = rng.choose(&coverage_points)?;
+                let id = format!("aimed-{number}");
+                let AimedFault { starting, kind, step } =
+                    aimed::generate(&id, coverage_points, self.swarm, lost, self.healed_at, rng)?;
+                Some((starting, GeneratedFault { kind: kind.keyword(), step }))
+            })
+            .collect()
     }
 
     /// Permanently stops all members of a group, if the run is long enough for its offsets to
@@ -230,6 +247,7 @@ impl<'a> FaultGenerator<'a> {
         let rng = &mut self.rng(0, "topic-deletion");
         let is_missed = rng.random_ratio(1, 2);
         let are_clients_stopped = rng.random_ratio(1, 3);
+
         let deleted_at = FIRST_FAULT_AT + self.random_share(10, 40, rng);
         let again = build::topic(&topic.name)
             .partitions(topic.partitions)
@@ -238,10 +256,12 @@ impl<'a> FaultGenerator<'a> {
             (deleted_at, delete_topic(&topic.name).general()),
             (deleted_at + self.random_share(0, 40, rng), create_topic(again).general()),
         ];
+
         if is_missed && self.names.brokers.len() > 1 {
             let away = kill(Selector::Brokers.any(1)).lasting(self.random_share(40, 90, rng));
             steps.push((FIRST_FAULT_AT, away));
         }
+
         if !clients.is_empty() && are_clients_stopped {
             let stopped_at = deleted_at.saturating_sub(self.random_share(2, 8, rng));
             let lasts = self.healed_at.saturating_sub(stopped_at);
@@ -273,6 +293,7 @@ impl<'a> FaultGenerator<'a> {
                 vec![stop(Selector::nodes(*members)).at(at).lasting(lasts), delete]
             };
         }
+
         if rng.random_ratio(1, 3) {
             return vec![add_members(group, rng.between(1, 2) as usize).at(at)];
         }
@@ -293,6 +314,7 @@ impl<'a> FaultGenerator<'a> {
         let held_up = partition_one_way(Selector::node(sender), Selector::node(receiver))
             .at(at)
             .lasting(lasts);
+
         let third = lasts.divided_by(3);
         if rng.random_ratio(1, 2) || third < Duration::from_millis(1) {
             return vec![held_up];
@@ -322,6 +344,7 @@ impl<'a> FaultGenerator<'a> {
         let at = FIRST_FAULT_AT;
         let later = FIRST_FAULT_AT + room.divided_by(10);
         let lasts = Duration::from_millis(rng.between(1, room.as_millis().max(1)));
+
         let controller = Selector::role(Role::Controller);
         let other = Selector::Brokers.without(controller.clone()).any(1);
         let held_up = partition(controller, other).id("held-up");
@@ -330,6 +353,7 @@ impl<'a> FaultGenerator<'a> {
             held_up.at(at).lasting(lasts),
             create_topic(build::topic("news").replication_factor(replicas)).at(at).general(),
         ];
+
         if rng.random_ratio(1, 2) {
             let rest = self.healed_at.saturating_sub(later);
             let quorum =
@@ -344,12 +368,17 @@ impl<'a> FaultGenerator<'a> {
     fn maintenance_steps(&self, lost: &[String]) -> Vec<(Duration, GeneratedFault)> {
         const TOPIC: &str = "maintained";
         let mut rng = self.rng(0, "maintenance");
-        let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
-        let brokers = brokers.filter(|broker| broker.release.has_reassignment_api());
-        let mut brokers: Vec<_> =
-            brokers.filter_map(|broker| Some((broker.name.as_str(), broker.id()?))).collect();
+        let mut brokers: Vec<_> = self
+            .cluster
+            .brokers
+            .iter()
+            .filter(|broker| !lost.contains(&broker.name))
+            .filter(|broker| broker.release.has_reassignment_api())
+            .filter_map(|broker| Some((broker.name.as_str(), broker.id()?)))
+            .collect();
         rng.shuffle(&mut brokers);
         let [(victim, away), (_, other), ..] = brokers[..] else { return Vec::new() };
+
         let at = |percent| FIRST_FAULT_AT + self.share(percent);
         let topic = build::topic(TOPIC).replicas([[other], [away]]).config("retention.ms", 600_000);
         let victim = Selector::node(victim);
@@ -362,11 +391,14 @@ impl<'a> FaultGenerator<'a> {
             fault_at(at(0), "create-topic", create_topic(topic).general()),
             fault_at(at(5), kind, outage.lasting(self.share(rng.between(20, 80)))),
         ];
+
         let during_outage = at(rng.between(10, 50));
         if rng.random_ratio(1, 3) {
             steps.push(fault_at(during_outage, "create-topic", delete_topic(TOPIC).general()));
             return steps;
         }
+
+        // The only target replica is on the broker that is away, so the move stays in progress.
         let reassign = reassign_partitions(TOPIC, [[away]]).admin_client(true);
         steps.push(fault_at(at(6), "reassign-partitions", reassign.general()));
         match rng.below(3) {
@@ -381,6 +413,7 @@ impl<'a> FaultGenerator<'a> {
             }
             _ => {}
         }
+
         let alter = alter_config(TOPIC, [("retention.ms", 900_000)]).general();
         steps.push(fault_at(at(rng.between(60, 99)), "alter-config", alter));
         steps
@@ -404,6 +437,7 @@ impl<'a> FaultGenerator<'a> {
         // has timed out.
         let unreachable = if rng.random_ratio(1, 2) { Selector::Brokers } else { others };
         let clients = Selector::nodes(&self.swarm.coordinated_clients);
+
         let mut faults = Vec::new();
         if is_partitioned {
             let step =
@@ -458,6 +492,7 @@ impl<'a> FaultGenerator<'a> {
         if !is_generated {
             return None;
         }
+
         let followers = Selector::InState(NodeState::Following, QuorumName::Controller);
         let step = partition(Selector::role(Role::KRaftLeader), followers);
         Some(step.at(at).lasting(lasts))
@@ -477,6 +512,7 @@ impl<'a> FaultGenerator<'a> {
         {
             return Vec::new();
         }
+
         let brokers = &self.names.brokers;
         let mut rng = self.rng(number, "peers");
         let mut peers = Vec::new();
@@ -519,6 +555,7 @@ impl<'a> FaultGenerator<'a> {
         let room = self.healed_at.saturating_sub(at).as_millis().max(1);
         let min = min.as_millis().min(room);
         let max = max.as_millis().min(room);
+
         // All orders of magnitude are equally likely for the duration.
         let mut rng = self.rng(number, "lasts");
         let mut max = max.max(min);
@@ -543,6 +580,7 @@ impl<'a> FaultGenerator<'a> {
         let lasting = |step: Step| step.at(at).lasting(lasts);
         let servers = &self.names.servers;
         let brokers = &self.names.brokers;
+
         // Healing a link fault restores the link. For a link to a lost node, that would bring the
         // node back.
         let others: Vec<&String> = remaining(servers, lost)
@@ -550,15 +588,18 @@ impl<'a> FaultGenerator<'a> {
             .filter(|name| *name != node)
             .collect();
         let other = rng.choose(&others).map_or(node, |other| other.as_str());
+
         // Adding partitions to an internal topic would break its mapping of keys to partitions.
         let topics =
             self.names.topics.keys().filter(|name| !broker::topic_names::is_internal(name));
         let deleted = self.swarm.deleted_topic.as_ref().map(|(topic, _)| &*topic.name);
         let topics: Vec<&String> = topics.filter(|topic| Some(topic.as_str()) != deleted).collect();
         let topic = rng.choose(&topics).map(|topic| topic.as_str());
+
         let is_broker = self.names.brokers.iter().any(|broker| broker == node);
         let target = Selector::node(node);
         let peer = Selector::node(other);
+
         let step = match kind {
             ChaosFault::Kill => lasting(kill(target)),
             ChaosFault::Stop => lasting(stop(target)),
@@ -601,21 +642,7 @@ impl<'a> FaultGenerator<'a> {
                 let ppm = rng.between(100, 200_000) as i64;
                 lasting(clock_drift(target, if rng.random_ratio(1, 2) { ppm } else { -ppm }))
             }
-            ChaosFault::ChangeVoters => {
-                let controllers = remaining(servers, lost).map(String::as_str).collect::<Vec<_>>();
-                let voter = Selector::node(rng.choose(&controllers).copied().unwrap_or(node));
-                let add = add_voter(Selector::observers(QuorumName::Controller).any(1));
-                // If a voter were removed, the permanently lost voters could make up half of the
-                // quorum.
-                let may_remove = controllers.len() == servers.len();
-                let (first, second) = match rng.below(if may_remove { 4 } else { 1 }) {
-                    0 => (add.clone(), add),
-                    1 => (add, remove_voter(voter)),
-                    2 => (remove_voter(Selector::role(Role::KRaftLeader)), add),
-                    _ => (remove_voter(voter.clone()), add_voter(voter)),
-                };
-                return vec![first.at(at).general(), second.at(at + lasts).general()];
-            }
+            ChaosFault::ChangeVoters => return self.voter_steps(&mut rng, node, lost, at, lasts),
             ChaosFault::ExpireSession | ChaosFault::ElectLeaders if brokers.is_empty() => {
                 return Vec::new();
             }
@@ -673,6 +700,7 @@ impl<'a> FaultGenerator<'a> {
             ChaosFault::Wipe => wipe(target).at(at),
             ChaosFault::LyingFsync => lasting(lying_fsync(target)),
             ChaosFault::BitRot => {
+                // Kafka's segments end in `.log`. ZooKeeper's transaction logs start with `log.`.
                 let path = if is_broker || self.cluster.is_kraft() { ".log" } else { "log." };
                 bit_rot(target, path).at(at)
             }
@@ -752,6 +780,32 @@ impl<'a> FaultGenerator<'a> {
         vec![step]
     }
 
+    /// Changes the set of voters twice, `lasts` apart.
+    fn voter_steps(
+        &self,
+        rng: &mut Rng,
+        node: &str,
+        lost: &[String],
+        at: Duration,
+        lasts: Duration,
+    ) -> Vec<Step> {
+        let servers = &self.names.servers;
+        let controllers = remaining(servers, lost).map(String::as_str).collect::<Vec<_>>();
+        let voter = Selector::node(rng.choose(&controllers).copied().unwrap_or(node));
+        let add = add_voter(Selector::observers(QuorumName::Controller).any(1));
+
+        // If a voter were removed, the permanently lost voters could make up half of the
+        // quorum.
+        let may_remove = controllers.len() == servers.len();
+        let (first, second) = match rng.below(if may_remove { 4 } else { 1 }) {
+            0 => (add.clone(), add),
+            1 => (add, remove_voter(voter)),
+            2 => (remove_voter(Selector::role(Role::KRaftLeader)), add),
+            _ => (remove_voter(voter.clone()), add_voter(voter)),
+        };
+        vec![first.at(at).general(), second.at(at + lasts).general()]
+    }
+
     /// Reassigns a partition to random replicas, without reducing the replication factor.
     fn reassignment_steps(
         &self,
@@ -764,23 +818,32 @@ impl<'a> FaultGenerator<'a> {
         // log of the next topic with the same name (KIP-550).
         let deleted =
             if self.cluster.is_kraft() { None } else { self.swarm.deleted_topic.as_ref() };
-        let topics = self.cluster.user_topics();
-        let topics: Vec<_> = topics
+        let topics: Vec<_> = self
+            .cluster
+            .user_topics()
             .filter(|topic| deleted.is_none_or(|(deleted, _)| deleted.name != topic.name))
             .collect();
         let Some(topic) = rng.choose(&topics) else { return Vec::new() };
-        let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
-        let brokers = brokers.filter(|broker| broker.release.has_reassignment_api());
-        let mut ids: Vec<i32> = brokers.filter_map(cluster::Broker::id).collect();
+
+        let mut ids: Vec<i32> = self
+            .cluster
+            .brokers
+            .iter()
+            .filter(|broker| !lost.contains(&broker.name))
+            .filter(|broker| broker.release.has_reassignment_api())
+            .filter_map(cluster::Broker::id)
+            .collect();
         let fewest = self.replication_factor(&topic.name) as usize;
         if ids.len() < fewest {
             return Vec::new();
         }
         rng.shuffle(&mut ids);
         ids.truncate(if rng.random_ratio(1, 4) { fewest + 1 } else { fewest });
+
         let partition = rng.below(topic.partitions.unsigned_abs().into()) as i32;
         let followers = (fewest + ids.len() - 1) as u64;
         let start = reassign_partitions(&topic.name, [ids]).partition(partition);
+
         if rng.random_ratio(1, 3) && self.cluster.topics.iter().all(|topic| topic.sizes.is_empty())
         {
             // If the throttle were below the leader's total traffic to its old and new followers,
@@ -790,6 +853,7 @@ impl<'a> FaultGenerator<'a> {
             if !lost.is_empty() || rng.random_ratio(1, 2) {
                 return vec![start.throttle(throttle).at(at).general(), verify];
             }
+
             // A throttle that keeps replicas from catching up is raised in the recovery phase. Try
             // several times, because the tool may fail while a broker is still starting.
             let low = (self.bytes_per_second() / rng.between(1, 8)).max(1);
@@ -800,6 +864,7 @@ impl<'a> FaultGenerator<'a> {
             }
             return steps;
         }
+
         // Use the admin client, because the command-line tool would reject a broker that is down.
         let start = start.admin_client(true).at(at).general();
         let cancel = cancel_reassignment(&topic.name).admin_client(true).at(at + lasts).general();
@@ -818,6 +883,7 @@ impl<'a> FaultGenerator<'a> {
                 rate += batch * 1_000_000 / work.every.as_micros().max(1);
             }
         }
+
         let has_pipeline = self
             .clients
             .iter()

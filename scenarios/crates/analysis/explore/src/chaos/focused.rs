@@ -77,6 +77,7 @@ pub(super) fn scenario(
     if rng.random_ratio(1, 2) {
         faults.extend(rng.choose(&FAILURES));
     }
+
     let builder = match subsystem {
         Subsystem::Quorum => busy_quorum(kafka_variant, seed),
         Subsystem::Replication => one_partition(None, kafka_variant, seed),
@@ -89,6 +90,7 @@ pub(super) fn scenario(
             one_partition(Some(workload::compacted_topic), kafka_variant, seed)
         }
     };
+
     let mut scenario = Scenario::try_from(builder.duration(secs(60)))?;
     scenario.source.file = "chaos".to_owned();
     scenario.chaos = Some(ChaosSection { faults, ..ChaosSection::default() });
@@ -107,6 +109,7 @@ fn one_partition(workload: Option<AddWorkload>, kafka_variant: KafkaVariant, see
         .kafka_version(kafka_variant.version.name())
         .topic(orders);
     section = workload::with_settings(section, kafka_variant.is_kraft, rng);
+
     let mut clients = vec![client("producer").does(produce("orders").rate(1))];
     if let Some(add) = workload {
         let protocols = Protocols::generate(Some(kafka_variant), rng);
@@ -136,6 +139,7 @@ fn busy_quorum(kafka_variant: KafkaVariant, seed: u64) -> Builder {
             .kafka_config("metadata.max.idle.interval.ms", rng.between(50, 500));
         return Builder::new("chaos").cluster(workload::with_quorum_settings(section, rng));
     }
+
     let section = section
         .zookeepers(3)
         .zookeeper_config("snapCount", rng.between(20, 200))

@@ -99,6 +99,7 @@ impl ChaosSource {
             ..SweepScope::default()
         };
         let Self::Scenario(base, cluster) = self else { return Ok(scope) };
+
         let property = RunRequirements::of(base, cluster);
         let section = base.chaos.clone().unwrap_or_default();
         let names = ScenarioNames::new(base, cluster);
@@ -107,6 +108,7 @@ impl ChaosSource {
         } else if base.chaos.is_some() {
             scope.faults = "any combination that [chaos] allows, and permanent losses".to_owned();
         }
+
         scope.has_own_clients = true;
         scope.expectations = property.claims;
         scope.not_applicable = property.not_applicable;
@@ -124,6 +126,7 @@ impl ChaosSource {
         {
             return Self::KafkaVariant(*kafka_variant).generate(seed);
         }
+
         let upgrade = match self {
             Self::KafkaVariant(kafka_variant) => {
                 operations::for_generated_cluster(*kafka_variant, seed)
@@ -131,6 +134,7 @@ impl ChaosSource {
             _ => None,
         };
         let (operation, variant_before) = upgrade.unzip();
+
         let generated = |files, imported: Option<&Cluster>, kafka_variant| {
             let migrates = operation == Some(Operation::Migrate);
             let mut base = default_scenario(files, imported, kafka_variant, migrates, seed)?;
@@ -155,6 +159,7 @@ impl ChaosSource {
                 generated(&[], None, variant_before.or(Some(*kafka_variant)))?
             }
         };
+
         let mut section = base.chaos.clone().unwrap_or_default();
         if matches!(self, Self::Default | Self::KafkaVariant(_)) {
             section.faults = survivable_faults();
@@ -167,6 +172,7 @@ impl ChaosSource {
             None if cluster.is_migrating() => Some(Operation::Migrate),
             chosen => chosen,
         };
+
         let is_focused = matches!(self, Self::Portfolio(_));
         let scenario =
             Scenario::try_from(generate(&base, section, &cluster, operation, is_focused, seed)?)?;
@@ -177,8 +183,11 @@ impl ChaosSource {
 
 /// The default kinds of faults, unless they are limited to failure domains.
 fn survivable_faults() -> Vec<ChaosFault> {
-    let all = ChaosFault::ALL.into_iter().map(|(_, fault)| fault);
-    all.filter(|fault| !fault.destroys_data()).collect()
+    ChaosFault::ALL
+        .into_iter()
+        .map(|(_, fault)| fault)
+        .filter(|fault| !fault.destroys_data())
+        .collect()
 }
 
 fn generate(
@@ -197,21 +206,25 @@ fn generate(
         let help = "use names, patterns, hosts, zones, `brokers` or `controllers` in `nodes`";
         return Err(ScenarioError::in_file("[chaos]", message).with_help(help));
     }
+
     let property = RunRequirements::of(base, cluster);
     let budget = FaultBudget::new(base, &section, &property, &written_names, cluster)?;
     if let Some(budget) = &budget {
         section.faults.clone_from(&budget.faults);
     }
     choose_fault_kinds(&mut section, base, cluster)?;
+
     // Removing the timeline also removes the topics and group members that its steps create.
     let declared = Scenario { seed: Some(seed), fingerprint: None, ..base.without_timeline() };
     let base = &*declared.with_members();
     let names = ScenarioNames::new(base, cluster);
+
     let episodes = budget.as_ref().map(|budget| budget.episodes(seed)).unwrap_or_default();
     let healed_at = match episodes.last() {
         Some(last) => last.end(),
         None => FIRST_FAULT_AT + section.lasts.unwrap_or(FAULT_TIME),
     };
+
     let mut swarm = Swarm::new(base, &section, &names, seed);
     if is_focused || budget.is_some() {
         swarm.focus_on(section.faults, &names);
@@ -224,6 +237,7 @@ fn generate(
         None if swarm.has_roll => Some(Operation::Restart),
         chosen => chosen,
     };
+
     // Applications under test and maintenance operations need every node to come back.
     let lost = if base.application.is_some() || operation.is_some() || budget.is_some() {
         Vec::new()
@@ -235,8 +249,11 @@ fn generate(
         Some(_) => budget::timeline(&episodes, &generator, &names),
         None => generator.generate(&lost),
     };
+
     let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
     let kinds = kinds.into_iter().collect::<Vec<_>>().join(", ");
+
+    // The recovery phase restarts every node that is not lost permanently.
     let nodes = Selector::nodes(names.cluster_nodes().filter(|node| !lost.contains(node)));
     let restart_dead = start(nodes.clone()).best_effort(true);
     let recovery_time = quiet_phase::recovery_time(&base.clients, cluster);
@@ -249,6 +266,7 @@ fn generate(
     if operation.is_some() {
         quiet_time = quiet_time + operations::time_limit(cluster);
     }
+
     let mut scenario = Builder::from(declared.clone())
         .description(&format!("Random faults generated from seed {seed}: {kinds}."))
         .duration(healed_at + quiet_time)
@@ -269,6 +287,7 @@ fn generate(
             new_clients.push(name);
         }
     }
+
     let so_far = Scenario::try_from(scenario.clone())?;
     let supervised =
         quiet_phase::supervised_clients(&so_far, cluster, healed_at + RESTART_INTERVAL);
@@ -278,6 +297,7 @@ fn generate(
             scenario.step(repeat_after(HEALED, restart.id(RESTARTED[1]), restarts_in(quiet_time)));
     }
 
+    // With an operation, the time for recovery starts only once that has finished.
     let (last_step, nodes) = match &operation {
         None => (HEALED, nodes),
         Some(operation) => {
@@ -300,6 +320,7 @@ fn generate(
             (FINISHED, Selector::union([Selector::Servers, Selector::Brokers]))
         }
     };
+
     let recovery = build::recovers(recovery_time, time_of(last_step))
         .nodes(nodes)
         .ends_run(!swarm.is_long_run && property.allows_early_end());
@@ -325,11 +346,13 @@ fn choose_fault_kinds(
     if section.faults.is_empty() {
         section.faults = survivable_faults();
     }
+    // If it is the only kind, it stays, so that the error below can name what it needs.
     if missing_precondition(ChaosFault::ChangeVoters, base, cluster).is_some()
         && section.faults.len() > 1
     {
         section.faults.retain(|fault| *fault != ChaosFault::ChangeVoters);
     }
+
     let mut missing = Vec::new();
     for fault in &section.faults {
         if let Some(precondition) = missing_precondition(*fault, base, cluster) {
@@ -341,6 +364,7 @@ fn choose_fault_kinds(
         return Err(ScenarioError::in_file("[chaos]", message)
             .with_help("add other fault types to `faults`"));
     }
+
     if base.application.is_some() && base.chaos.is_none() {
         // Omit power loss and disk replacement, which can make Kafka lose acknowledged records,
         // whatever the application does.
@@ -413,6 +437,7 @@ fn relax_invariants(mut scenario: Builder, base: &Scenario, swarm: &Swarm) -> Bu
     for (topic, cause) in losses {
         scenario = scenario.expect(build::allowed_loss(topic, cause));
     }
+
     let destroys_metadata = [ChaosFault::Wipe, ChaosFault::BitRot, ChaosFault::ForceStandalone];
     if destroys_metadata.iter().any(|fault| swarm.faults.contains(fault)) {
         scenario = scenario.expect(build::allowed_metadata_loss());
@@ -477,9 +502,11 @@ impl Swarm {
             && (faults.len() == 1 || rng("roll").random_ratio(1, 6));
         // These two occur at most once per run, so they are not generated like the other faults.
         faults.retain(|fault| ![ChaosFault::DeleteTopic, ChaosFault::Roll].contains(fault));
+        // The generator needs at least one kind to choose from, and this one is harmless.
         if faults.is_empty() {
             faults.push(ChaosFault::Describe);
         }
+
         let selected = section.nodes.as_ref().and_then(|nodes| names.static_nodes(nodes));
         let mut nodes = selected.unwrap_or_else(|| names.cluster_nodes().cloned().collect());
         let mut nodes_rng = rng("nodes");
@@ -488,6 +515,7 @@ impl Swarm {
             nodes_rng.shuffle(&mut nodes);
             nodes.truncate(nodes_rng.between(1, nodes.len() as u64 - 1) as usize);
         }
+
         let most = section.at_once.unwrap_or(nodes.len() as u64).max(1);
         let longest = section.lasts.unwrap_or(FAULT_TIME);
         let lasts = match rng("lasts").below(3) {
@@ -495,6 +523,7 @@ impl Swarm {
             1 => (Duration::from_secs(2), longest),
             _ => (Duration::from_millis(10), longest),
         };
+
         // Fault combinations choose their own nodes, so they are disabled if the scenario limits
         // the targets.
         let has_free_targets = section.nodes.is_none() && section.at_once.is_none();
@@ -505,20 +534,27 @@ impl Swarm {
             may_combine && contains_all(&faults, &[ChaosFault::Partition, ChaosFault::CreateTopic]);
         let may_fail_clients = contains_all(&section.faults, &COORDINATOR_FAULTS);
         let is_long_run = is_long_run(seed);
-        let coordinated = base.clients.iter().filter(|client| {
-            section.nodes.is_none() && (is_transactional(client) || client.work.group().is_some())
-        });
-        let coordinated: Vec<_> = coordinated.collect();
+
+        let coordinated: Vec<_> = base
+            .clients
+            .iter()
+            .filter(|client| {
+                section.nodes.is_none()
+                    && (is_transactional(client) || client.work.group().is_some())
+            })
+            .collect();
         let hits_coordinator =
             may_combine && may_fail_clients && rng("coordinator").random_ratio(2, 3);
         let client = rng("coordinated-client").choose(&coordinated);
         let client = if hits_coordinator { client } else { None };
+
         let mut groups: SortedMap<_, Vec<_>> = SortedMap::new();
         for client in &coordinated {
             if let Some(group) = client.work.group() {
                 groups.entry(group.to_owned()).or_default().push(client.id.value.clone());
             }
         }
+
         Self {
             client_and_coordinator: client.map(|client| {
                 let coordinator = match client.work.group() {
@@ -575,10 +611,12 @@ impl Swarm {
         if !rng.random_ratio(1, 3) {
             return Vec::new();
         }
+
         let servers_max = voters.saturating_sub(1) / 2;
         let brokers_max = names.brokers.len().saturating_sub(1);
         let mut candidates = self.nodes.clone();
         rng.shuffle(&mut candidates);
+
         let mut lost: Vec<String> = Vec::new();
         for node in candidates.into_iter().take(rng.between(1, 2) as usize) {
             let has_room = |group: &[String], max| {
@@ -619,8 +657,7 @@ fn deleted_topic(base: &Scenario, faults: &[ChaosFault]) -> Option<(cluster::Top
     }
     let topic = &base.cluster_section.topics.last()?.value;
     let users = base.clients.iter().filter(|client| {
-        let mut used = client.work.written_topics().chain(client.work.topic());
-        used.any(|name| topic.name == name)
+        client.work.written_topics().chain(client.work.topic()).any(|name| topic.name == name)
     });
     Some((topic.clone(), users.map(|client| client.id.value.clone()).collect()))
 }
@@ -637,6 +674,7 @@ fn stream(seed: u64, purpose: &'static str) -> Rng {
 
 /// A random non-empty subset.
 fn subset<T: Copy>(rng: &mut Rng, all: &[T]) -> Vec<T> {
+    // Each item is included with the same probability: a quarter, a half or three quarters.
     let parts = rng.between(1, 3);
     let mut chosen = Vec::new();
     for item in all {

@@ -22,9 +22,13 @@ pub(super) fn for_generated_cluster(
 ) -> Option<(Operation, KafkaVariant)> {
     let rng = &mut stream(seed, "operation");
     let can_migrate = !kafka_variant.is_kraft && kafka_variant.version.has_kraft();
-    let earlier = KafkaVariant::all().filter(|variant| variant.is_kraft == kafka_variant.is_kraft);
-    let earlier = earlier.take_while(|variant| *variant != kafka_variant);
-    let earlier: Vec<_> = earlier.filter(|variant| variant.version.broker.has_topic_ids).collect();
+    let earlier: Vec<_> = KafkaVariant::all()
+        .filter(|variant| variant.is_kraft == kafka_variant.is_kraft)
+        .take_while(|variant| *variant != kafka_variant)
+        .filter(|variant| variant.version.broker.has_topic_ids)
+        .collect();
+
+    // One seed in twelve upgrades, and one in eight migrates, where that is possible.
     match rng.below(24) {
         0 | 1 => Some((Operation::Upgrade(kafka_variant.version), *rng.choose(&earlier)?)),
         2..=4 if can_migrate => Some((Operation::Migrate, kafka_variant)),
@@ -56,9 +60,11 @@ pub(super) fn steps(
     };
     let mut stages =
         if *operation == Operation::Restart { rolls(cluster, rng) } else { runbook.stages() };
+    // Half of the runs abandon the operation at a random stage.
     if stages.len() > 1 && rng.random_ratio(1, 2) {
         stages.truncate(rng.between(1, stages.len() as u64 - 1) as usize);
     }
+
     let last = stages[stages.len() - 1].id.clone();
     let quiet_time = if *operation == Operation::Migrate { secs(30) } else { secs(1) };
     let quiet = build::nothing().after(quiet_time);
@@ -66,6 +72,7 @@ pub(super) fn steps(
     if last != FINALIZE {
         stages.extend(runbook.rollback_steps(&last, formatted_broker).into_iter().flatten());
     }
+
     // If a safeguard blocks forever because replicas are out of sync, the `recovery` invariant
     // reports those replicas. A leader may not know that its ISR is complete.
     let according_to_leaders = NumericExpr::NodeMetric {
@@ -77,6 +84,7 @@ pub(super) fn steps(
         NumericExpr::UnderReplicatedPartitions.exceeds(0).or(according_to_leaders.exceeds(0));
     let is_stuck = Condition::done("deadline").and(is_out_of_sync);
     let has_ended = Condition::done(&stages[stages.len() - 1].id).or(is_stuck);
+
     let deadline = build::nothing().id("deadline").at(time_of(HEALED) + time_limit(cluster));
     let mut steps = vec![build::nothing().id("begin").at(secs(6)), deadline.best_effort(true)];
     steps.extend(runbook.chain(Condition::done("begin"), &stages));
@@ -105,6 +113,8 @@ fn rolls(cluster: &Cluster, rng: &mut Rng) -> Vec<Stage> {
             .wait_for(gates[rng.between(1, 4) as usize])
             .grace_period(millis(rng.between(100, 30_000)));
     }
+
+    // Removing the setting again would not restore a value that the cluster has configured.
     let is_set = cluster.brokers.iter().any(|broker| broker.property(SETTING).is_some());
     if is_set || rng.random_ratio(2, 3) {
         return vec![Stage::new("roll", "", roll)];

@@ -39,6 +39,7 @@ impl RunRequirements {
 
         let mut unrestricted = Vec::new();
         let mut claims = Vec::new();
+        // The list of outages is only exhaustive if none of its entries was dropped above.
         let is_whole = written.lists_outages && expect.outages.len() == written.outages.len();
         for work in operations(scenario) {
             let entries: Vec<_> =
@@ -61,6 +62,7 @@ impl RunRequirements {
                 not_applicable.push(format!("the result of step `{}`", step.id));
             }
         }
+
         Self { expect, duration: scenario.duration.value, unrestricted, claims, not_applicable }
     }
 
@@ -99,6 +101,8 @@ impl RunRequirements {
                 window.value.to = END;
             }
         }
+
+        // The run must outlast every time limit, or exceeding one could not be observed.
         let mut time_limit = self.outage_limit().unwrap_or_default();
         if let Some(recovery) = &mut expect.recovery {
             recovery.ends_run = false;
@@ -111,11 +115,13 @@ impl RunRequirements {
                 recovery.nodes = recovery.nodes.clone().without(Selector::nodes(lost));
             }
         }
+
         let mut duration =
             scenario.duration.value.max(quiet_from + time_limit + super::RESTART_INTERVAL);
         if !self.allows_early_end() {
             duration = duration.max(self.duration);
         }
+
         scenario.expect = expect;
         let mut scenario = Builder::from(scenario).duration(duration);
         for work in &self.unrestricted {

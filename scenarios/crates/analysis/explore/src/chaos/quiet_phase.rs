@@ -46,9 +46,11 @@ pub(super) fn recovery_time(clients: &[ClientEntry], cluster: &Cluster) -> Durat
             timeouts.extend(consumer.properties.time(&GROUP_SESSION_TIMEOUT));
         }
     }
+
     // A follower leaves the ISR after up to 1.5 times `replica.lag.time.max.ms`.
     let longest = timeouts.into_iter().max().unwrap_or_default();
     let time = RECOVERY_TIME_MIN.max(longest + longest.divided_by(2) + TIMEOUT_MARGIN);
+
     // A consume-transform-produce client uses its producer only once its consumer has recovered,
     // so the timeouts of the two add up.
     let has_pipeline = clients
@@ -82,11 +84,13 @@ pub(super) fn new_clients(
             with_servers_of(old, client("new-producer").does(Producer::from(work))),
         ))
     });
+
     let consumer = lasting.clone().find_map(|old| {
         let ClientWorkload::Consume(work) = &old.work else { return None };
         let work = consume(&work.topic).from_beginning(false).read_committed(work.read_committed);
         Some(("new-consumer", with_servers_of(old, client("new-consumer").does(work))))
     });
+
     producer
         .into_iter()
         .chain(consumer)
@@ -111,12 +115,14 @@ pub(super) fn supervised_clients(
 ) -> Vec<String> {
     let scenario = scenario.with_members();
     let names = ScenarioNames::new(&scenario, cluster);
+
     let mut removed = SortedSet::new();
     let mut exits: Vec<_> = scenario
         .steps
         .iter()
         .filter(|step| matches!(step.action.kind, ActionKind::Kill | ActionKind::Stop))
         .collect();
+    // Permanent exits come first, so that a temporary one can override them.
     exits.sort_by_key(|step| step.undo_after.is_some());
     for step in exits {
         for name in names.static_nodes(&step.action.targets).into_iter().flatten() {
@@ -128,6 +134,7 @@ pub(super) fn supervised_clients(
             }
         }
     }
+
     let mut transactional_ids = SortedSet::new();
     let mut supervised = Vec::new();
     // Of the producers that share a transactional id, the last one is the successor.

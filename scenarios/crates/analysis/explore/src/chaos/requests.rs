@@ -29,6 +29,7 @@ pub(super) fn step(
     if APIS_WITH_TOPICS.contains(&api) && rng.random_ratio(1, 4) {
         pattern = pattern.topic(client.work.topic()?);
     }
+
     // An injected authorization error would be inconsistent with the cluster's other responses.
     let mut codes = errors::of_api(api).to_vec();
     codes.retain(|code| *code != error::TOPIC_AUTHORIZATION_FAILED);
@@ -41,6 +42,7 @@ pub(super) fn step(
         5 => delay_response(pattern, millis(rng.between(100, 10_000))),
         _ => return_error(pattern, &error::name(*rng.choose(&codes)?)),
     };
+
     let fault = fault.starting(at);
     Some(if rng.random_ratio(1, 3) { fault.lasting(lasts.min(REPEAT_TIME_MAX)) } else { fault })
 }
@@ -56,6 +58,7 @@ pub(super) fn server_step(broker: &str, is_kraft: bool, swarm: &Swarm, rng: &mut
     if swarm.has_transactions {
         apis.extend([Api::WriteTxnMarkers, Api::AddPartitionsToTxn]);
     }
+
     let pattern = request(*rng.choose(&apis).expect("the list is not empty")).from(broker);
     match rng.below(3) {
         0 => drop_request(pattern),
@@ -75,6 +78,7 @@ fn apis_of(work: &ClientWorkload) -> Vec<Api> {
     if is_transactional {
         apis.extend([Api::EndTxn, Api::EndTxn, Api::AddPartitionsToTxn, Api::InitProducerId]);
     }
+
     let ClientWorkload::Consume(consumer) = work else { return apis };
     apis.extend([Api::Fetch, Api::Metadata]);
     if consumer.group.is_some() {

@@ -74,30 +74,20 @@ pub(super) fn default_scenario(
     let mut topics: Vec<String> = Vec::new();
     let mut rng = stream(seed, "cluster");
     let mut section = cluster();
-    let mut broker_count = 3;
-    if let Some(imported) = imported {
+    let brokers = if let Some(imported) = imported {
         section = section.from_files(files);
         topics.extend(imported.user_topics().map(|topic| topic.name.to_string()));
+        imported.brokers.len()
     } else {
-        let brokers_rng = &mut stream(seed, "brokers");
-        if brokers_rng.random_ratio(1, 5) {
-            broker_count = brokers_rng.between(4, 5);
-            if brokers_rng.random_ratio(1, 2) {
-                section = section.racks(brokers_rng.between(2, 3) as u8);
-            }
-        }
-        section = if is_kraft {
-            with_controllers(section, broker_count, &mut stream(seed, "quorum"))
-        } else {
-            let servers = [1, 5, 3, 3, 3, 3, 3, 3][stream(seed, "quorum").below(8) as usize];
-            section.zookeepers(servers).brokers(broker_count)
-        };
+        let broker_count;
+        (section, broker_count) = with_nodes(section, is_kraft, seed);
         if let Some(kafka_variant) = kafka_variant {
             section = section.kafka_version(kafka_variant.version.name());
         }
         if migrates {
             section = section.migrate_to(3);
         }
+
         if kafka_variant.is_some_and(|variant| variant.version.broker.serves_consumers_as_follower)
             && stream(seed, "follower-fetching").random_ratio(1, 6)
         {
@@ -108,37 +98,25 @@ pub(super) fn default_scenario(
         if is_long_run(seed) {
             section = with_some_of(section, &EXPIRATIONS, 2, &mut stream(seed, "expirations"));
         }
-    }
-    let brokers = imported.map_or(broker_count as usize, |cluster| cluster.brokers.len());
+        broker_count as usize
+    };
+
     if topics.is_empty() && brokers > 0 {
         let replicas = brokers.min(3) as u64;
         let topic_count = if rng.below(4) == 3 { 2 } else { 1 };
         for name in ["orders", "payments"].into_iter().take(topic_count) {
-            // In some seeds, use at most two replicas, so that not every broker has one.
-            let replicas = if rng.random_ratio(1, 4) { replicas.min(2) } else { replicas };
-            let mut topic = topic(name)
-                .partitions(rng.between(1, 3) as i32)
-                .replication_factor(replicas as i16)
-                .min_insync_replicas(rng.between(1, replicas) as u32);
-            if rng.random_ratio(1, 3) {
-                topic =
-                    topic.config("segment.bytes", rng.between(SEGMENT_BYTES_MIN.into(), 10_000));
-                if rng.random_ratio(1, 2) {
-                    topic = topic.config("retention.ms", rng.between(3_000, 30_000));
-                } else if rng.random_ratio(1, 4) {
-                    topic = topic.config("retention.bytes", rng.between(4_000, 20_000));
-                }
-            }
-            section = section.topic(topic);
+            section = section.topic(random_topic(name, replicas, &mut rng));
             topics.push(name.to_owned());
         }
     }
+
     // Imported clusters may have too few brokers for the internal topics.
     if imported.is_none()
         && let Some(topic) = topics.first()
     {
         let protocols = Protocols::generate(kafka_variant, &mut stream(seed, "protocols"));
         section = protocols.configure(section);
+
         for OptionalWorkload { purpose, one_in, add } in WORKLOADS {
             let rng = &mut stream(seed, purpose);
             // Long runs are rare, and these workloads find more bugs in them, so enable the
@@ -149,6 +127,7 @@ pub(super) fn default_scenario(
                 scenario = clients.into_iter().fold(scenario, Builder::client);
             }
         }
+
         if destructive_operations(seed).contains(&ChaosFault::DeleteTopic) {
             let clients;
             (section, clients) =
@@ -157,6 +136,8 @@ pub(super) fn default_scenario(
         }
     }
     scenario = scenario.cluster(section);
+
+    // The idle topic is taken off the list, so that it does not get the usual clients too.
     if stream(seed, "idle-topic").random_ratio(1, 12)
         && let Some(topic) = topics.pop()
     {
@@ -170,12 +151,53 @@ pub(super) fn default_scenario(
             scenario = scenario.client(client);
         }
     }
+
     let mut scenario = Scenario::try_from(scenario)?;
     scenario.source.file = "chaos".to_owned();
     if imported.is_some() {
         scenario.cluster_section.kafka_variant = kafka_variant;
     }
     Ok(scenario)
+}
+
+/// Adds the brokers and their quorum. Also returns the number of brokers that was chosen, which
+/// combined controllers may exceed.
+fn with_nodes(mut section: build::Cluster, is_kraft: bool, seed: u64) -> (build::Cluster, u64) {
+    let mut broker_count = 3;
+    let brokers_rng = &mut stream(seed, "brokers");
+    if brokers_rng.random_ratio(1, 5) {
+        broker_count = brokers_rng.between(4, 5);
+        if brokers_rng.random_ratio(1, 2) {
+            section = section.racks(brokers_rng.between(2, 3) as u8);
+        }
+    }
+
+    section = if is_kraft {
+        with_controllers(section, broker_count, &mut stream(seed, "quorum"))
+    } else {
+        let servers = [1, 5, 3, 3, 3, 3, 3, 3][stream(seed, "quorum").below(8) as usize];
+        section.zookeepers(servers).brokers(broker_count)
+    };
+    (section, broker_count)
+}
+
+/// A topic with up to `replicas` replicas. Some have small segments and a short retention.
+fn random_topic(name: &str, replicas: u64, rng: &mut Rng) -> build::Topic {
+    // In some seeds, use at most two replicas, so that not every broker has one.
+    let replicas = if rng.random_ratio(1, 4) { replicas.min(2) } else { replicas };
+    let mut topic = topic(name)
+        .partitions(rng.between(1, 3) as i32)
+        .replication_factor(replicas as i16)
+        .min_insync_replicas(rng.between(1, replicas) as u32);
+    if rng.random_ratio(1, 3) {
+        topic = topic.config("segment.bytes", rng.between(SEGMENT_BYTES_MIN.into(), 10_000));
+        if rng.random_ratio(1, 2) {
+            topic = topic.config("retention.ms", rng.between(3_000, 30_000));
+        } else if rng.random_ratio(1, 4) {
+            topic = topic.config("retention.bytes", rng.between(4_000, 20_000));
+        }
+    }
+    topic
 }
 
 /// The smallest `segment.bytes` of a generated topic.
@@ -234,6 +256,7 @@ pub(super) fn with_settings(
     if rng.random_ratio(1, 4) {
         return section;
     }
+
     // Each entry has the minimum value and the factor that gives the maximum.
     let settings = [
         ("zookeeper.session.timeout.ms", 4_000, 3),
@@ -251,6 +274,7 @@ pub(super) fn with_settings(
             section = section.kafka_config(key, value);
         }
     }
+
     if rng.random_ratio(1, 8) {
         section = section.kafka_config("log.flush.interval.messages", 1);
     }
@@ -341,6 +365,7 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
             strict = strict.request_timeout(secs(2)).delivery_timeout(secs(rng.between(3, 10)));
         }
         clients.push(client(&format!("producer-{number}")).does(strict));
+
         if rng.random_ratio(1, 3) {
             let loose = produce(topic)
                 .rate(rate)
@@ -349,6 +374,7 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
                 .linger(millis(rng.below(50)));
             clients.push(client(&format!("loose-producer-{number}")).does(loose));
         }
+
         clients.push(client(&format!("consumer-{number}")).does(consume(topic)));
         if rng.random_ratio(1, 3) {
             let late = client(&format!("late-consumer-{number}"))
@@ -541,6 +567,7 @@ pub(super) fn compacted_topic(
     if rng.random_ratio(1, 4) {
         topic = topic.config("min.compaction.lag.ms", rng.between(1_000, 20_000));
     }
+
     let mut section = with_busy_cleaner(section, rng);
     let mut steady = produce(NAME).rate(4).keys(rng.between(2, 7) as u32);
     let mut temporary = produce(NAME)
@@ -554,9 +581,11 @@ pub(super) fn compacted_topic(
         *producer = in_transactions(producer.clone().transactional(), protocols, rng);
         section = with_transaction_log(section, rng);
     }
+
     if rng.random_ratio(2, 3) {
         topic = topic.config("delete.retention.ms", rng.between(2_000, 30_000));
     }
+
     let clients = vec![
         client("account-producer").does(steady),
         client("deleting-producer").does(temporary),
@@ -578,6 +607,7 @@ fn short_lived_topic(
     let mut section = section
         .kafka_config("num.partitions", 2)
         .kafka_config("default.replication.factor", rng.between(2, 3));
+
     let mut producer = produce(NAME).rate(3);
     let mut consumer = consume(NAME);
     if rng.random_ratio(1, 2) {
@@ -588,6 +618,7 @@ fn short_lived_topic(
         section = with_transaction_log(section, rng);
         producer = in_transactions(producer.transactional(), protocols, rng);
     }
+
     section = section.topic(replicated_topic(NAME, rng));
     let clients =
         vec![client("session-producer").does(producer), client("session-consumer").does(consumer)];
@@ -609,8 +640,10 @@ pub(super) fn zookeeper_clients(seed: u64) -> Vec<Client> {
         client("sequence").does(sequence("/chaos-sequence").every(millis(700))),
         client("multi").does(multi("/chaos-multi").every(millis(700))),
     ];
+
     rng.shuffle(&mut all);
     all.truncate(rng.below(6) as usize);
+
     let rng = &mut stream(seed, "zookeeper-sessions");
     if rng.random_ratio(1, 3) {
         // With a timeout shorter than `syncLimit`, a session can expire while its client is

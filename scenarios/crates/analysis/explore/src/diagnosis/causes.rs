@@ -28,11 +28,19 @@ struct Suspect<'a> {
     is_repair: bool,
 }
 
+/// A step whose removal reduces the subject.
+struct Contributor {
+    step: CausingStep,
+    /// Whether the step precedes the subject, which does not start at that time without it.
+    is_direct: bool,
+}
+
 pub(super) fn find(subject: Subject, reruns: &mut Reruns<'_>) -> Cause {
     let run = reruns.run;
     let suspects = suspects(subject, reruns);
     let variants: Vec<_> = suspects.iter().map(|step| Variant::without([step.id])).collect();
     reruns.prepare(&variants);
+
     let mut found = Vec::new();
     // The steps whose removal changes more than one thing, because later steps depend on them.
     let mut prerequisites = Vec::new();
@@ -44,10 +52,12 @@ pub(super) fn find(subject: Subject, reruns: &mut Reruns<'_>) -> Cause {
             is_complete = false;
             continue;
         };
+
         let has_same_start = has_same_start(subject, run, &rerun);
         if is_reduced(subject.amount_in(run, run), left, has_same_start) {
             let is_direct = suspect.is_before && !has_same_start;
-            let step = (is_direct, CausingStep { step: suspect.executed, left });
+            let step =
+                Contributor { step: CausingStep { step: suspect.executed, left }, is_direct };
             // Without a repair, the cluster may never reach the state in which the subject occurs.
             let stays_broken =
                 suspect.is_repair && has_lasting_outage(&rerun) && !has_lasting_outage(run);
@@ -58,21 +68,28 @@ pub(super) fn find(subject: Subject, reruns: &mut Reruns<'_>) -> Cause {
             }
         }
     }
+
     if found.is_empty() {
         found = prerequisites;
     }
     if !found.is_empty() {
-        // The direct cause comes first: the latest step without which the subject does not start.
-        // The other steps follow, ordered by how much they add to it.
-        let direct = found.iter().position(|(is_direct, _)| *is_direct);
-        let first = direct.map(|index| found.remove(index));
-        found.sort_by_key(|(_, step)| step.left);
-        return Cause::Steps(first.into_iter().chain(found).map(|(_, step)| step).collect());
+        return Cause::Steps(ranked(found));
     }
+
+    // A step without a usable re-run may still be a cause on its own.
     if !is_complete {
         return Cause::NotTried;
     }
     together(subject, suspects, reruns).unwrap_or(Cause::NotTried)
+}
+
+/// The direct cause comes first: the latest step without which the subject does not start. The
+/// other steps follow, ordered by how much they add to it.
+fn ranked(mut found: Vec<Contributor>) -> Vec<CausingStep> {
+    let direct = found.iter().position(|contributor| contributor.is_direct);
+    let first = direct.map(|index| found.remove(index));
+    found.sort_by_key(|contributor| contributor.step.left);
+    first.into_iter().chain(found).map(|contributor| contributor.step).collect()
 }
 
 /// Whether removing a step also removed a later fault, or moved it away from the subject's period.
@@ -84,18 +101,18 @@ fn moves_later_faults(
     rerun: &Run,
 ) -> bool {
     let is_period = subject.periods_in(run, run).is_some();
-    let mut later =
-        suspects.iter().filter(|other| !other.is_repair && other.executed > removed.executed);
-    later.any(|other| {
-        let mut executions = rerun.steps.iter().filter(|step| step.id == other.id);
-        if is_period && other.is_before {
-            executions.all(|step| {
-                !step.had_effect() || step.at.abs_diff(run.steps[other.executed].at) > SHIFT_MAX
-            })
-        } else {
-            executions.next().is_none()
-        }
-    })
+    suspects.iter().filter(|other| !other.is_repair && other.executed > removed.executed).any(
+        |other| {
+            let mut executions = rerun.steps.iter().filter(|step| step.id == other.id);
+            if is_period && other.is_before {
+                executions.all(|step| {
+                    !step.had_effect() || step.at.abs_diff(run.steps[other.executed].at) > SHIFT_MAX
+                })
+            } else {
+                executions.next().is_none()
+            }
+        },
+    )
 }
 
 /// Handles the case in which several steps are each sufficient: removes all suspects, then
@@ -108,6 +125,7 @@ fn together(
     if !is_prevented_without(needed.iter().map(|step| step.id), subject, reruns)? {
         return Some(Cause::NoStep);
     }
+
     for index in (0..needed.len()).rev() {
         let others = needed.iter().map(|step| step.id).filter(|id| *id != needed[index].id);
         if is_prevented_without(others, subject, reruns)? {
@@ -123,6 +141,7 @@ fn is_prevented_without<'i>(
     reruns: &mut Reruns<'_>,
 ) -> Option<bool> {
     let variant = Variant::without(ids);
+    // With nothing removed, the re-run would be the original run.
     if variant.left_out.is_empty() {
         return Some(false);
     }
@@ -165,11 +184,13 @@ fn suspects<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Suspect<'a>> {
     let before = run.steps.iter().enumerate().rev().filter(|(_, step)| step.at <= begins);
     let during =
         run.steps.iter().enumerate().filter(|(_, step)| begins < step.at && step.at <= ends);
+
     let mut suspects: Vec<Suspect<'a>> = Vec::new();
     for (executed, step) in before.chain(during) {
         // The undo action of a step is removed together with the step.
         let planned = reruns.plan.steps.iter().find(|planned| planned.id == step.id);
         let Some(planned) = planned else { continue };
+
         // A node that is not started cannot stall, and neither can a migration without its
         // controllers.
         if let Subject::Stall(index) = subject
@@ -181,6 +202,7 @@ fn suspects<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Suspect<'a>> {
                 continue;
             }
         }
+
         if step.had_effect() && suspects.iter().all(|suspect| suspect.id != step.id) {
             let is_before = step.at <= begins;
             let is_repair = planned.action.kind.is_repair();
@@ -194,6 +216,7 @@ fn suspects<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Suspect<'a>> {
             suspects.push(Suspect { id: &step.id, executed, is_before, is_repair });
         }
     }
+
     if let Subject::FailedOperation(index) = subject {
         suspects.retain(|suspect| suspect.id != run.impact.failed_operations[index].step);
     }

@@ -61,6 +61,7 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
             chain.push(index);
         }
     }
+
     chain.sort_unstable();
     chain.dedup();
     chain
@@ -82,6 +83,7 @@ fn during(outage: &Outage, end: Option<&TimelineEntry>, run: &Run) -> Vec<usize>
             return events;
         }
     }
+
     let partition = outage.partitions.first().map(String::as_str);
     let events = run_data::timeline(run).iter().enumerate().filter(|(_, line)| {
         line.kind == TimelineKind::KeyEvent
@@ -108,7 +110,9 @@ fn before(entry: &TimelineEntry, since: u64, run: &Run) -> Vec<usize> {
             && (entry.step > 0 || line.kind == TimelineKind::KeyEvent)
     });
     found.drain(..found.len().saturating_sub(SEARCHED_MAX));
+
     let mut events = without_duplicates(found.into_iter(), run);
+    // Key events sort last, which is the end that is kept.
     events.sort_by_key(|index| (timeline[*index].kind == TimelineKind::KeyEvent, *index));
     events.split_off(events.len().saturating_sub(REPORTED_MAX))
 }

@@ -70,6 +70,7 @@ fn picks(subject: Subject, run: &Run) -> &'static [Pick] {
         First(SessionExpired),
         First(PeerUnavailable),
     ];
+
     match subject {
         Subject::Outage(index) => {
             let outage = &run.impact.outages[index];
@@ -150,6 +151,7 @@ pub(super) fn indices(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
         found.retain(|index| timeline[*index].aspect.is_some());
         return found.split_off(found.len().saturating_sub(EVENTS_MAX));
     }
+
     let period = diagnosis.subject.period(run);
     let causes = diagnosis.steps().into_iter().map(|index| run.steps[index].at);
     let from = causes.min().unwrap_or(period.from.saturating_sub(NOTABLE));
@@ -167,6 +169,7 @@ pub(super) fn indices(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
         _ => from,
     };
     let to = period.to.unwrap_or(Duration::MAX);
+
     let mut window = Vec::new();
     for (index, entry) in timeline.iter().enumerate() {
         // A wrong address is reported only once, which may be long before it does any harm.
@@ -183,6 +186,8 @@ pub(super) fn indices(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
         found.extend(choose(*pick, &window, &found, timeline));
     }
     found.truncate(EVENTS_MAX);
+
+    // The last later step on a causing node, such as a restart, may be what ended the period.
     if period.to.is_some_and(|to| to > period.from) {
         let during = window.iter().filter(|index| duration(timeline[**index].at) > period.from);
         found.extend(during.rev().find(|index| follows_cause(&timeline[**index], diagnosis, run)));
@@ -210,6 +215,7 @@ fn choose(
     if aspect != Aspect::IsrChanged {
         return Some(index);
     }
+
     // The controller removes dead replicas one by one, and a change of leader states the ISR too.
     let last = matching.rfind(|other| is_same_change(&timeline[*other], &timeline[index]));
     if chosen.any(|other| is_same_change(other, &timeline[index])) {
@@ -239,6 +245,7 @@ fn concerns(entry: &TimelineEntry, subject: Subject, run: &Run) -> bool {
             let topic = partition.rsplit_once('-').map(|(topic, _)| topic);
             impact.data_losses().any(|loss| Some(loss.topic.as_str()) == topic)
         }
+        // The names of internal topics start with two underscores.
         _ => !partition.starts_with("__"),
     }
 }
@@ -250,8 +257,7 @@ fn concerns_nodes(entry: &TimelineEntry, subject: Subject, run: &Run) -> bool {
             impact.quorum_outages[index].voters.nodes.contains(&entry.node)
         }
         _ if entry.aspect == Some(Aspect::ControllerElected) => {
-            let mut outages = impact.controller_outages.iter();
-            outages.any(|outage| outage.overlaps(subject.period(run)))
+            impact.controller_outages.iter().any(|outage| outage.overlaps(subject.period(run)))
         }
         Subject::NodeFailure(index) => entry.node == impact.node_failures[index].node,
         Subject::Stall(index) if impact.stalls[index].kind.is_node() => {

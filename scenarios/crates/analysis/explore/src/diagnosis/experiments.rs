@@ -42,6 +42,8 @@ pub(super) fn find(
     let mut first = shapes::candidates(diagnosis, &signs, run, plan, cluster);
     first.extend(likely);
     let mut found = try_all(first, diagnosis, reruns);
+
+    // Effects are ordered from the best. A change that harms has still reduced the subject.
     let has_helped = found.iter().any(|(experiment, _)| experiment.effect <= Effect::Harms);
     if is_thorough && !has_helped {
         let more = match (diagnosis.subject, diagnosis.amount) {
@@ -54,6 +56,7 @@ pub(super) fn find(
         };
         found.extend(try_all(more, diagnosis, reruns));
     }
+
     // The changes without effect keep their order, in which the likely ones come first.
     found.sort_by_key(|(experiment, _)| (experiment.effect, left_if_effective(experiment)));
     found
@@ -72,6 +75,7 @@ fn try_all(
     candidates.truncate(reruns.experiments_left().saturating_sub(CONFIRMATION_RERUNS) as usize);
     let variants: Vec<_> = candidates.iter().map(|candidate| with(candidate, 0)).collect();
     reruns.prepare(&variants);
+
     let mut found = Vec::new();
     for candidate in candidates {
         let Some(rerun) = reruns.get(&with(&candidate, 0)) else { continue };
@@ -91,6 +95,7 @@ fn try_all(
         };
         found.push((experiment, candidate));
     }
+
     // The budget may not cover every confirmation, so the most promising change goes first.
     found.sort_by_key(|(experiment, _)| left_if_effective(experiment));
     for (experiment, candidate) in &mut found {
@@ -122,6 +127,7 @@ fn confirm(
     let run = reruns.run;
     let seeds = seeds_to_compare(subject, reruns)?;
     let mut found = harm(subject, run, &*reruns.get(&with(candidate, 0))?);
+
     for offset in 1..=seeds {
         // Seeds run in pairs, which wastes at most one re-run if a seed refutes the change.
         if offset % 2 == 1 {
@@ -140,6 +146,7 @@ fn confirm(
             return None;
         }
     }
+
     if found.is_none() && !run.steps.is_empty() && harms_healthy_cluster(candidate, reruns)? {
         found = Some(Harm::WithoutFaults);
     }
@@ -173,6 +180,7 @@ fn is_reduced(subject: Subject, run: &Run, before: &Run, after: &Run) -> bool {
     if is_invalid || !after.is_complete && before.is_complete {
         return false;
     }
+
     // An outage that starts later but ends no sooner has only been noticed later.
     let ends_before =
         last_end(subject, run, before).unwrap_or(Duration::MAX).saturating_sub(NOTABLE / 2);
@@ -182,9 +190,11 @@ fn is_reduced(subject: Subject, run: &Run, before: &Run, after: &Run) -> bool {
     {
         return false;
     }
+
     if is_only_hidden(subject, run, before, after) {
         return false;
     }
+
     match (subject.amount_in(run, before), subject.amount_in(run, after)) {
         (before, after) if after.is_zero() => !before.is_zero(),
         (Amount::Seconds(before), Amount::Seconds(after)) => {
@@ -210,6 +220,7 @@ fn is_only_hidden(subject: Subject, run: &Run, before: &Run, after: &Run) -> boo
     {
         return true;
     }
+
     // A broker that used to exit, and now never finishes starting, is no better off.
     for stall in &after.impact.stalls {
         if stall.kind == StallKind::Startup
@@ -219,6 +230,7 @@ fn is_only_hidden(subject: Subject, run: &Run, before: &Run, after: &Run) -> boo
             return true;
         }
     }
+
     match subject {
         // A client that never starts has no outage.
         Subject::Outage(_) => after.has_idle_clients(),
@@ -282,6 +294,7 @@ fn harm(subject: Subject, before: &Run, after: &Run) -> Option<Harm> {
     if has_lasting_outage(after) && !has_lasting_outage(before) {
         return Some(Harm::LastingOutage);
     }
+
     let (before, after) = (outage_time(before), outage_time(after));
     let has_other_outages = match subject {
         // Keeping records is worth an outage, which the change's trade-off mentions.
@@ -329,8 +342,11 @@ fn outage_time(run: &Run) -> Duration {
 fn new_violation<'r>(before: &Run, after: &'r Run) -> Option<&'r Violation> {
     let expectations = [EXPECT.name, OUTAGE.name, RECOVERY.name, DATA_LOSS.name];
     after.violations.iter().chain(&after.accepted).find(|new| {
-        let mut earlier = before.violations.iter().chain(&before.accepted);
         !expectations.contains(&new.invariant.as_str())
-            && earlier.all(|old| old.invariant != new.invariant)
+            && before
+                .violations
+                .iter()
+                .chain(&before.accepted)
+                .all(|old| old.invariant != new.invariant)
     })
 }

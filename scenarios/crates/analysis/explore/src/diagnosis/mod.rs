@@ -43,8 +43,8 @@ pub fn run_without_experiments(
 ) -> Run {
     let mut run = runner::run(plan, cluster, observer);
     let mut reruns = Reruns::new(&run, plan, cluster, &Engine::Model);
-    let subjects = run.leading_subjects().into_iter();
-    run.diagnoses = subjects.map(|subject| explain(subject, &mut reruns)).collect();
+    run.diagnoses =
+        run.leading_subjects().into_iter().map(|subject| explain(subject, &mut reruns)).collect();
     run
 }
 
@@ -71,26 +71,31 @@ pub fn diagnose(
     if run.has_exceeded_memory() {
         return;
     }
+
     let mut reruns = Reruns::new(run, plan, cluster, engine);
     let mut diagnoses = Vec::new();
     let mut mitigated_runs = Vec::new();
     let is_for_report =
         engine.is_model() && run_data::recording(run).is_some() && run_data::metrics(run).is_some();
+
     for &subject in subjects {
         // No re-run evaluates the cluster's files.
         if subject.violation(run).is_some_and(Violation::is_file_error) {
             continue;
         }
+
         let mut diagnosis = explain(subject, &mut reruns);
         let is_main = diagnoses.is_empty();
         for (experiment, candidate) in experiments::find(&diagnosis, is_main, &mut reruns) {
             diagnosis.experiments.push(experiment);
+            // The count has grown if this experiment is a mitigation. The report shows its run.
             if is_for_report && is_main && diagnosis.mitigations().count() > mitigated_runs.len() {
                 mitigated_runs.push(candidate.record(plan, cluster));
             }
         }
         diagnoses.push(diagnosis);
     }
+
     run.diagnoses = diagnoses;
     *run_data::mitigated_runs_mut(run) = mitigated_runs;
 }

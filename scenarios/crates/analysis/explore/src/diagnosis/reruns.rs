@@ -122,6 +122,7 @@ impl<'a> Reruns<'a> {
     pub fn new(run: &'a Run, plan: &'a Plan, cluster: &'a Cluster, engine: &'a Engine) -> Self {
         let affordable = EVENTS_MAX / run.statistics.events.max(1);
         let (budget, threads) = if !run.is_reproducible() {
+            // A re-run would differ even without a change, so it could prove nothing.
             (0, 1)
         } else if run.application.is_some() || !engine.is_model() {
             (SLOW_RERUNS, 1)
@@ -130,6 +131,7 @@ impl<'a> Reruns<'a> {
             let threads = if affordable < *RERUNS.start() { 1 } else { parallel::cores() };
             (affordable.clamp(*RERUNS.start(), *RERUNS.end()), threads)
         };
+
         let budgets = RerunBudgets { step_removals: budget, experiments: budget };
         Self { run, plan, cluster, engine, budgets, threads, done: SortedMap::new() }
     }
@@ -150,14 +152,17 @@ impl<'a> Reruns<'a> {
                 pending.push(variant);
             }
         }
+
         let Self { run, plan, cluster, engine, .. } = *self;
         let end = run.end();
         let execute = |index: usize| execute(pending[index], plan, cluster, engine, end.micros());
-        let reruns = if self.threads == 1 || pending.len() == 1 {
+        let reruns: Vec<Run> = if self.threads == 1 || pending.len() == 1 {
             (0..pending.len()).map(execute).collect()
         } else {
             parallel::map(self.threads, pending.len(), execute)
         };
+
+        assert_eq!(reruns.len(), pending.len(), "every variant has a re-run");
         for (variant, rerun) in pending.into_iter().zip(reruns) {
             // A change can make a run much longer, which then counts as several.
             let usual = run.statistics.events.max(EVENTS_MAX / RERUNS.end());
@@ -199,6 +204,7 @@ fn execute(
     if let Some(candidate) = variant.candidate {
         candidate.apply(&mut plan, &mut cluster);
     }
+
     let mut run = engine.run(&plan, &cluster, &mut RunObserver::default());
     // The timeline is most of a run's memory, and only that of the original run is shown.
     std::mem::take(run_data::timeline_mut(&mut run));

@@ -118,6 +118,7 @@ pub(super) fn candidates(
     let start = causes.fold(period.from, Ord::min);
     let span_ms = (period.to.unwrap_or(run.end()) - start).micros() / 1_000;
     let topic = topic_of(diagnosis.subject, run, plan);
+
     let mut candidates = Candidates::default();
     for setting in table.iter().filter(|setting| setting.requires.is_met(plan, cluster)) {
         let current = setting.read(topic, plan, cluster);
@@ -128,6 +129,7 @@ pub(super) fn candidates(
             if current.values.iter().all(|old| *old == value) {
                 continue;
             }
+
             let candidate = setting.candidate(&current, value, alternative.trade_off, topic);
             // A timer may have started a little before the first causing step.
             let may_have_expired = setting.unit != Unit::Timeout || highest <= 2 * span_ms + 1_000;
@@ -160,6 +162,7 @@ pub(super) fn defaults(table: &[TunableSetting], cluster: &Cluster) -> Vec<Candi
             }
         }
     }
+
     let mut candidates = Vec::new();
     for line in lines.into_values() {
         let name = line.key.clone();
@@ -301,6 +304,7 @@ impl TunableSetting {
             Some(topic) if scope == SettingScope::Topic => Some(topic.name.to_string()),
             _ => None,
         };
+
         let changed = current.values.iter().filter(|old| **old != value);
         let from: Vec<_> = changed.map(|old| self.unit.format(*old)).collect();
         let change = Change::Setting {
@@ -423,10 +427,9 @@ impl Requirement {
         let mut workloads = plan.clients.iter().map(|client| &client.work);
         match self {
             Self::Nothing => true,
-            Self::UndeclaredTopic => {
-                let mut used = workloads.filter_map(ClientWorkload::topic);
-                used.any(|name| plan.topics.iter().all(|topic| *topic.name != *name))
-            }
+            Self::UndeclaredTopic => workloads
+                .filter_map(ClientWorkload::topic)
+                .any(|name| plan.topics.iter().all(|topic| *topic.name != *name)),
             Self::KRaft => cluster.all_controllers().next().is_some(),
             Self::ZooKeeperMode => !cluster.zookeepers.is_empty(),
             Self::Group => workloads.any(|work| work.group().is_some()),

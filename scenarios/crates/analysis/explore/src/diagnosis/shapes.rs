@@ -31,6 +31,7 @@ pub(super) fn candidates(
     let steps: Vec<_> = diagnosis.steps().into_iter().map(|index| &run.steps[index]).collect();
     let has = |wanted: &[Sign]| wanted.iter().any(|sign| signs.contains(sign));
     let mut candidates = Vec::new();
+
     // A step that sets its own list of voters would undo only a part of these changes.
     let has_fixed_voters = !plan.changes_voter_lists();
     let has_quorum_problem = has(&[
@@ -53,6 +54,7 @@ pub(super) fn candidates(
             candidates.extend(more_voters(run, plan, cluster));
         }
     }
+
     if has(&[Sign::NodeFailure]) && !matches!(diagnosis.subject, Subject::NodeFailure(_)) {
         candidates.extend(restart_policy(cluster));
     }
@@ -62,6 +64,7 @@ pub(super) fn candidates(
         candidates.extend(spread_replicas(topic, &steps, cluster));
         candidates.extend(more_replicas(topic, cluster));
     }
+
     if has(&[Sign::Outage]) {
         candidates.extend(all_bootstrap_servers(plan, cluster));
     }
@@ -74,6 +77,7 @@ pub(super) fn candidates(
     ]) {
         candidates.extend(single_chroot(cluster).or_else(|| all_zookeeper_servers(plan, cluster)));
     }
+
     if has(&[Sign::FailedStart, Sign::StalledBroker]) {
         candidates.extend(distinct_broker_ids(cluster));
     }
@@ -113,6 +117,7 @@ fn waiting_roll(executed: &ExecutedStep, plan: &Plan) -> Option<Candidate> {
     if executed.nodes.len() < 2 || roll.wait_for == Gate::InSync && !roll.ignores_errors {
         return None;
     }
+
     let trade_off = "the restart takes longer, and stops at a node that does not recover";
     Some(Candidate::new(Change::RollWaits { step: id.clone() }, trade_off, move |plan, _| {
         for step in plan.steps.iter_mut().filter(|step| step.id == id) {
@@ -131,6 +136,7 @@ fn distinct_broker_ids(cluster: &Cluster) -> Option<Candidate> {
     if cluster.is_kraft() || SortedSet::from_iter(&ids).len() == ids.len() {
         return None;
     }
+
     let trade_off = "a broker whose id changes needs an empty log directory";
     Some(Candidate::new(Change::BrokerIds, trade_off, move |_, cluster| {
         let mut free_ids = (1..).filter(|id| !ids.contains(id));
@@ -149,6 +155,7 @@ fn single_chroot(cluster: &Cluster) -> Option<Candidate> {
     let (chroot, _) = connect.split_once('/')?.1.split_once(',')?;
     let servers = connect.split(',').filter_map(|entry| entry.split('/').next());
     let connect = format!("{}/{chroot}", Vec::from_iter(servers).join(","));
+
     let trade_off = "the chroot changes, so the existing znodes must be moved";
     Some(Candidate::new(Change::Chroot, trade_off, move |_, cluster| {
         cluster.connect_string.clone_from(&connect);
@@ -159,10 +166,14 @@ fn single_chroot(cluster: &Cluster) -> Option<Candidate> {
 }
 
 fn restart_policy(cluster: &Cluster) -> Option<Candidate> {
-    let mut containers = cluster.nodes().filter_map(|(node, _)| cluster.container_of(node));
-    if containers.any(|container| container.restart_policy != RestartPolicy::No) {
+    if cluster
+        .nodes()
+        .filter_map(|(node, _)| cluster.container_of(node))
+        .any(|container| container.restart_policy != RestartPolicy::No)
+    {
         return None;
     }
+
     let trade_off = "a server with a permanent error restarts endlessly";
     Some(Candidate::new(Change::RestartPolicy, trade_off, |plan, cluster| {
         let servers = cluster.zookeepers.iter_mut().map(|server| &mut server.container);
@@ -179,8 +190,10 @@ fn restart_policy(cluster: &Cluster) -> Option<Candidate> {
 /// Whether a step changes the version or the settings of all voters, which new voters would miss.
 fn reconfigures_all_voters(run: &Run, plan: &Plan) -> bool {
     plan.steps.iter().filter(|step| step.action.change.is_some()).any(|step| {
-        let mut executions = run.steps.iter().filter(|executed| executed.id == step.id);
-        executions.any(|executed| plan.servers.iter().all(|voter| executed.nodes.contains(voter)))
+        run.steps
+            .iter()
+            .filter(|executed| executed.id == step.id)
+            .any(|executed| plan.servers.iter().all(|voter| executed.nodes.contains(voter)))
     })
 }
 
@@ -192,19 +205,24 @@ fn spares_new_voters(steps: &[&ExecutedStep], plan: &Plan, cluster: &Cluster) ->
     }
     let voters = &plan.servers;
     steps.iter().all(|step| {
-        let mut planned = plan.steps.iter().filter(|planned| planned.id == step.id);
         voters.len() == 1
             || voters.iter().any(|voter| !step.nodes.contains(voter))
             || splits_voters(step, plan)
-            || planned.any(|planned| matches!(planned.action.kind, ActionKind::Roll(_)))
+            || plan
+                .steps
+                .iter()
+                .filter(|planned| planned.id == step.id)
+                .any(|planned| matches!(planned.action.kind, ActionKind::Roll(_)))
     })
 }
 
 /// Whether a step acts on the links between two sides, and each voter is on exactly one of them.
 fn splits_voters(step: &ExecutedStep, plan: &Plan) -> bool {
-    let mut voters = plan.servers.iter();
     plan.steps.iter().any(|planned| planned.id == step.id && planned.action.peers.is_some())
-        && voters.all(|voter| step.nodes.iter().filter(|node| *node == voter).count() == 1)
+        && plan
+            .servers
+            .iter()
+            .all(|voter| step.nodes.iter().filter(|node| *node == voter).count() == 1)
 }
 
 /// A step's action, and the action that undoes it.
@@ -219,9 +237,14 @@ fn more_voters(run: &Run, plan: &Plan, cluster: &Cluster) -> Option<Candidate> {
     if to > VOTERS_MAX || !quorum_changes::can_add_voters(cluster) {
         return None;
     }
+
     let quorum = if cluster.is_kraft() { QuorumKind::KRaft } else { QuorumKind::ZooKeeper };
-    let splits = run.steps.iter().filter(|step| splits_voters(step, plan));
-    let splits: Vec<String> = splits.map(|step| step.id.clone()).collect();
+    let splits: Vec<String> = run
+        .steps
+        .iter()
+        .filter(|step| splits_voters(step, plan))
+        .map(|step| step.id.clone())
+        .collect();
     let trade_off = "new voters need their own hosts and zones, and slow down writes";
     Some(Candidate::new(Change::Voters { quorum, from, to }, trade_off, move |plan, cluster| {
         let addresses_before = client_addresses(cluster).len();
@@ -229,6 +252,7 @@ fn more_voters(run: &Run, plan: &Plan, cluster: &Cluster) -> Option<Candidate> {
         let mut new: Vec<String> = cluster.voters().into_iter().map(str::to_owned).collect();
         let former = std::mem::replace(&mut plan.servers, new.clone());
         new.retain(|voter| !former.contains(voter));
+
         // The new voters join one side of a network partition, because they would otherwise bridge
         // it.
         let splitting = plan.steps.iter_mut().filter(|step| splits.contains(&step.id));
@@ -239,6 +263,7 @@ fn more_voters(run: &Run, plan: &Plan, cluster: &Cluster) -> Option<Candidate> {
             );
             action.peers = action.peers.take().map(|peers| Selector::Union(vec![peers, joining]));
         }
+
         let added = client_addresses(cluster).split_off(addresses_before);
         for client in plan.clients.iter_mut().filter(|client| !client.connect.is_empty()) {
             client.connect = quorum_changes::with_servers(&client.connect, &added);
@@ -253,6 +278,7 @@ fn separate_voters(steps: &[&ExecutedStep], plan: &Plan, cluster: &Cluster) -> O
         domains.push(nodes.iter().map(|node| (*node).to_owned()).collect());
     }
     domains.extend(plan.hosts.values().map(|nodes| nodes.iter().cloned().collect()));
+
     let causing = plan.steps.iter().filter(|step| steps.iter().any(|cause| cause.id == step.id));
     let domain = domains
         .into_iter()
@@ -262,6 +288,7 @@ fn separate_voters(steps: &[&ExecutedStep], plan: &Plan, cluster: &Cluster) -> O
     if moved.is_empty() {
         return None;
     }
+
     let change = Change::SeparateVoters { nodes: moved.clone() };
     let trade_off = "it needs another failure domain, and each write crosses between domains";
     Some(Candidate::new(change, trade_off, move |plan, _| {
@@ -271,6 +298,7 @@ fn separate_voters(steps: &[&ExecutedStep], plan: &Plan, cluster: &Cluster) -> O
                 action.targets = Selector::Nodes(left.clone());
             }
         }
+
         for nodes in plan.hosts.values_mut() {
             nodes.retain(|node| !moved.contains(node));
         }
@@ -291,6 +319,7 @@ fn more_replicas(topic: &Topic, cluster: &Cluster) -> Option<Candidate> {
     if to <= from {
         return None;
     }
+
     let name = topic.name.clone();
     let change = Change::ReplicationFactor { topic: name.to_string(), from, to };
     let trade_off = "each replica needs disk space and bandwidth";
@@ -313,9 +342,12 @@ fn spread_replicas(topic: &Topic, steps: &[&ExecutedStep], cluster: &Cluster) ->
     for (node, host) in cluster.nodes() {
         machines.entry(cluster.machine_of(host)).or_default().push(node);
     }
-    let affected =
-        steps.iter().flat_map(|step| &step.nodes).filter_map(|node| broker_id(cluster, node));
-    let affected: SortedSet<i32> = affected.collect();
+    let affected: SortedSet<i32> = steps
+        .iter()
+        .flat_map(|step| &step.nodes)
+        .filter_map(|node| broker_id(cluster, node))
+        .collect();
+
     for (across, nodes) in [("zones", cluster.nodes_by_zone()), ("machines", machines)] {
         let ids = nodes
             .values()
@@ -325,6 +357,7 @@ fn spread_replicas(topic: &Topic, steps: &[&ExecutedStep], cluster: &Cluster) ->
         if affected.len() < 2 || domains.len() < 2 || !is_one_domain {
             continue;
         }
+
         let name = topic.name.clone();
         let change = Change::SpreadReplicas { topic: name.to_string(), across };
         let trade_off = "it needs a reassignment, and adds traffic between failure domains";
@@ -366,6 +399,7 @@ fn all_bootstrap_servers(plan: &Plan, cluster: &Cluster) -> Option<Candidate> {
     if lists.all(|list| list.is_empty() || all.iter().all(|address| list.contains(address))) {
         return None;
     }
+
     let trade_off = "the list must be updated when brokers change";
     Some(Candidate::new(Change::AllBootstrapServers, trade_off, move |plan, _| {
         for client in plan.clients.iter_mut().filter(|client| !client.bootstrap.is_empty()) {
@@ -382,6 +416,7 @@ fn all_zookeeper_servers(plan: &Plan, cluster: &Cluster) -> Option<Candidate> {
     if lists.all(|list| list.is_empty() || quorum_changes::names_all_servers(list, cluster)) {
         return None;
     }
+
     let trade_off = "the list must be updated when servers change";
     Some(Candidate::new(Change::AllZooKeeperServers, trade_off, move |plan, cluster| {
         quorum_changes::connect_brokers_to(cluster, &all);

@@ -4,7 +4,7 @@
 use machine::SortedSet;
 use report::diagnosis::Subject;
 use report::impact::PartitionState;
-use report::run::{Run, Symptom, Work};
+use report::run::{Outage, Run, Symptom, Work};
 use report::service::StallKind;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,50 +50,59 @@ pub(super) enum Sign {
 
 pub(super) type Signs = SortedSet<Sign>;
 
-/// The sign of the subject itself, and those of the impact at the same time.
+/// The signs of the subject itself. An outage or a failure also has those of the impact at the same
+/// time.
 pub(super) fn of(subject: Subject, run: &Run) -> Signs {
-    let only_sign = match subject {
-        Subject::Violation(_) | Subject::KnownIssue(_) => Some(Sign::Violation),
-        Subject::Stall(index) => match run.impact.stalls[index].kind {
-            StallKind::QuorumMember => Some(Sign::StalledVoter),
-            StallKind::Startup | StallKind::Broker => Some(Sign::StalledBroker),
-            StallKind::Replica | StallKind::Reassignment => Some(Sign::StalledReplica),
-            _ => return Signs::new(),
-        },
-        Subject::ExpiredSessions => Some(Sign::ExpiredSession),
-        Subject::SeparateEnsembles => Some(Sign::SeparateEnsembles),
-        Subject::LostRecords => Some(Sign::Lost),
-        Subject::SkippedRecords => Some(Sign::Skipped),
-        Subject::DuplicatedRecords => Some(Sign::Duplicated),
-        Subject::RedeliveredRecords => Some(Sign::Redelivered),
-        _ => None,
-    };
-    if let Some(sign) = only_sign {
-        return Signs::from_iter([sign]);
+    match subject {
+        Subject::Violation(_) | Subject::KnownIssue(_) => only(Sign::Violation),
+        Subject::Stall(index) => of_stall(run.impact.stalls[index].kind),
+        Subject::ExpiredSessions => only(Sign::ExpiredSession),
+        Subject::SeparateEnsembles => only(Sign::SeparateEnsembles),
+        Subject::LostRecords => only(Sign::Lost),
+        Subject::SkippedRecords => only(Sign::Skipped),
+        Subject::DuplicatedRecords => only(Sign::Duplicated),
+        Subject::RedeliveredRecords => only(Sign::Redelivered),
+        Subject::Outage(index) => with_impact(of_outage(&run.impact.outages[index]), subject, run),
+        Subject::CommitOutage(_) => with_impact(only(Sign::NoCommits), subject, run),
+        Subject::LockHandover(_) => with_impact(only(Sign::LockHandover), subject, run),
+        Subject::SharedLock(_) => with_impact(only(Sign::SharedLock), subject, run),
+        _ => with_impact(Signs::new(), subject, run),
     }
+}
+
+fn only(sign: Sign) -> Signs {
+    Signs::from_iter([sign])
+}
+
+fn of_stall(kind: StallKind) -> Signs {
+    match kind {
+        StallKind::QuorumMember => only(Sign::StalledVoter),
+        StallKind::Startup | StallKind::Broker => only(Sign::StalledBroker),
+        StallKind::Replica | StallKind::Reassignment => only(Sign::StalledReplica),
+        _ => Signs::new(),
+    }
+}
+
+fn of_outage(outage: &Outage) -> Signs {
+    let mut signs = match outage.work {
+        Work::Produce => Signs::from_iter([Sign::Outage, Sign::Producing]),
+        Work::Consume => Signs::from_iter([Sign::Outage, Sign::Consuming]),
+        _ => only(Sign::ZooKeeperClientOutage),
+    };
+    if outage.is_brief() && outage.work != Work::ZooKeeper {
+        signs.insert(Sign::BriefOutage);
+    }
+    if matches!(outage.symptom, Symptom::Fails | Symptom::Exited) {
+        signs.insert(Sign::Rejected);
+    }
+    signs
+}
+
+/// Adds the signs of what happened to the cluster up to and during the subject's period.
+fn with_impact(mut signs: Signs, subject: Subject, run: &Run) -> Signs {
     let impact = &run.impact;
     let period = subject.period(run);
-    let mut signs = Signs::new();
-    match subject {
-        Subject::Outage(index) => {
-            let outage = &impact.outages[index];
-            signs.extend(match outage.work {
-                Work::Produce => vec![Sign::Outage, Sign::Producing],
-                Work::Consume => vec![Sign::Outage, Sign::Consuming],
-                _ => vec![Sign::ZooKeeperClientOutage],
-            });
-            if outage.is_brief() && outage.work != Work::ZooKeeper {
-                signs.insert(Sign::BriefOutage);
-            }
-            if matches!(outage.symptom, Symptom::Fails | Symptom::Exited) {
-                signs.insert(Sign::Rejected);
-            }
-        }
-        Subject::CommitOutage(_) => _ = signs.insert(Sign::NoCommits),
-        Subject::LockHandover(_) => _ = signs.insert(Sign::LockHandover),
-        Subject::SharedLock(_) => _ = signs.insert(Sign::SharedLock),
-        _ => {}
-    }
+
     for outage in impact.quorum_outages.iter().filter(|outage| outage.period.overlaps(period)) {
         signs.insert(if outage.voters.could_elect { Sign::NoLeader } else { Sign::NoMajority });
     }
@@ -104,6 +113,7 @@ pub(super) fn of(subject: Subject, run: &Run) -> Signs {
             signs.insert(Sign::FailedStart);
         }
     }
+
     // Nothing that happens to brokers and partitions affects a quorum.
     if matches!(subject, Subject::QuorumOutage(_)) {
         return signs;

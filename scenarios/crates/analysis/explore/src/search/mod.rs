@@ -105,12 +105,14 @@ pub fn default_scenario(
             .kafka_config("offsets.topic.num.partitions", 3)
             .kafka_config("transaction.state.log.num.partitions", 3),
     };
+
     let replicas = imported.map_or(3, |imported| imported.brokers.len().clamp(1, 3) as i16);
     for name in application.topics() {
         if imported.is_none_or(|imported| imported.topics.iter().all(|topic| topic.name != name)) {
             cluster = cluster.topic(default_topic(name, replicas));
         }
     }
+
     let scenario = Builder::new(&application.name).duration(DURATION).cluster(cluster);
     let scenario = Scenario { application: Some(application.into()), ..scenario.try_into()? };
     scenario.validate()?;
@@ -136,6 +138,7 @@ pub fn search(
         )
         .with_help(help));
     };
+
     let cluster = target.resolve(scenario)?;
     let mut base = record::portable(scenario, &cluster, &[]);
     if scenario.steps.is_empty() {
@@ -147,14 +150,19 @@ pub fn search(
         }
         application_of(&mut base).input.records.get_or_insert(RECORDS);
     }
+
     let cores = parallel::cores();
+    // Parallel runs would share the state that the application keeps outside the simulation.
     let jobs = if application.has_outside_state() { 1 } else { options.jobs.unwrap_or(cores) };
     let notes = Vec::new();
     let shortcuts = ApplicationOptions::default();
     let searcher = Searcher { target, cluster, options, base, application, jobs, notes, shortcuts };
+
+    // Some runs execute on the searcher's own thread, which therefore needs a large stack.
     Ok(std::thread::scope(|scope| {
-        let thread = std::thread::Builder::new().stack_size(STACK_SIZE);
-        let thread = thread.spawn_scoped(scope, || searcher.search());
+        let thread = std::thread::Builder::new()
+            .stack_size(STACK_SIZE)
+            .spawn_scoped(scope, || searcher.search());
         let result = thread.expect("the system can start a thread").join();
         result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }))
@@ -219,6 +227,7 @@ impl Trial {
                 .as_ref()
                 .is_some_and(|app| app.process.call_fault.is_some());
         let was_injected = !self.run.steps.is_empty() || self.report().call_fault.is_some();
+
         match self.run.verdict {
             Verdict::Fail => PointOutcome::Failed,
             _ if was_evaluated && has_fault && !was_injected => PointOutcome::NotReached,
@@ -252,6 +261,7 @@ impl Searcher<'_> {
         let cpu_before = process::cpu_time_of_children();
         let is_search = self.base.steps.is_empty() && self.application.process.call_fault.is_none();
         let adds_topics = is_search && self.application.results.other_topics.is_none();
+
         let mut first = self.run_first(adds_topics);
         if adds_topics && self.add_topics(&first.report().client.missing_topics) {
             first = self.run_first(false);
@@ -259,6 +269,9 @@ impl Searcher<'_> {
         if !first.has_worked() || !is_search {
             return self.finish(first, Vec::new());
         }
+
+        // On the real clock, a run mostly waits. The CPU load of the baseline tells how many runs
+        // fit on a core.
         if self.application.process.has_real_clock
             && self.options.jobs.is_none()
             && self.application.process.reset.is_none()
@@ -267,6 +280,8 @@ impl Searcher<'_> {
                 (process::cpu_time_of_children() - cpu_before).div_duration_f64(started.elapsed());
             self.jobs *= (TARGET_LOAD / load).clamp(1.0, JOBS_PER_CORE_MAX) as usize;
         }
+
+        // A failure can only be attributed to a fault if the baseline passes repeatably.
         let (second, with_two_instances) = self.repeat(&first);
         if !second.has_worked() {
             let note = "the first fault-free run passed, but the second did not. If the \
@@ -282,6 +297,7 @@ impl Searcher<'_> {
                  not the exact run";
             self.notes.push(note.to_owned());
         }
+
         let mut has_rebalances = first.report().client.group.is_some();
         match with_two_instances {
             Some(trial) if trial.has_conflict(&first) => {
@@ -297,6 +313,7 @@ impl Searcher<'_> {
             }
             _ => {}
         }
+
         self.apply_baseline(first.report());
         self.try_points(first, has_rebalances)
     }
@@ -319,6 +336,7 @@ impl Searcher<'_> {
         if topics.is_empty() {
             return false;
         }
+
         let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
         self.notes.push(format!("added to the cluster: {}", names.join(", ")));
         self.base.cluster_section.topics.extend(topics.into_iter().map(Into::into));
@@ -337,6 +355,7 @@ impl Searcher<'_> {
         let trials = parallel::map(self.jobs, 2, |index| {
             if index == 0 { self.run_exactly(&self.base) } else { self.run(&second) }
         });
+
         // If two instances cannot even start together, they need exclusive access to a port or a
         // file.
         let has_second_failed = if needs_two_instances {
@@ -356,6 +375,7 @@ impl Searcher<'_> {
                 if needs_two_instances { Some(self.run(&second)) } else { None };
             return (repeated, with_two_instances);
         }
+
         let with_two_instances = if needs_two_instances { Some(trials[1].clone()) } else { None };
         (trials[0].clone(), with_two_instances)
     }
@@ -384,12 +404,14 @@ impl Searcher<'_> {
         let mut points = Points::new(&self.base, application, client);
         points.add_worst_crashes();
         let worst_crashes = points.all.len();
+
         points.add_call_faults(&report.calls);
         if application.input.topic.is_some() {
             points.add_call_faults_in_backlog(&report.calls, report.records);
         }
         points.add_inputs();
         points.add_overtaken_batches();
+
         if client.has_reports && !report.calls.is_empty() {
             let note = "a crash between a call and its `done` report was not tested. To test it, \
                  replace the reports with --results";
@@ -402,6 +424,7 @@ impl Searcher<'_> {
                  clock, only reports to REHEARSAL_URL can be delayed";
             self.notes.push(note.to_owned());
         }
+
         points.add_lost_leader();
         if has_rebalances {
             points.add_rebalances();
@@ -424,9 +447,11 @@ impl Searcher<'_> {
     fn try_points(mut self, first: Trial, has_rebalances: bool) -> Search {
         let (points, worst_crashes) = self.list_points(first.report(), has_rebalances);
         let deadline = Instant::now() + self.options.time_limit;
+        // Skipped points do not count towards `points_max`.
         let mut selected = (0..points.len()).filter(|index| !self.is_skipped(&points[*index]));
         let wanted =
             self.options.points_max.and_then(|max| selected.nth(max)).unwrap_or(points.len());
+
         // Injection points from this index onwards are no longer needed.
         let end = AtomicUsize::new(if first.is_only_at_risk() {
             worst_crashes.min(wanted)
@@ -434,11 +459,13 @@ impl Searcher<'_> {
             wanted
         });
         let done = AtomicUsize::new(0);
+
         let results = parallel::map(self.jobs, points.len(), |index| {
             (self.options.on_progress)(done.load(Relaxed), wanted);
             if self.is_skipped(&points[index]) {
                 return (PointOutcome::Skipped, None);
             }
+
             let is_cancelled = || {
                 index >= end.load(Relaxed)
                     || Instant::now() > deadline
@@ -448,21 +475,25 @@ impl Searcher<'_> {
                 return (PointOutcome::NotTried, None);
             };
             done.fetch_add(1, Relaxed);
+
             if !self.options.denies_known && trial.library_bug().is_some() {
                 return (PointOutcome::StalledByLibrary, Some(trial));
             }
             if trial.is_only_at_risk() {
+                // The worst crashes still run, because they may turn the risk into a loss.
                 end.fetch_min(index.max(worst_crashes), Relaxed);
             } else if trial.run.verdict == Verdict::Fail {
                 // If runs are reproducible, always report the first failing injection point in the
                 // list, so that the result is reproducible too.
                 end.fetch_min(if trial.run.is_reproducible() { index } else { 0 }, Relaxed);
             }
+
             let outcome = trial.outcome(&points[index]);
             let is_needed = matches!(outcome, PointOutcome::Failed | PointOutcome::Inconclusive)
                 || points[index].repeats_keys;
             if is_needed { (outcome, Some(trial)) } else { (outcome, None) }
         });
+
         self.conclude(first, points, results)
     }
 
@@ -475,6 +506,7 @@ impl Searcher<'_> {
         results: Vec<(PointOutcome, Option<Trial>)>,
     ) -> Search {
         assert_eq!(points.len(), results.len(), "every injection point has an outcome");
+
         let mut tried = Vec::new();
         let filtered = first.report().inputs_without_result;
         let mut candidates = vec![(first, None)];
@@ -502,6 +534,7 @@ impl Searcher<'_> {
             }
             tried.push(TriedPoint::new(title, outcome));
         }
+
         // `max_by_key` returns the last of equal runs, but the first should be reported.
         let worst = candidates
             .into_iter()
@@ -521,6 +554,7 @@ impl Searcher<'_> {
         {
             return trial;
         }
+
         let deadline = Instant::now() + self.options.time_limit;
         let is_cancelled = || Instant::now() > deadline || (self.options.is_cancelled)();
         let options = ApplicationOptions { is_exact: true, ..self.shortcuts.clone() };
@@ -532,6 +566,7 @@ impl Searcher<'_> {
             }
             None => "there was no time to confirm this result from a cold start",
         };
+
         self.notes.push(note.to_owned());
         trial.scenario.fingerprint = None;
         trial
@@ -541,6 +576,7 @@ impl Searcher<'_> {
         let trial = self.confirm(trial);
         let application = &self.application;
         let name = &application.name;
+
         let mut verdict = trial.run.verdict;
         let left = points.iter().filter(|point| point.outcome == PointOutcome::NotTried).count();
         let headline = if let Some(problem) = trial.first_problem() {
@@ -566,9 +602,11 @@ impl Searcher<'_> {
             };
             format!("{name} met its guarantee{scope}: {once}{order}")
         };
+
         if verdict == Verdict::Pass {
             self.note_limits_of_pass(&trial.report().client, !points.is_empty());
         }
+
         let mut search =
             Search::new(verdict, headline, trial.run, record::saved_text(&trial.scenario));
         if self.shortcuts.processes.is_some_and(|cache| cache.is_disabled()) {
@@ -666,6 +704,7 @@ impl Searcher<'_> {
         if running.run_until(machine::Instant::NEVER, &mut |_| is_cancelled()) {
             return None;
         }
+
         let mut run = running.finish();
         add_cluster_errors(&mut run, &cluster);
         Some(Trial { scenario: record::record(scenario, &cluster, &run, &[]), run, has_shortcuts })

@@ -106,6 +106,7 @@ impl<'a> Points<'a> {
             let step = if index == 0 { step.id(FIRST) } else { step };
             scenario = scenario.step(step.best_effort(true));
         }
+
         let scenario = scenario.try_into().expect("every step has a valid trigger and error code");
         let point = self.all.push_mut(Point { title, scenario, repeats_keys: false });
         application_of(&mut point.scenario)
@@ -132,6 +133,7 @@ impl<'a> Points<'a> {
             request = request.topic(topic.as_str());
             count = self.client.output_requests[topic];
         }
+
         // The bridge's own FindCoordinator request comes first.
         let skipped = if api == Api::FindCoordinator && self.application.input.topic.is_some() {
             1
@@ -215,6 +217,7 @@ impl<'a> Points<'a> {
                 if !is_useful {
                     continue;
                 }
+
                 let fault = CallFault { call: name.clone(), nth: *nth, action };
                 let point = self.add(fault.to_string(), []);
                 point.process.call_fault = Some(fault);
@@ -269,12 +272,15 @@ impl<'a> Points<'a> {
     fn add_crashes_during_outage(&mut self) {
         if self.output.is_some() {
             let produce = self.request(Api::Produce);
+            // With acks=0, there is no response that could carry an error.
             let outage = if self.client.acks == Some(0) {
                 drop_request(produce)
             } else {
                 return_error(produce, "NOT_LEADER_OR_FOLLOWER")
             };
             let outage = outage.lasting(STALL);
+
+            // Both signals arrive before the outage ends, which is after `STALL`.
             let killed = self.kill_program().at(time_of(FIRST) + secs(11));
             self.add(
                 "make the output topic unavailable, then kill the application",
@@ -317,13 +323,19 @@ impl<'a> Points<'a> {
             return;
         }
         self.add_backlog(&format!("process a backlog of {BACKLOG} records"), None);
-        let mut samples = self.application.input.samples.iter();
+
         if self.application.input.keys.is_none()
-            && samples.any(|sample| sample.key.as_ref().is_none_or(|key| key.contains("{key}")))
+            && self
+                .application
+                .input
+                .samples
+                .iter()
+                .any(|sample| sample.key.as_ref().is_none_or(|key| key.contains("{key}")))
         {
             self.add("repeat the input keys", []).input.keys = Some(KEYS);
             self.all.last_mut().expect("the point was just added").repeats_keys = true;
         }
+
         if self.application.results.is_exactly_once && !self.application.input.is_transactional {
             self.add("abort transactions in the input topic", []).input.is_transactional = true;
         }
@@ -400,9 +412,11 @@ impl<'a> Points<'a> {
         if self.count(api) == 0 {
             return;
         }
+
         let name = api.name();
         let request = self.request(api);
         let acks = if api == Api::Produce { self.client.acks } else { None };
+        // With acks=0, a Produce request has no response.
         if acks != Some(0) {
             self.add(format!("drop the {name} response"), [drop_response(request.clone())]);
             for code in errors::of_api(api).iter().copied() {
@@ -426,6 +440,7 @@ impl<'a> Points<'a> {
                 self.add(title, [self.kill_program().response(request.clone())]);
             }
         }
+
         self.add(format!("drop the {name} request"), [drop_request(request.clone())]);
         self.add(
             format!("kill the broker that receives the {name} request"),
@@ -448,6 +463,7 @@ impl<'a> Points<'a> {
         for (title, step) in steps {
             self.add(title, [step.request(self.request(self.steady_api()))]);
         }
+
         if self.application.input.topic.is_some() {
             let early = request(Api::Fetch)
                 .from(&self.first_instance())

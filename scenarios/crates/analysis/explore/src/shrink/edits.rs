@@ -53,7 +53,9 @@ pub const SIMPLER_CLUSTER: [Edit<ClusterSection>; 5] = [
 
 pub const SIMPLER_TOPIC: [Edit<Topic>; 3] = [
     |topic| topic.config.retain(|key, _| key == MIN_IN_SYNC),
-    |topic| _ = topic.config.remove(MIN_IN_SYNC),
+    |topic| {
+        topic.config.remove(MIN_IN_SYNC);
+    },
     |topic| {
         topic.partitions = 1;
         topic.sizes.retain(|number, _| *number == 0);
@@ -140,6 +142,7 @@ pub fn workload_edits(mut work: ClientWorkload) -> Vec<WorkloadEdit> {
             work.properties_mut().expect("no edit changes the kind of workload").remove(&name);
         }));
     }
+
     for edit in SIMPLER_PRODUCER {
         edits.push(Box::new(move |work| {
             if let ClientWorkload::Produce(produce) = work {
@@ -156,6 +159,7 @@ pub fn workload_edits(mut work: ClientWorkload) -> Vec<WorkloadEdit> {
             }
         }));
     }
+
     for edit in SIMPLER_CONSUMER {
         edits.push(Box::new(move |work| {
             if let ClientWorkload::Consume(consume) = work {

@@ -128,6 +128,7 @@ pub fn shrink_on(
         return Err(ScenarioError::in_file(&original.source.file, message)
             .with_help("try `clock = \"simulated\"`"));
     }
+
     let first =
         engine.run(&plan::make_plan(original, cluster, seed), cluster, &mut RunObserver::default());
     let Some(violation) = preserve.violation(&first).cloned() else {
@@ -136,7 +137,9 @@ pub fn shrink_on(
         return Err(ScenarioError::in_file(&original.source.file, message)
             .with_help("pass the --seed of a failing run"));
     };
+
     let mut best = record::standalone(original, cluster, files);
+    // The violation is an accepted known issue. It must fail the shrunk scenario.
     if first.violations.is_empty() {
         best.expect.known.clear();
     }
@@ -156,11 +159,13 @@ pub fn shrink_on(
         is_interrupted: false,
         on_progress,
     };
+
     if !shrinker.try_candidate(best) {
         let message = "a standalone scenario file does not reproduce this failure";
         let help = "save the cluster's configuration files and pass their paths";
         return Err(ScenarioError::in_file(&original.source.file, message).with_help(help));
     }
+
     let steps_before = shrinker.best.steps.len();
     if shrinker.violation.is_expectation() && original.expect.recovery_phase.is_some() {
         shrinker.reduce_faults();
@@ -170,6 +175,7 @@ pub fn shrink_on(
     }
     shrinker.remove_names();
     shrinker.remove_unneeded_expectations();
+
     let Shrinker { best, violation, fingerprint, runs, .. } = shrinker;
     assert!(best.steps.len() <= steps_before, "shrinking never adds a step");
     let steps = (steps_before, best.steps.len());
@@ -208,6 +214,7 @@ struct Shrinker<'a> {
 
 impl Shrinker<'_> {
     fn reduce(&mut self) {
+        // One reduction can enable another, so repeat until none applies.
         loop {
             let before = self.best.clone();
             self.remove_steps();
@@ -226,24 +233,27 @@ impl Shrinker<'_> {
     fn reduce_faults(&mut self) {
         for index in (0..self.best.steps.len()).rev() {
             if !self.best.steps[index].action.kind.is_repair() {
-                self.try_edit(|scenario| _ = scenario.steps.remove(index));
+                self.try_without_step(index);
             }
         }
         self.simplify_steps(false);
+
         // With an operation, only the recovery phase ends the run before a generous time limit.
         if self.best.steps.iter().all(|step| !matches!(step.when, StepTime::Condition { .. })) {
             self.remove_recovery();
         }
         for index in (0..self.best.steps.len()).rev() {
             if !self.effective_steps.contains(&self.best.steps[index].id) {
-                self.try_edit(|scenario| _ = scenario.steps.remove(index));
+                self.try_without_step(index);
             }
         }
+
         self.name_victims_by_role();
         // A condition could fail merely because it is evaluated at another time.
         if self.invariant != EXPECT.name {
             self.try_edit(remove_idle_time);
         }
+
         self.try_edit(|scenario| {
             if scenario.expect.outages.iter().all(ExpectedOutage::allows_anything) {
                 scenario.expect.lists_outages = scenario.expect.outages.is_empty();
@@ -257,17 +267,18 @@ impl Shrinker<'_> {
     fn name_victims_by_role(&mut self) {
         let Some(run) = self.run(&mut self.best.clone()) else { return };
         let group = run.impact.commit_outages.first().map(|outage| outage.group.clone());
-        let mut partitions =
-            run.impact.partitions.iter().filter(|outage| !is_internal(outage.topic()));
-        let leader = partitions.next().and_then(|outage| {
+        let outage = run.impact.partitions.iter().find(|outage| !is_internal(outage.topic()));
+        let leader = outage.and_then(|outage| {
             let (topic, number) = outage.partition.rsplit_once('-')?;
             Some(Selector::leader(topic, number.parse().ok()?))
         });
         let coordinator = group.map(|group| Selector::role(Role::Coordinator(group)));
+
         for role in leader.into_iter().chain(coordinator) {
             let mut candidate = self.best.clone();
             let Some(step) = candidate.steps.first_mut() else { return };
             step.action.targets = role;
+            // An equal fingerprint shows that the role selects the same victim.
             if self.run(&mut candidate).is_some_and(|same| same.fingerprint == run.fingerprint) {
                 self.try_candidate(candidate);
                 return;
@@ -300,6 +311,7 @@ impl Shrinker<'_> {
                 expect.allows_metadata_loss = false;
             },
         ];
+
         for edit in edits {
             let mut candidate = self.best.clone();
             edit(&mut candidate.expect);
@@ -319,6 +331,12 @@ impl Shrinker<'_> {
         candidate != self.best && self.try_candidate(candidate)
     }
 
+    fn try_without_step(&mut self, index: usize) {
+        self.try_edit(|scenario| {
+            scenario.steps.remove(index);
+        });
+    }
+
     /// Runs a candidate, and keeps it if its main violation has the same invariant and reason.
     /// Returns whether it was kept.
     fn try_candidate(&mut self, mut candidate: Scenario) -> bool {
@@ -332,9 +350,10 @@ impl Shrinker<'_> {
         if violation.identity() != self.violation.identity() {
             return false;
         }
+
         self.violation = violation.clone();
-        let effective = run.steps.into_iter().filter(|step| step.had_effect());
-        self.effective_steps = effective.map(|step| step.id).collect();
+        self.effective_steps =
+            run.steps.into_iter().filter(|step| step.had_effect()).map(|step| step.id).collect();
         self.fingerprint = run.fingerprint;
         self.best = candidate;
         true
@@ -352,6 +371,7 @@ impl Shrinker<'_> {
             candidate.remove_invalid_expectations(&self.target.resolve(&bare).ok()?);
             self.target.resolve(candidate).ok()
         })?;
+
         self.runs += 1;
         let progress = ShrinkProgress { runs: self.runs, steps: self.best.steps.len() };
         self.is_interrupted = (self.on_progress)(progress).is_break();
@@ -394,8 +414,11 @@ impl Shrinker<'_> {
 
     fn remove_clients(&mut self) {
         for index in (0..self.best.clients.len()).rev() {
-            self.try_edit(|scenario| _ = scenario.clients.remove(index));
+            self.try_edit(|scenario| {
+                scenario.clients.remove(index);
+            });
         }
+
         for index in 0..self.best.clients.len() {
             for edit in workload_edits(self.best.clients[index].work.clone()) {
                 self.try_edit(|scenario| edit(&mut scenario.clients[index].work));
@@ -407,6 +430,7 @@ impl Shrinker<'_> {
         for edit in FEWER_NODES {
             while self.try_edit(|scenario| edit(&mut scenario.cluster_section)) {}
         }
+
         for index in (0..self.best.cluster_section.topics.len()).rev() {
             let name = self.best.cluster_section.topics[index].name.clone();
             if self
@@ -418,6 +442,7 @@ impl Shrinker<'_> {
                 self.try_edit(|scenario| edit(&mut scenario.cluster_section.topics[index].value));
             }
         }
+
         for edit in SIMPLER_CLUSTER {
             self.try_edit(|scenario| edit(&mut scenario.cluster_section));
         }
@@ -437,6 +462,7 @@ impl Shrinker<'_> {
                     }
                 }
             }
+
             let Some(at) = fixed_time_ms(&self.best.steps[index]) else { continue };
             for unit in ROUNDING_UNITS_MS.into_iter().take_while(|unit| at % unit != 0) {
                 let round = Window::from(Duration::from_millis((at + unit / 2) / unit * unit));
@@ -479,6 +505,7 @@ fn fixed_time_ms(step: &StepEntry) -> Option<u64> {
 fn remove_idle_time(scenario: &mut Scenario) {
     let times: Option<Vec<u64>> = scenario.steps.iter().map(fixed_time_ms).collect();
     let Some(times) = times else { return };
+
     let idle = times.iter().min().unwrap_or(&0).saturating_sub(FIRST_FAULT_AT.as_millis());
     let mut end = Duration::ZERO;
     for (step, at) in scenario.steps.iter_mut().zip(times) {

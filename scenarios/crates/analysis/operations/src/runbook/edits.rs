@@ -118,6 +118,7 @@ impl Writer<'_> {
             if edit.is_empty() {
                 continue;
             }
+
             let names: Vec<&str> = same.iter().map(|(node, _)| &*node.name).collect();
             let names = first_names(&names, usize::MAX - 1);
             let edit =
@@ -166,6 +167,7 @@ impl Writer<'_> {
             }
             (PlatformKind::Compose, Some(prefix)) => {
                 let line = |key: &str, value: &str| {
+                    // Compose would interpolate a single `$`.
                     as_yaml(2)(&variable_name(prefix, key), &value.replace('$', "$$"))
                 };
                 (format!("the Compose service of {names}"), edit.diff("environment:", line))

@@ -117,10 +117,12 @@ impl<'a> Writer<'a> {
             step.is_irreversible = true;
         }
         steps.extend(irreversible);
+
         steps.push(Self::final_check());
         if !rollback_steps.is_empty() {
             rollback_steps.push(Self::final_check());
         }
+
         Runbook {
             tool: self.tool,
             setup_script: self.setup_script(),
@@ -140,7 +142,9 @@ impl<'a> Writer<'a> {
     /// and waits for its throttle (`RemoteLeaderEndPoint.shouldFollowerThrottle`), as do writes
     /// with `acks=all`. So nothing is removed until the throttle has been lifted.
     fn throttled_copy(&self) -> Option<String> {
+        // Only a throttled move needs a separate copy.
         self.estimate.as_ref()?.throttle?;
+
         let topics: BTreeMap<&str, _> =
             self.cluster.topics.iter().map(|topic| (&*topic.name, &topic.assignment)).collect();
         let mut copies = self.moves.to_vec();
@@ -161,8 +165,10 @@ impl<'a> Writer<'a> {
     }
 
     fn node(&self, name: &str) -> &'a Broker {
-        let mut nodes = self.cluster.kafka_nodes();
-        nodes.find(|node| node.name == name).expect("stages name nodes of the cluster")
+        self.cluster
+            .kafka_nodes()
+            .find(|node| node.name == name)
+            .expect("stages name nodes of the cluster")
     }
 
     fn id_of(&self, name: &str) -> i32 {
@@ -175,8 +181,8 @@ impl<'a> Writer<'a> {
             let instructions = match self.strimzi_instructions(stage) {
                 Some(instructions) => instructions,
                 None => {
-                    let gates = stage.safeguards.iter().map(|gate| self.gate(*gate));
-                    let gates: Vec<Instruction> = gates.flatten().collect();
+                    let gates: Vec<Instruction> =
+                        stage.safeguards.iter().flat_map(|gate| self.gate(*gate)).collect();
                     [gates, self.instructions(stage)].concat()
                 }
             };
@@ -207,6 +213,7 @@ impl<'a> Writer<'a> {
             text += &format!(" First set what the input does not reveal: {}.", unknown.join(", "));
         }
         text += " Stop if a command fails.";
+
         let mut all =
             vec![Instruction::Text(text), Instruction::Shell(format!(". ./{SETUP_FILE}"))];
         if *self.platform() != PlatformKind::Machines || self.tool != Tool::Runbook {
@@ -218,6 +225,7 @@ impl<'a> Writer<'a> {
         if let Some(text) = self.platform_preparation() {
             all.push(Instruction::text(text));
         }
+
         match self.request {
             PlanRequest::Set(lines) if settings::needs_no_restart(lines) => {
                 all.extend(self.dynamic_alternative(lines));
@@ -290,6 +298,7 @@ impl<'a> Writer<'a> {
         if self.tool == Tool::Strimzi {
             return Vec::new();
         }
+
         let mut pairs = Vec::new();
         for (key, value) in lines {
             // `kafka-configs` splits its argument at commas, except within brackets.
@@ -300,6 +309,7 @@ impl<'a> Writer<'a> {
             }
         }
         let pairs = quote(&pairs.join(","));
+
         let mut text = format!(
             "You can skip the steps below and change the running brokers instead, with `kafka \
              configs --alter --entity-type brokers --entity-default --add-config {pairs}`. Such a \

@@ -16,6 +16,7 @@ impl Writer<'_> {
         let model = cluster.model_for_new_brokers().expect("the cluster has a broker");
         let (set, _) = split_pod_name(&model.name);
         let pods = cluster.brokers.iter().filter(|pod| split_pod_name(&pod.name).0 == set).count();
+
         let mut all = match self.platform() {
             PlatformKind::Machines | PlatformKind::Compose => self.copies_of(model, &new),
             PlatformKind::Workloads => {
@@ -44,6 +45,7 @@ impl Writer<'_> {
                 Instruction::shell("wait_for is_active"),
             ],
         };
+
         let has_known_racks =
             matches!(self.platform(), PlatformKind::Machines | PlatformKind::Compose);
         let mut waits = Vec::new();
@@ -82,10 +84,12 @@ impl Writer<'_> {
         if model.is_controller() {
             text += " Remove the controller listener from `listeners` and `advertised.listeners`.";
         }
+
         let mut all = vec![Instruction::Text(text)];
         for node in new {
             let mut copy = model.clone();
             for key in ["broker.id", "node.id", "broker.rack", "process.roles"] {
+                // The model may use the other of the two keys for its id.
                 let id = node.property("node.id").or(node.property("broker.id"));
                 let line = if key.ends_with(".id") { id } else { node.property(key) };
                 if let Some(line) = line
@@ -97,6 +101,7 @@ impl Writer<'_> {
             let edit = ConfigEdit::between(model, &copy, |_| true);
             all.extend(self.describe_edit(model, &node.name, &edit));
         }
+
         if model.is_kraft() && is_on_machines {
             all.extend(self.disk_formatting(new));
         }

@@ -97,8 +97,11 @@ impl Variable {
 impl Writer<'_> {
     /// The variables that the user must set, each with its meaning.
     pub(super) fn unknown_variables(&self) -> Vec<String> {
-        let unknown = self.variables().into_iter().filter(|variable| variable.value.is_none());
-        unknown.map(|variable| format!("`{}` ({})", variable.name, variable.meaning)).collect()
+        self.variables()
+            .into_iter()
+            .filter(|variable| variable.value.is_none())
+            .map(|variable| format!("`{}` ({})", variable.name, variable.meaning))
+            .collect()
     }
 
     pub(super) fn setup_script(&self) -> String {
@@ -107,6 +110,7 @@ impl Writer<'_> {
              variable that is already set keeps its value.\n\n",
             escape_control_chars(&self.request.describe())
         );
+
         for Variable { name, meaning, value } in self.variables() {
             let assignment = match value {
                 Some(value) => format!("{name}=${{{name}-{}}}", quote(&value)),
@@ -117,9 +121,11 @@ impl Writer<'_> {
         text += "# COMMAND_CONFIG: a client properties file with your TLS and SASL settings\n\
                  COMMAND_CONFIG=${COMMAND_CONFIG:-$(mktemp)}\n";
         text += if self.cluster.is_kraft() { "USES_KRAFT=yes\n" } else { "USES_KRAFT=no\n" };
+
         let nodes: String = self.cluster.kafka_nodes().map(|node| self.node_line(node)).collect();
         text += "\n# Each node's name, id, place and broker address.\nNODES=";
         text += &quote(&format!("\n{nodes}"));
+
         text += "\n\n# How to reach, stop and start a node. Adapt these to your site.";
         text += &self.platform_functions();
         text += concat!("\n", include_str!("functions.sh"));
@@ -167,6 +173,7 @@ impl Writer<'_> {
         {
             return name.to_string();
         }
+
         let written =
             if platform.has_generated_addresses { None } else { controller_address(node) };
         let recorded = platform.addresses.get(&node.name).cloned();
@@ -194,6 +201,7 @@ impl Writer<'_> {
         });
         let addresses = staying.filter_map(|broker| broker_address(broker, cluster));
         let bootstrap = join(addresses.take(BOOTSTRAP_BROKERS));
+
         let is_confluent = self.tool == Tool::CpAnsibleRolling;
         let mut all = vec![
             Variable::new("BOOTSTRAP", "broker addresses that this shell can reach", bootstrap),
@@ -204,6 +212,7 @@ impl Writer<'_> {
             ),
         ];
         all.extend(self.operation_variables());
+
         all.extend(match &platform.kind {
             PlatformKind::Compose => {
                 Some(Variable::new("COMPOSE_FILE", "your Compose files", compose_file(cluster)))
@@ -236,6 +245,7 @@ impl Writer<'_> {
             None
         };
         let meaning = "the brokers' zookeeper.connect, including any chroot";
+
         let formats_controller = matches!(self.request, PlanRequest::Migrate { .. })
             || self.request.subject().is_some_and(|name| !self.node(name).is_broker());
         let properties = Variable::with_default(
@@ -247,6 +257,7 @@ impl Writer<'_> {
                 Some(_) => "/etc/kafka/server.properties",
             },
         );
+
         match self.request {
             PlanRequest::Migrate { .. } if self.tool == Tool::Strimzi => {}
             PlanRequest::Migrate { .. } => {

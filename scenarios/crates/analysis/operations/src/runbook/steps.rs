@@ -56,6 +56,7 @@ impl Writer<'_> {
             action if stage.rolled.is_empty() => return self.migration_step(action),
             _ => {}
         }
+
         let edits = self.apply(stage);
         all.extend(self.describe_edits(&edits));
         if stage.id == TO_KRAFT {
@@ -160,6 +161,7 @@ impl Writer<'_> {
             }
             _ => {}
         }
+
         // In a migration, only the restart of the controllers depends on their quorum.
         let mode = if self.cluster.is_kraft() || are_brokers { "" } else { "USES_KRAFT=yes " };
         let lines = stage.rolled.chunks(NODES_PER_LINE).map(|nodes| nodes.join(" "));
@@ -192,6 +194,7 @@ impl Writer<'_> {
         let node = self.node(name);
         let wait = format!("start_node {name} && wait_for in_sync {name}");
         let is_dynamic = node.is_kraft() && node.property("controller.quorum.voters").is_none();
+
         let mut all = Vec::new();
         if is_dynamic && node.is_controller() && *self.platform() != PlatformKind::Machines {
             all.push(Instruction::text(
@@ -200,6 +203,7 @@ impl Writer<'_> {
                  would start a second quorum.",
             ));
         }
+
         if self.platform().has_pods() {
             all.extend([
                 Instruction::Text(format!(
@@ -210,6 +214,7 @@ impl Writer<'_> {
             ]);
             return all;
         }
+
         all.extend([
             Instruction::Text(format!("Stop {name}, unless its machine is down:")),
             Instruction::Shell(format!("stop_node {name}")),
@@ -231,6 +236,7 @@ impl Writer<'_> {
             Some(id) => quote(id),
             None => "$(quorum describe --status | awk '$1 == \"ClusterId:\" { print $2 }')".into(),
         };
+
         let mut commands = Vec::new();
         for node in nodes {
             let is_dynamic = node.property("controller.quorum.voters").is_none();
@@ -279,6 +285,7 @@ impl Writer<'_> {
                     .to_owned(),
             })];
         };
+
         let which = match self.request {
             PlanRequest::Remove(name) => format!("the replicas of {name} and no others"),
             _ => "replicas only to the new or nearly empty brokers".to_owned(),

@@ -27,6 +27,7 @@ impl Writer<'_> {
         let PlatformKind::Strimzi { name: cluster, has_node_pools } = self.platform() else {
             return None;
         };
+
         let in_sync = self.gate(Safeguard::InSync);
         let instructions = match &stage.action {
             StageAction::Restart => [in_sync, Self::manual_rolling_update(&stage.rolled)].concat(),
@@ -119,14 +120,19 @@ impl Writer<'_> {
 
     fn resource_change(&mut self, stage: &Stage) -> Vec<Instruction> {
         let edits = self.apply(stage);
+        // All brokers share one resource, so the first edit stands for all of them.
         let mut all = self.describe_edits(&edits[..1]);
         let (_, edit) = &edits[0];
-        all.extend((!edit.is_empty()).then(|| Self::patch_config(edit)));
+        if !edit.is_empty() {
+            all.push(Self::patch_config(edit));
+        }
+
         let version = match stage.action {
             StageAction::Upgrade => self.target(),
             StageAction::Downgrade => self.running_version().expect("the version is known"),
             _ => return all,
         };
+
         if stage.action == StageAction::Upgrade && self.cluster.is_kraft() {
             all.extend([
                 Instruction::text(
@@ -143,6 +149,7 @@ impl Writer<'_> {
                 ),
             ]);
         }
+
         let number = format!("{}.{}", version.without_patch(), version.patch.unwrap_or_default());
         all.extend([
             Instruction::Text(format!("Check that your Strimzi release supports Kafka {number}.")),

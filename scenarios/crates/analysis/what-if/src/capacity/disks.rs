@@ -17,6 +17,7 @@ const SECONDS_MAX: u64 = 100 * 365 * 24 * 3_600;
 /// A sort key in which greater is worse.
 pub(crate) fn severity(finding: &CapacityFinding) -> impl Ord + use<> {
     let demand = u128::from(finding.demand.unwrap_or_default());
+    // In millionths, because floats are not `Ord`.
     let share = demand * 1_000_000 / u128::from(finding.limit.unwrap_or(1).max(1));
     (finding.is_exceeded, finding.full_in.map(Reverse), share)
 }
@@ -42,6 +43,7 @@ fn full_in(replicas: &[&PartitionLoad], usable: u64) -> Option<u64> {
     if !is_full(SECONDS_MAX) {
         return None;
     }
+
     // The size never decreases, so a binary search applies.
     let mut earliest = 0;
     let mut latest = SECONDS_MAX;
@@ -66,11 +68,14 @@ impl LoadModel {
         if !self.has_sizes && !self.has_rates {
             return None;
         }
+
         let all: Vec<_> = (0..self.brokers.len()).map(|at| self.disk(at, situation)).collect();
+        // Disks of unknown size cannot be ranked against the others, so they are only counted.
         let unknown = all.iter().filter(|disk| disk.limit.is_none()).count();
         let is_partly_known = (1..all.len()).contains(&unknown);
         let known = all.into_iter().filter(|disk| !is_partly_known || disk.limit.is_some());
         let mut worst = known.rev().max_by_key(severity)?;
+
         if is_partly_known {
             let count = self.brokers.len();
             worst.description +=
@@ -89,6 +94,7 @@ impl LoadModel {
         let now = size_after(&replicas, 0) + other_files;
         let peak = replicas.iter().map(|replica| replica.size_max).sum::<f64>() + other_files;
         let full_in = broker.volume.and_then(|volume| full_in(&replicas, volume.usable));
+
         let mut parts = Vec::new();
         if self.has_sizes {
             let verb = if broker.volume.is_some_and(|volume| now > volume.size as f64) {
@@ -98,6 +104,7 @@ impl LoadModel {
             };
             parts.push(format!("{name} {verb} {}", format_usage(now, broker.volume)));
         }
+
         let subject = if self.has_sizes { "it" } else { name };
         if full_in == Some(0) || !self.has_rates {
             // Growth is irrelevant or unknown.
@@ -109,6 +116,7 @@ impl LoadModel {
                 format_usage(peak, broker.volume)
             ));
         }
+
         if let Some(seconds @ 1..) = full_in {
             let time = format_long_time(seconds);
             parts.push(if self.has_sizes {
@@ -117,6 +125,7 @@ impl LoadModel {
                 format!("an empty disk is full after {time}")
             });
         }
+
         let hint = if broker.volume.is_none() { " (compare with --disk-size)" } else { "" };
         CapacityFinding {
             resource: Resource::Disk,

@@ -82,6 +82,7 @@ impl LoadModel {
                 is_down: cluster.state.down.contains(&broker.name),
             });
         }
+
         let mut topics = cluster.topics.clone();
         let mut topic_assumptions = Vec::new();
         if cluster.user_topics().next().is_none() {
@@ -93,8 +94,10 @@ impl LoadModel {
             ));
             topics.push(topic);
         }
+
         let configs = cluster.topic_configs(&topics);
         let rates = write_rates(&topics, &configs, inputs)?;
+        assert_eq!(topics.len(), rates.len(), "every topic has its rates");
         let mut model = Self {
             brokers,
             partitions: Vec::new(),
@@ -107,6 +110,7 @@ impl LoadModel {
             has_all_replicas: true,
             topic_assumptions,
         };
+
         for ((topic, config), rates) in topics.iter().zip(&configs).zip(&rates) {
             model.add_topic(cluster, topic, config, rates);
         }
@@ -122,12 +126,15 @@ impl LoadModel {
                 None => (self.spread(topic.replication_factor), topic.replication_factor as usize),
             };
             self.has_all_replicas &= replicas.len() == wanted;
+
             let states = cluster.state.partitions.get(topic.name.as_str());
             let mut candidates = replicas.clone();
             if let Some(state) = states.and_then(|states| states.get(&number)) {
                 candidates.retain(|index| state.isr.contains(&self.brokers[*index].id));
+                // The current leader comes first, because `false` sorts first.
                 candidates.sort_by_key(|index| Some(self.brokers[*index].id) != state.leader);
             }
+
             let size = topic.sizes.get(&number).copied().unwrap_or_default() as f64;
             let size_max =
                 if self.has_rates { retained_size(config, rate).max(size) } else { size };
@@ -158,6 +165,7 @@ impl LoadModel {
             if is_internal(name) || name == PLACEHOLDER_TOPIC {
                 continue;
             }
+
             if topic.assignment.is_empty() {
                 unplaced.push(name);
             }
@@ -169,6 +177,7 @@ impl LoadModel {
                 compacted.push(name);
             }
         }
+
         for (names, assumption) in [
             (unplaced, "replicas are spread evenly for"),
             (idle, "nothing is written to"),
@@ -195,8 +204,11 @@ impl LoadModel {
 
     /// The ids of the brokers among these nodes.
     pub fn brokers_in(&self, nodes: &[String]) -> Vec<i32> {
-        let named = self.brokers.iter().filter(|broker| nodes.contains(&broker.name));
-        named.map(|broker| broker.id).collect()
+        self.brokers
+            .iter()
+            .filter(|broker| nodes.contains(&broker.name))
+            .map(|broker| broker.id)
+            .collect()
     }
 
     /// Whether anything is known about sizes or rates.
@@ -233,6 +245,7 @@ impl LoadModel {
 fn default_topic(cluster: &Cluster, brokers: usize) -> Topic {
     Topic {
         name: PLACEHOLDER_TOPIC.parse().expect("the name is valid"),
+        // One partition for each pair of leader and follower distance that `spread` produces.
         partitions: (brokers * brokers.saturating_sub(1).max(1)) as i32,
         replication_factor: cluster.default_replication_factor(),
         assignment: SortedMap::new(),
@@ -261,6 +274,7 @@ fn write_rates(
 ) -> Result<Vec<Vec<f64>>, WhatIfError> {
     let mut rates: Vec<_> =
         topics.iter().map(|topic| vec![0.0; topic.partitions as usize]).collect();
+
     // The topics of a group share one stated rate. Without any, all user topics form one group.
     let groups: Vec<Option<usize>> = match inputs.write_rates[..] {
         [] => topics.iter().map(|topic| (!is_internal(&topic.name)).then_some(0)).collect(),
@@ -274,6 +288,7 @@ fn write_rates(
         {
             return Err(unused_rate(stated.topics.as_deref(), topics));
         }
+
         let is_sized = members.iter().any(|at| !topics[*at].sizes.is_empty());
         let weights: Vec<Vec<f64>> =
             members.iter().map(|at| write_weights(&topics[*at], &configs[*at], is_sized)).collect();
@@ -283,6 +298,7 @@ fn write_rates(
             rates[at] = of_topic.iter().map(|weight| total * weight / sum).collect();
         }
     }
+
     Ok(rates)
 }
 
@@ -292,13 +308,15 @@ fn write_weights(topic: &Topic, config: &TopicConfig, is_sized: bool) -> Vec<f64
     if !is_sized {
         return vec![1.0; topic.partitions as usize];
     }
+
     let retention = match config.retention {
         Some(retention) if config.deletes_old_records() => retention,
         _ => WEEK,
     };
-    let sizes =
-        (0..topic.partitions).map(|number| topic.sizes.get(&number).copied().unwrap_or_default());
-    sizes.map(|size| size as f64 / seconds(retention).max(1.0)).collect()
+    (0..topic.partitions)
+        .map(|number| topic.sizes.get(&number).copied().unwrap_or_default())
+        .map(|size| size as f64 / seconds(retention).max(1.0))
+        .collect()
 }
 
 fn unused_rate(pattern: Option<&str>, topics: &[Topic]) -> WhatIfError {

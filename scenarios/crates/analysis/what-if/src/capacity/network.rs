@@ -60,6 +60,7 @@ impl LoadModel {
             directions.push(Peak { broker, verb: "receive", rate: traffic.received });
             directions.push(Peak { broker, verb: "send", rate: traffic.sent });
         }
+
         // `max_by` returns the last of equal elements, so `rev` makes the first broker win.
         let peak =
             directions.into_iter().rev().max_by(|left, right| left.rate.total_cmp(&right.rate));
@@ -106,7 +107,9 @@ impl LoadModel {
         let demand = format_rate(rate);
         let limit = self.network.map(|limit| limit as f64);
         let is_exceeded = self.has_rates && limit.is_some_and(|limit| rate >= limit);
+        // Traffic is proportional to the writes, so scale them until the peak is at the limit.
         let writes_max = |limit: f64| format_rate(written * limit / rate);
+
         let text = match limit {
             Some(limit) if is_exceeded => format!(
                 "{broker} would have to {verb} {demand} but has only {}, which is enough for \
@@ -135,6 +138,7 @@ impl LoadModel {
                 (100.0 * rate_now / rate).floor()
             ),
         };
+
         CapacityFinding {
             resource: Resource::Network,
             broker,

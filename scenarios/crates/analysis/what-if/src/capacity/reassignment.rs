@@ -75,7 +75,9 @@ impl LoadModel {
                 receiving[at].usual = usual.received * scale;
             }
         }
+
         for &(partition, target) in copies {
+            // The target cannot be the source of its own copy.
             let lost = [after.brokers[target].id];
             let Some(leader) = self.leader_of(partition, &lost) else { continue };
             let replicas = partition.replicas.iter().filter(|index| self.is_up(**index, &lost));
@@ -87,8 +89,12 @@ impl LoadModel {
                 flow.new_writes += rate;
             }
         }
-        let flows = sending.into_iter().chain(receiving);
-        flows.filter(|flow| flow.bytes > 0.0 || flow.new_writes > 0.0).collect()
+
+        sending
+            .into_iter()
+            .chain(receiving)
+            .filter(|flow| flow.bytes > 0.0 || flow.new_writes > 0.0)
+            .collect()
     }
 
     /// Predicts a reassignment that leads to the state `after`. `throttle` is `None` to choose one,
@@ -110,6 +116,7 @@ impl LoadModel {
                 }
             }
         }
+
         let flows = self.flows(after, &copies);
         let bytes = copies.iter().map(|(partition, _)| partition.size).sum();
         let subject =
@@ -128,12 +135,14 @@ impl LoadModel {
         let copies: Vec<_> =
             self.replicas_on(index).into_iter().map(|partition| (partition, index)).collect();
         let mut flows = self.flows(self, &copies);
+
         // The usual traffic already includes this broker's replication, unless it is down.
         if !self.brokers[index].is_down {
             for flow in &mut flows {
                 flow.usual = (flow.usual - flow.new_writes).max(0.0);
             }
         }
+
         let bytes = copies.iter().map(|(partition, _)| partition.size).sum();
         Some(self.unthrottled(&flows, bytes, &format!("the replication to {name}")))
     }
@@ -141,6 +150,7 @@ impl LoadModel {
     fn unthrottled(&self, flows: &[Flow], bytes: f64, subject: &str) -> MoveEstimate {
         let network = self.network.unwrap_or(ASSUMED_NETWORK) as f64;
         let seconds = longest(flows, |flow| (flow.bytes, network - flow.usual - flow.new_writes));
+
         let speed = match self.network {
             Some(_) => format_rate(network),
             None => format!("an assumed {} (--network)", format_rate(network)),
@@ -155,6 +165,7 @@ impl LoadModel {
                 format_long_time(seconds)
             ),
         };
+
         MoveEstimate {
             bytes: self.has_sizes.then_some(bytes as u64),
             throttle: None,
@@ -174,21 +185,26 @@ impl LoadModel {
         requested: Option<u64>,
         subject: &str,
     ) -> MoveEstimate {
-        let needs = flows.iter().map(|flow| flow.throttled_writes + flow.new_writes);
-        let lowest = needs.fold(0.0, f64::max);
+        // The throttle must exceed what the writes use of it in every flow, and should fit into the
+        // network with the least to spare.
+        let lowest =
+            flows.iter().map(|flow| flow.throttled_writes + flow.new_writes).fold(0.0, f64::max);
         let tightest = self.network.and_then(|network| {
-            let limits =
-                flows.iter().map(|flow| (flow.broker, flow.throttle_max(network).max(0.0)));
-            limits.min_by(|left, right| left.1.total_cmp(&right.1))
+            flows
+                .iter()
+                .map(|flow| (flow.broker, flow.throttle_max(network).max(0.0)))
+                .min_by(|left, right| left.1.total_cmp(&right.1))
         });
         let highest = tightest.map(|(_, rate)| rate);
         let throttle = requested.unwrap_or_else(|| propose_throttle(lowest, highest));
         let rate = throttle as f64;
+
         let seconds = longest(flows, |flow| {
             let allowed = self.network.map_or(rate, |network| rate.min(flow.throttle_max(network)));
             let left = allowed - flow.throttled_writes - flow.new_writes;
             ((flow.bytes - BURST_SECONDS * left).max(0.0), left)
         });
+
         let at_throttle = format!("at a throttle of {}", format_rate(rate));
         let mut description = match seconds {
             None => format!("{subject} never catches up with the writes {at_throttle}"),
@@ -203,15 +219,22 @@ impl LoadModel {
                 format_long_time(seconds.max(1))
             ),
         };
+
         if self.has_rates {
             description += &format!(". The throttle must exceed {}", format_rate(lowest));
         }
         if let Some((broker, highest)) = tightest {
-            let mut brokers = self.brokers.iter().chain(&after.brokers);
-            let name = &brokers.nth(broker).expect("every flow has a broker").name;
+            let name = &self
+                .brokers
+                .iter()
+                .chain(&after.brokers)
+                .nth(broker)
+                .expect("every flow has a broker")
+                .name;
             let highest = format_rate(highest);
             description += &format!(". Above {highest}, it can saturate the network of {name}");
         }
+
         MoveEstimate {
             bytes: self.has_sizes.then_some(bytes as u64),
             throttle: Some(throttle),
@@ -239,12 +262,14 @@ fn longest(flows: &[Flow], bytes_and_rate: impl Fn(&Flow) -> (f64, f64)) -> Opti
 
 /// A throttle between the two limits, rounded down to two digits if that keeps it there.
 fn propose_throttle(lowest: f64, highest: Option<f64>) -> u64 {
+    // At twice the lower limit, the copy gets at least as much as the writes.
     let mut throttle = USUAL_THROTTLE.max(2.0 * lowest);
     if let Some(highest) = highest
         && highest > lowest
     {
         throttle = throttle.min(lowest + (highest - lowest) * SPARE_SHARE);
     }
+
     let throttle = throttle.ceil() as u64;
     let step = 10_u64.pow(throttle.checked_ilog10().unwrap_or(0).saturating_sub(1));
     let rounded = throttle / step * step;

@@ -108,6 +108,7 @@ impl ToleranceMatrix {
                 subject: entry.subject.to_string(),
                 ..Weakness::default()
             });
+
             let partitions = affected.entry(&entry.subject).or_default();
             partitions.extend(ImpactLevel::ALL.iter().flat_map(|impact| entry.partitions(*impact)));
             weakness.affected = partitions.len();
@@ -117,6 +118,7 @@ impl ToleranceMatrix {
             weakness.unreadable += entry.unreadable.len();
             weakness.lose_records += entry.lose_records.len();
         }
+
         all.retain(|subject, _| !self.is_unused(subject));
         all.into_values().collect()
     }
@@ -130,6 +132,7 @@ impl BaselineCheck {
             .certain_columns()
             .flat_map(|(_, column)| tolerance.weaknesses(column))
             .collect();
+
         let mut fixed = Vec::new();
         // A weakness that was not analysed this time may still exist.
         for accepted in baseline.iter().filter(|accepted| tolerance.covers(accepted)) {
@@ -139,33 +142,9 @@ impl BaselineCheck {
         }
         let (known, new): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|weakness| weakness.is_accepted_by(baseline));
-        let mut inconclusive_reasons = tolerance.inconclusive_reasons.clone();
-        let mut at_worst = tolerance
-            .columns
-            .iter()
-            .filter(|column| column.class.prominence == Prominence::WorstCase)
-            .flat_map(|column| tolerance.weaknesses(column));
-        if at_worst.any(|weakness| !weakness.is_accepted_by(baseline)) {
-            inconclusive_reasons.extend(tolerance.worst_case());
-        }
-        let pods: Vec<&str> = tolerance
-            .nodes
-            .iter()
-            .filter(|node| node.may_share_machine)
-            .map(|node| &*node.name)
-            .collect();
-        if pods.len() > 1
-            && tolerance.columns.iter().any(|column| column.class.units.contains(&Unit::Machine))
-        {
-            inconclusive_reasons.push(format!(
-                "nothing prevents {} from being scheduled on the same machine",
-                first_names(&pods, 3)
-            ));
-        }
-        if has_file_errors {
-            inconclusive_reasons
-                .push("the configuration files have errors; run `rehearsal check`".to_owned());
-        }
+
+        let inconclusive_reasons = Self::doubts(tolerance, baseline, has_file_errors);
+
         let overloads =
             Vec::from_iter(tolerance.overloads().map(|found| found.description.clone()));
         let verdict = if !new.is_empty() || !overloads.is_empty() {
@@ -184,6 +163,47 @@ impl BaselineCheck {
             inconclusive_reasons,
             assumptions: tolerance.assumptions.clone(),
         }
+    }
+
+    /// The reasons why a pass cannot be confirmed.
+    fn doubts(
+        tolerance: &ToleranceMatrix,
+        baseline: &[Weakness],
+        has_file_errors: bool,
+    ) -> Vec<String> {
+        let mut inconclusive_reasons = tolerance.inconclusive_reasons.clone();
+
+        // Nodes with an unknown zone may be elsewhere, so their worst case is only a doubt.
+        if tolerance
+            .columns
+            .iter()
+            .filter(|column| column.class.prominence == Prominence::WorstCase)
+            .flat_map(|column| tolerance.weaknesses(column))
+            .any(|weakness| !weakness.is_accepted_by(baseline))
+        {
+            inconclusive_reasons.extend(tolerance.worst_case());
+        }
+
+        let pods: Vec<&str> = tolerance
+            .nodes
+            .iter()
+            .filter(|node| node.may_share_machine)
+            .map(|node| &*node.name)
+            .collect();
+        if pods.len() > 1
+            && tolerance.columns.iter().any(|column| column.class.units.contains(&Unit::Machine))
+        {
+            inconclusive_reasons.push(format!(
+                "nothing prevents {} from being scheduled on the same machine",
+                first_names(&pods, 3)
+            ));
+        }
+
+        if has_file_errors {
+            inconclusive_reasons
+                .push("the configuration files have errors; run `rehearsal check`".to_owned());
+        }
+        inconclusive_reasons
     }
 
     /// Serializes all weaknesses as a baseline: a JSON array with one weakness per line.
@@ -224,18 +244,25 @@ impl BaselineCheck {
             Verdict::Fail => (words[1], Paint::Failure),
             Verdict::Inconclusive => (words[2], Paint::Warning),
         };
+
         let mut text = String::new();
         for (_, column) in tolerance.certain_columns() {
-            let new = self.new.iter().filter(|weakness| weakness.losses == column.class.all);
-            let new: BTreeSet<&str> = new.map(|weakness| &*weakness.subject).collect();
+            let new: BTreeSet<&str> = self
+                .new
+                .iter()
+                .filter(|weakness| weakness.losses == column.class.all)
+                .map(|weakness| &*weakness.subject)
+                .collect();
             let counts = |name: &str| new.contains(name);
             let Some(which) = column.which(|loss| loss.impacts(&counts)) else {
                 text += &style.wrap_after("  ", &self.describe_survival(column));
                 continue;
             };
+
             let subjects = tolerance.describe_subjects(new.iter().copied());
             text +=
                 &style.wrap_after("  ", &format!("{subjects} cannot survive the loss of {which}"));
+
             let failing: Vec<_> =
                 column.losses.iter().filter(|loss| loss.impacts(&counts)).collect();
             let listed = if shows_all { failing.len() } else { LISTED_LOSSES_MAX };
@@ -256,6 +283,7 @@ impl BaselineCheck {
                     &format!("  and {} more (use --all to list them)\n", failing.len() - listed);
             }
         }
+
         text += &lines(&tolerance.capacity_lines(), style);
         let mut notes: Vec<_> = self
             .inconclusive_reasons
@@ -276,9 +304,11 @@ impl BaselineCheck {
                 ));
             }
         }
+        // The gate's own reasons, listed above, already include those of the analysis.
         notes.extend(
             tolerance.notes().into_iter().filter(|(label, _)| *label != Label::Inconclusive),
         );
+
         format!(
             "{}  {}\n{text}{}",
             style.paint(paint, word),

@@ -17,6 +17,7 @@ use serde::Serialize;
 pub use self::capacity::{CapacityFinding, Resource};
 use self::label::Label;
 
+pub(crate) use page::CellRun;
 pub use summary::{LostTolerance, StopImpact};
 pub use verdict::alternatives;
 
@@ -418,8 +419,11 @@ impl ToleranceMatrix {
 
     /// The failure columns with their indices, excluding worst cases for unknown zones.
     fn certain_columns(&self) -> impl Iterator<Item = (usize, &Column)> {
-        let columns = self.columns.iter().enumerate().skip(1);
-        columns.filter(|(_, column)| column.class.prominence != Prominence::WorstCase)
+        self.columns
+            .iter()
+            .enumerate()
+            .skip(1)
+            .filter(|(_, column)| column.class.prominence != Prominence::WorstCase)
     }
 
     /// Subtracts whatever is unavailable even without a failure, leaving only the additional impact
@@ -429,8 +433,9 @@ impl ToleranceMatrix {
             self.columns.split_first_mut().expect("the first column is the current state");
         for loss in others.iter_mut().flat_map(|column| &mut column.losses) {
             for entry in &mut loss.impacts {
-                let mut all = now.losses[0].impacts.iter();
-                if let Some(present) = all.find(|present| present.subject == entry.subject) {
+                if let Some(present) =
+                    now.losses[0].impacts.iter().find(|present| present.subject == entry.subject)
+                {
                     subtract_partitions(&mut entry.reject_writes, &present.reject_writes);
                     subtract_partitions(&mut entry.unreadable, &present.unreadable);
                 }
@@ -459,8 +464,9 @@ impl ToleranceMatrix {
 
     /// Whether a single failure makes the row unavailable or loses its records.
     pub fn is_weak(&self, row: &MatrixRow) -> bool {
-        let mut cells = self.single_columns().map(|(index, _)| &row.cells[index]);
-        cells.any(|cell| cell.stop_writing + cell.stop_reading + cell.lose_records > 0)
+        self.single_columns()
+            .map(|(index, _)| &row.cells[index])
+            .any(|cell| cell.stop_writing + cell.stop_reading + cell.lose_records > 0)
     }
 
     /// The reassignments of all fixes, in the format of `kafka-reassign-partitions

@@ -19,6 +19,35 @@ const TITLE: &str = "Fault-tolerance analysis";
 /// appear only as a count.
 const LISTED_MAX: usize = 8;
 
+/// The HTML report of the run that illustrates a cell.
+pub(crate) struct CellRun {
+    pub row: usize,
+    pub column: usize,
+    pub page: String,
+}
+
+/// Encodes the runs as JSON for [`DIALOG`]. The reports share most of their lines, so each distinct
+/// line is stored once, and a report is a list of line numbers.
+fn encode_runs(runs: &[CellRun]) -> String {
+    let mut lines: Vec<&str> = Vec::new();
+    let mut line_numbers: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut pages: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+    for CellRun { row, column, page } in runs {
+        let mut numbers = Vec::new();
+        for line in page.split('\n') {
+            let number = *line_numbers.entry(line).or_insert(lines.len());
+            if number == lines.len() {
+                lines.push(line);
+            }
+            numbers.push(number);
+        }
+        pages.insert(format!("{row}-{column}"), numbers);
+    }
+
+    // An unescaped `</script>` would end the element that holds the data.
+    serde_json::json!({ "lines": lines, "pages": pages }).to_string().replace('<', "\\u003c")
+}
+
 fn definitions(lines: &[(Label, String)]) -> String {
     let mut html = String::from("<dl>");
     for (label, text) in lines {
@@ -39,9 +68,8 @@ fn cell_html(cell: &CellText) -> String {
 }
 
 impl ToleranceMatrix {
-    /// Renders the HTML report. `runs` holds the HTML report of each run, keyed by the row and
-    /// column of its cell.
-    pub fn to_page(&self, runs: &[((usize, usize), String)]) -> String {
+    /// Renders the HTML report, with `runs` embedded in it.
+    pub(crate) fn to_page(&self, runs: &[CellRun]) -> String {
         let columns = self.shown_columns(true);
         let mut body =
             format!("<p class=\"verdict\">{}</p>\n<h1>{TITLE}</h1>\n", escape(&self.inventory()));
@@ -53,36 +81,24 @@ impl ToleranceMatrix {
         }
         body += &self.fixes_section();
         body += &format!("<h2>Notes</h2>\n{}", definitions(&self.notes_and_method()));
+
+        // These templates stay hidden until a click copies one into the dialog.
         for (row, cells) in self.rows.iter().enumerate() {
             for column in &columns {
                 body += &self.cell_details(row, cells, *column);
             }
         }
-        // The run reports share most of their lines, so each distinct line is stored once.
-        let mut lines: BTreeMap<&str, usize> = BTreeMap::new();
-        let mut pages: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        for ((row, column), page) in runs {
-            let mut numbers = Vec::new();
-            for line in page.split('\n') {
-                let next = lines.len();
-                numbers.push(*lines.entry(line).or_insert(next));
-            }
-            pages.insert(format!("{row}-{column}"), numbers);
-        }
-        let mut lines: Vec<(&str, usize)> = lines.into_iter().collect();
-        lines.sort_by_key(|(_, number)| *number);
-        let lines: Vec<&str> = lines.into_iter().map(|(line, _)| line).collect();
-        // An unescaped `</script>` would end the element that holds the data.
-        let data = serde_json::json!({ "lines": lines, "pages": pages })
-            .to_string()
-            .replace('<', "\\u003c");
-        overview_page(TITLE, &(body + &DIALOG.replacen("{runs}", &data, 1)))
+        body += &DIALOG.replacen("{runs}", &encode_runs(runs), 1);
+        overview_page(TITLE, &body)
     }
 
     /// The CSS class and a short impact summary for the named single failure.
     fn impact_of(&self, loss: &str) -> (&'static str, String) {
-        let mut losses = self.single_columns().flat_map(|(_, column)| &column.losses);
-        match losses.find(|outcome| outcome.name == loss) {
+        match self
+            .single_columns()
+            .flat_map(|(_, column)| &column.losses)
+            .find(|outcome| outcome.name == loss)
+        {
             None => ("", String::new()),
             Some(loss) if !loss.impacts.is_empty() => (
                 "stop",
@@ -105,6 +121,7 @@ impl ToleranceMatrix {
         for node in &self.nodes {
             zones.entry((node.zone.is_none(), node.zone.as_deref())).or_default().push(node);
         }
+
         let mut html =
             String::from("<h2>Impact of losing each node or zone</h2>\n<div class=\"zones\">");
         for ((_, zone), nodes) in &zones {
@@ -143,10 +160,12 @@ impl ToleranceMatrix {
             let heading = escape(&self.columns[index].class.heading);
             headings += &format!("<th scope=\"col\">{heading}</th>");
         }
+
         let mut html = format!(
             "<h2>Impact by topic and failure type</h2>\n<div class=\"wide\">\
              <table><tr><th colspan=\"2\">if you lose →</th>{headings}</tr>\n"
         );
+
         for (number, row) in self.rows.iter().enumerate() {
             let lines = self.matrix_lines(row, columns);
             let operations: String =
@@ -165,6 +184,7 @@ impl ToleranceMatrix {
             }
             html += "</tr>\n";
         }
+
         format!(
             "{html}</table></div>\n<div class=\"note\"><p>Click a cell to see the affected \
              partitions and the simulated run.</p>{}</div>\n",
@@ -176,6 +196,7 @@ impl ToleranceMatrix {
         if self.fixes.is_empty() {
             return String::new();
         }
+
         let mut html = String::from("<h2>Recommended fixes (simulated together)</h2>\n<ol>");
         for fix in &self.fixes {
             let effect = definitions(&[
@@ -185,6 +206,7 @@ impl ToleranceMatrix {
             html += &format!("<li><b>{}</b>{effect}</li>", escape(&fix.describe()));
         }
         html += "</ol>\n";
+
         for (title, text) in [
             ("Input for kafka-reassign-partitions", self.reassignment()),
             ("Commands", self.commands_script()),
@@ -213,6 +235,7 @@ impl ToleranceMatrix {
         let column: &Column = &self.columns[index];
         let title = escape(&format!("{}: {}", self.title(row), column.class.heading));
         let mut html = format!("<template id=\"cell-{number}-{index}\"><h2>{title}</h2>");
+
         let cell = &row.cells[index];
         let failing = cell
             .stop_writing
@@ -232,6 +255,7 @@ impl ToleranceMatrix {
             }
             html += "</ul>";
         }
+
         html += &match (failing, cell.write_pause_ms.max(cell.read_pause_ms)) {
             (0, 0) => "<p>No client sees an outage.</p>".to_owned(),
             (0, ms) => {
@@ -243,6 +267,7 @@ impl ToleranceMatrix {
                 pluralize((all - LISTED_MAX) as u64, "similar failure", "similar failures")
             ),
         };
+
         if self.subjects[row.subjects[0]].kind == SubjectKind::Topic {
             html += &format!(
                 "<p class=\"note\">Topics in this row: {}</p>",

@@ -77,6 +77,7 @@ impl ToleranceMatrix {
     pub fn stop_impacts(&self) -> Vec<StopImpact> {
         let mut matrix = self.without_made_up_names();
         matrix.subtract_existing_impact();
+
         let mut merged: BTreeMap<&str, (Vec<String>, SubjectImpact)> = BTreeMap::new();
         for loss in matrix.certain_columns().flat_map(|(_, column)| &column.losses) {
             for entry in loss.impacts.iter().filter(|entry| matrix.is_in_use(&entry.subject)) {
@@ -87,6 +88,7 @@ impl ToleranceMatrix {
                 all.add(entry);
             }
         }
+
         let mut impacts = Vec::new();
         for (nodes, impact) in merged.into_values() {
             let title = matrix.subject(&impact.subject).title().to_owned();
@@ -109,8 +111,11 @@ impl ToleranceMatrix {
 
     /// The longest outage, in ms, from which clients recover automatically.
     pub fn longest_outage_ms(&self) -> u64 {
-        let losses = self.certain_columns().flat_map(|(_, column)| &column.losses);
-        losses.map(|loss| loss.longest_outage_ms).max().unwrap_or_default()
+        self.certain_columns()
+            .flat_map(|(_, column)| &column.losses)
+            .map(|loss| loss.longest_outage_ms)
+            .max()
+            .unwrap_or_default()
     }
 
     /// The types of failure that every topic and service survives, such as `any zone`.
@@ -118,9 +123,13 @@ impl ToleranceMatrix {
         let mut survived = Vec::new();
         for (_, column) in self.certain_columns() {
             // This includes the worst-case placement of nodes whose zone is unknown.
-            let same_type = self.columns.iter().filter(|other| other.class.all == column.class.all);
-            let mut losses = same_type.flat_map(|other| &other.losses);
-            if !losses.any(|loss| loss.impacts(&|name| self.is_in_use(name))) {
+            if !self
+                .columns
+                .iter()
+                .filter(|other| other.class.all == column.class.all)
+                .flat_map(|other| &other.losses)
+                .any(|loss| loss.impacts(&|name| self.is_in_use(name)))
+            {
                 survived.push(column.class.all.clone());
             }
         }
@@ -135,19 +144,22 @@ impl ToleranceMatrix {
         for column in &after.columns {
             let is_worst_case = column.class.prominence == Prominence::WorstCase;
             // A worst case is compared with its counterpart, or else with the certain result.
-            let mut counterparts = before.columns.iter().filter(|former| {
+            let counterpart = before.columns.iter().rfind(|former| {
                 former.class.all == column.class.all
                     && (is_worst_case || former.class.prominence != Prominence::WorstCase)
             });
-            let Some(former) = counterparts.next_back() else { continue };
+            let Some(former) = counterpart else { continue };
+
             let mut worse: BTreeSet<&str> = BTreeSet::new();
             for impact in ImpactLevel::ALL {
                 worse.extend(column.newly_affected(former, &[impact]));
             }
             worse.retain(|name| after.is_in_use(name));
+            // The worst case follows its certain column, whose subjects need not be repeated.
             if is_worst_case && let Some(certain) = lost.last() {
                 worse.retain(|name| certain.subjects.iter().all(|known| known != name));
             }
+
             // A partition that this type of failure already affected has no tolerance to lose.
             let mut named = &worse & &column.newly_affected(former, &ImpactLevel::ALL);
             let had_tolerance = !named.is_empty();
@@ -158,6 +170,7 @@ impl ToleranceMatrix {
             else {
                 continue;
             };
+
             let titles: Vec<&str> = named.iter().map(|name| after.subject(name).title()).collect();
             let subjects = first_names(&titles, 3);
             let problem = match (column.class.size, had_tolerance) {
@@ -188,6 +201,7 @@ impl Column {
                 }
             }
         }
+
         let mut subjects = BTreeSet::new();
         for (now, before) in pairs {
             let known = affected_partitions(before, impacts);

@@ -60,6 +60,7 @@ impl ToleranceMatrix {
             let cells = columns.iter().map(|index| text(&row.cells[*index], &self.columns[*index]));
             MatrixLine { operation, cells: cells.collect() }
         };
+
         let kind = self.subjects[row.subjects[0]].kind;
         let operation = match kind {
             SubjectKind::Topic => "write",
@@ -74,6 +75,7 @@ impl ToleranceMatrix {
                 CellText::new(cell.stop_reading, "DOWN", cell.read_pause_ms, of)
             }));
         }
+
         if columns.iter().any(|index| row.cells[*index].lose_records > 0) {
             lines.push(line("data", &|cell, of| CellText::new(cell.lose_records, "LOST", 0, of)));
         }
@@ -113,6 +115,7 @@ impl ToleranceMatrix {
                 .chain(std::iter::repeat(String::new()));
             table.extend(labels.zip(self.matrix_lines(row, columns)));
         }
+
         let label_width =
             table.iter().map(|(label, _)| label.chars().count()).max().unwrap_or_default();
         let mut widths = vec![0; columns.len()];
@@ -121,6 +124,8 @@ impl ToleranceMatrix {
                 *width = cell.text.chars().count().max(*width);
             }
         }
+
+        // Two spaces precede the operation and each cell.
         let cells_width: usize = widths.iter().map(|width| width + 2).sum();
         if columns.len() > 1 && label_width + 2 + OPERATION_WIDTH + cells_width > style.width {
             // If possible, split between the single failures and the combinations.
@@ -129,11 +134,13 @@ impl ToleranceMatrix {
                 columns.split_at(pairs.filter(|at| *at > 0).unwrap_or(columns.len() / 2));
             return format!("{}\n{}", self.matrix(first, style), self.matrix(second, style));
         }
+
         let mut text = String::new();
         for (number, (label, MatrixLine { operation, cells })) in table.iter().enumerate() {
             let mut line = format!("{}  {operation:OPERATION_WIDTH$}", pad_to(label, label_width));
             for (cell, width) in cells.iter().zip(&widths) {
                 let paint = match cell.status {
+                    // The first line holds the headings.
                     _ if number == 0 => Paint::Bold,
                     CellStatus::Fails => Paint::Failure,
                     CellStatus::Unaffected | CellStatus::Recovers => Paint::Plain,
@@ -167,6 +174,7 @@ impl ToleranceMatrix {
         impacts.sort_by_key(|entry| {
             (self.subject(&entry.subject).kind == SubjectKind::Topic, entry.lose_records.is_empty())
         });
+
         let mut text = String::new();
         for entry in impacts.iter().take(listed) {
             text += &style.wrap_after("  - ", &self.describe_impact(entry));
@@ -189,6 +197,7 @@ impl ToleranceMatrix {
         };
         let verb = if loss.nodes.len() == 1 { "is" } else { "are" };
         let question = style.paint(Paint::Bold, &format!("What if {who} {verb} {}?", self.how));
+
         let others = match (loss.longest_outage_ms, loss.impacts.is_empty()) {
             (0, true) => "No client sees an outage.".to_owned(),
             (0, false) => "No other client sees an outage.".to_owned(),
@@ -211,6 +220,7 @@ impl ToleranceMatrix {
                  nodes return. No data is lost unless stated below."
             )
         };
+
         let unknown: Vec<_> =
             self.worst_case().map(|text| (Label::Unknown, text)).into_iter().collect();
         let summary = style.wrap_after("", &summary) + &style.wrap_after("", &self.inventory());
@@ -233,6 +243,7 @@ impl ToleranceMatrix {
                 format!("{title}\n{head}\n{matrix}\nLegend\n{}", lines(&self.legend(), style))
             }
         };
+
         if !self.capacity.is_empty() {
             let title = style.paint(Paint::Bold, "Capacity (calculated, not simulated)");
             text += &format!("\n{title}\n{}", lines(&self.capacity_lines(), style));
@@ -240,6 +251,7 @@ impl ToleranceMatrix {
         if shows_all && self.only_loss().is_none() {
             text += &self.details(style);
         }
+
         if !self.fixes.is_empty() {
             text += &format!(
                 "\n{}\n",
@@ -256,6 +268,7 @@ impl ToleranceMatrix {
                 style,
             );
         }
+
         format!("{text}\nNotes\n{}", lines(&self.notes_and_method(), style))
     }
 
@@ -304,6 +317,7 @@ impl ToleranceMatrix {
             text += &markdown_list(&self.changes_since(before));
         }
         text += &markdown_list(&self.verdict());
+
         let columns = self.shown_columns(false);
         let headings = columns.iter().map(|index| &*self.columns[*index].class.heading);
         text += "\n";
@@ -321,10 +335,12 @@ impl ToleranceMatrix {
                 text += &markdown::row(cells.map(|cell| markdown::text(&cell)));
             }
         }
+
         text += &format!("\n#### Legend\n\n{}", markdown_list(&self.legend()));
         if !self.capacity.is_empty() {
             text += &format!("\n#### Capacity\n\n{}", markdown_list(&self.capacity_lines()));
         }
+
         if !self.fixes.is_empty() {
             text += "\n#### Recommended fixes (simulated together)\n";
         }
@@ -334,6 +350,7 @@ impl ToleranceMatrix {
             let after = markdown::text(&fix.after);
             text += &format!("\n{number}. {change}\n   - before: {before}\n   - after: {after}\n");
         }
+
         format!("{text}\n#### Notes\n\n{}", markdown_list(&self.notes_and_method()))
     }
 }

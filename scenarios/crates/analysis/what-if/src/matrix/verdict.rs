@@ -45,6 +45,7 @@ fn join_losses(losses: &[String]) -> String {
             _ => parts.push(loss.clone()),
         }
     }
+
     // A part that has its own conjunction needs a stronger separator.
     if parts.iter().any(|part| [" or ", "(or ", " and "].iter().any(|word| part.contains(*word))) {
         return parts.join(", or ");
@@ -72,8 +73,9 @@ impl SmallestLosses {
 impl Column {
     /// The subjects on which any failure in the column has this impact.
     fn affected(&self, impact: ImpactLevel) -> BTreeSet<&str> {
-        let impacts = self.losses.iter().flat_map(|loss| &loss.impacts);
-        impacts
+        self.losses
+            .iter()
+            .flat_map(|loss| &loss.impacts)
             .filter(|entry| !entry.partitions(impact).is_empty())
             .map(|entry| &*entry.subject)
             .collect()
@@ -111,6 +113,7 @@ impl Column {
         } else {
             ""
         };
+
         Some(match found[..] {
             [] => return None,
             // A bare name such as `broker` would read as an ordinary word.
@@ -204,6 +207,7 @@ impl CellText {
             (0, _) => (CellStatus::Recovers, seconds(pause_ms)),
             (count, all) if count == all => (CellStatus::Fails, word.to_owned()),
             (count, all @ ..100) => (CellStatus::Fails, format!("{word} {count}/{all}")),
+            // At least 1%, so that a rare failure does not read as none.
             (count, all) => (CellStatus::Fails, format!("{word} {}%", (count * 100 / all).max(1))),
         };
         Self { text, status }
@@ -252,9 +256,12 @@ impl ToleranceMatrix {
     /// Lists subjects, such as `4 topics and consumer groups`. Up to two topics are named.
     pub(super) fn describe_subjects<'s>(&self, names: impl IntoIterator<Item = &'s str>) -> String {
         let names: BTreeSet<&str> = names.into_iter().collect();
-        let named = self.subjects.iter().filter(|subject| names.contains(&*subject.name));
-        let (topics, others): (Vec<&MatrixSubject>, Vec<&MatrixSubject>) =
-            named.partition(|subject| subject.kind == SubjectKind::Topic);
+        let (topics, others): (Vec<&MatrixSubject>, Vec<&MatrixSubject>) = self
+            .subjects
+            .iter()
+            .filter(|subject| names.contains(&*subject.name))
+            .partition(|subject| subject.kind == SubjectKind::Topic);
+
         let mut parts = match &topics[..] {
             [] => Vec::new(),
             [topic] => vec![format!("topic {}", topic.name)],
@@ -276,6 +283,7 @@ impl ToleranceMatrix {
         if subject.kind != SubjectKind::Topic && entry.reasons == [super::Reason::OnlyReplica] {
             reasons = format!("their {} partition loses its only replica", subject.name);
         }
+
         let partitions = subject.describe(&entry.reject_writes);
         let known = match &entry.groups[..] {
             [] => String::new(),
@@ -286,6 +294,7 @@ impl ToleranceMatrix {
             count if count == subject.partitions as usize => "all".to_owned(),
             _ => format!("those mapped to {} {partitions}", subject.name),
         };
+
         match subject.kind {
             SubjectKind::Topic => format!("writes are unavailable on {partitions}: {reasons}"),
             SubjectKind::Groups => {
@@ -351,6 +360,7 @@ impl ToleranceMatrix {
         let Some(size) = columns.iter().map(|column| column.class.size).min() else {
             return Vec::new();
         };
+
         let mut parts: Vec<(String, Vec<String>)> = Vec::new();
         for column in columns.into_iter().filter(|column| column.class.size == size) {
             let affected: Vec<&str> =
@@ -370,12 +380,14 @@ impl ToleranceMatrix {
                 } else {
                     String::new()
                 };
+
                 match parts.iter_mut().find(|(prefix, _)| *prefix == subjects) {
                     Some((_, earlier_losses)) => earlier_losses.extend(losses),
                     None => parts.push((subjects, losses.into_iter().collect())),
                 }
             }
         }
+
         parts
             .into_iter()
             .map(|(prefix, losses)| SmallestLosses { size, prefix, losses: join_losses(&losses) })
@@ -391,12 +403,14 @@ impl ToleranceMatrix {
             self.subjects.iter().filter(|subject| subject.kind != SubjectKind::Topic).collect();
         let is_topic =
             |name: &str| counts(name) && others.iter().all(|subject| *subject.name != *name);
+
         let writing = self.smallest(ImpactLevel::StopsWriting, &is_topic, names_subjects);
         let reading = self.smallest(ImpactLevel::StopsReading, &is_topic, names_subjects);
         let size_for_others = writing.first().map_or(usize::MAX, |first| (first.size - 1).max(1));
         let mut unavailable: Vec<(&str, SmallestLosses)> = Vec::new();
         unavailable.extend(writing.into_iter().map(|smallest| ("writes", smallest)));
         unavailable.extend(reading.into_iter().map(|smallest| ("reads", smallest)));
+
         for subject in others.iter().filter(|subject| counts(&subject.name)) {
             let found =
                 self.smallest(ImpactLevel::StopsWriting, &|name| *name == *subject.name, false);
@@ -406,6 +420,7 @@ impl ToleranceMatrix {
                 }
             }
         }
+
         // Operations that the same failures make unavailable share a line.
         let mut merged: Vec<(Vec<&str>, SmallestLosses)> = Vec::new();
         for (name, smallest) in unavailable {
@@ -414,6 +429,7 @@ impl ToleranceMatrix {
                 None => merged.push((vec![name], smallest)),
             }
         }
+
         let mut lines: Vec<(usize, String)> = Vec::new();
         for (names, smallest) in merged {
             let impact = format!("{} are unavailable", first_names(&names, 5));
@@ -436,12 +452,14 @@ impl ToleranceMatrix {
         columns.retain(|(_, column)| {
             column.class.size <= size_max && column.losses.iter().all(|loss| !loss.impacts(counts))
         });
+
         let rows = self
             .rows
             .iter()
             .filter(|row| row.subjects.iter().any(|index| counts(&self.subjects[*index].name)));
         let cells = rows.flat_map(|row| columns.iter().map(|(index, _)| &row.cells[*index]));
         let longest = cells.map(|cell| cell.write_pause_ms.max(cell.read_pause_ms)).max()?;
+
         let losses: Vec<&str> = columns.iter().map(|(_, column)| &*column.class.all).collect();
         let losses = format!("the loss of {}", alternatives(&losses));
         Some(if longest == 0 {
@@ -468,6 +486,7 @@ impl ToleranceMatrix {
         if broken.is_empty() {
             return self.verdict_on_losses();
         }
+
         let subjects = self.describe_subjects(broken);
         let now = format!(
             "{subjects}: partly or fully unavailable even without a failure. The lines below \
@@ -480,14 +499,17 @@ impl ToleranceMatrix {
 
     fn verdict_on_losses(&self) -> Vec<(Label, String)> {
         let broken = self.broken();
+        // Without partition numbers, a new outage cannot be told from the existing one.
         let works = |name: &str| !broken.contains(name) || self.subject(name).is_placed;
         let exclusion = if broken.is_empty() { "" } else { " (excluding what is already down)" };
         let survives = self.survived(usize::MAX, &works).map(|losses| losses + exclusion);
         let mut risks = self.failures(usize::MAX, &works, true);
+
         if survives.is_none() && risks.is_empty() && !broken.is_empty() {
             let advice = "the current outage; failures cannot be evaluated until the cluster works";
             return vec![(Label::FixFirst, advice.to_owned())];
         }
+
         let mut lines = vec![match survives {
             Some(losses) => (Label::Survives, losses),
             None => (
@@ -495,6 +517,8 @@ impl ToleranceMatrix {
                 "each tested failure can disrupt at least one topic or service".to_owned(),
             ),
         }];
+
+        // If only some topics are weak, say what the others survive.
         let topic_rows = self
             .rows
             .iter()
@@ -512,6 +536,7 @@ impl ToleranceMatrix {
                 format!("{} of {all} topics {verb} {more}", tolerant.len()),
             ));
         }
+
         let shortages = self.capacity.iter().filter(|found| found.is_exceeded);
         risks.extend(shortages.map(|found| found.description.clone()));
         if risks.is_empty() {
@@ -522,6 +547,7 @@ impl ToleranceMatrix {
         if let Some(text) = self.worst_case() {
             lines.push((Label::Unknown, text));
         }
+
         if self.fixes.is_empty() && self.single_columns().next().is_none() {
             return lines;
         }
@@ -546,6 +572,7 @@ impl ToleranceMatrix {
             .position(|column| column.class.prominence == Prominence::WorstCase)?;
         let unknown = self.nodes.iter().filter(|node| node.zone.is_none() && !node.is_down);
         let unknown = first_names(&unknown.map(|node| &node.name).collect::<Vec<_>>(), 5);
+
         let mut further = Vec::new();
         // A worst-case column follows the column that it is derived from.
         for (assumed, worst) in
@@ -557,6 +584,7 @@ impl ToleranceMatrix {
                 }
             }
         }
+
         let effect = if further.is_empty() {
             "affects nothing else".to_owned()
         } else {
@@ -584,6 +612,7 @@ impl ToleranceMatrix {
             .map(|text| (Label::Inconclusive, text.clone()))
             .collect();
         notes.extend(self.warnings.iter().map(|text| (Label::Warning, text.clone())));
+
         let found = self
             .certain_columns()
             .find_map(|(_, column)| column.which(|loss| self.loses_only_quorum(loss)));
@@ -594,6 +623,7 @@ impl ToleranceMatrix {
                  restarts";
             notes.push((Label::Warning, format!("if you lose {which}, {text}")));
         }
+
         notes.extend(self.assumptions.iter().map(|text| (Label::Assumption, text.clone())));
         notes.extend(self.topic_assumptions().into_iter().map(|text| (Label::Assumption, text)));
         notes.extend(self.not_simulated.iter().map(|text| (Label::NotSimulated, text.clone())));
@@ -616,6 +646,7 @@ impl ToleranceMatrix {
                 unplaced.push(&*topic.name);
             }
         }
+
         let anywhere = "worst-case replica placement";
         let mut all = Vec::new();
         if !assumed.is_empty() {
@@ -661,6 +692,7 @@ impl ToleranceMatrix {
             pluralize(losses as u64, "failure case", "failure cases"),
             pluralize(self.runs as u64, "simulation", "simulations"),
         );
+
         let mut notes = self.notes();
         notes.extend([(Label::Setup, setup), (Label::Method, method)]);
         notes
@@ -674,6 +706,7 @@ impl ToleranceMatrix {
         if !zones.is_empty() {
             text += &format!(" in {}", pluralize(zones.len() as u64, "zone", "zones"));
         }
+
         let topics: Vec<&MatrixSubject> =
             self.subjects.iter().filter(|subject| subject.kind == SubjectKind::Topic).collect();
         let partitions = topics.iter().map(|topic| topic.partitions as u64).sum();
@@ -694,6 +727,7 @@ impl ToleranceMatrix {
             else {
                 continue;
             };
+
             let mut changes: BTreeMap<(Label, String), Vec<&str>> = BTreeMap::new();
             for impact in ImpactLevel::ALL {
                 let now = column.affected(impact);
@@ -711,6 +745,7 @@ impl ToleranceMatrix {
                     }
                 }
             }
+
             for ((label, subjects), impacts) in changes {
                 let when = if label == Label::Better { "no longer" } else { "now" };
                 let impacts = first_names(&impacts, 5);

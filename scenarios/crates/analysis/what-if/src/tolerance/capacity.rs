@@ -26,6 +26,7 @@ pub(super) fn add_capacity(
     if !model.is_informative() {
         return Ok(());
     }
+
     let mut networks = Vec::from_iter(model.network_now("now"));
     let mut disks = Vec::from_iter(model.disks("now"));
     let mut seen = Vec::new();
@@ -33,14 +34,20 @@ pub(super) fn add_capacity(
         if !is_explicit && column.class.size > 1 {
             continue;
         }
-        let losses = column.losses.iter().map(|loss| (&*loss.name, model.brokers_in(&loss.nodes)));
-        let losses: Vec<_> = losses.filter(|(_, brokers)| !brokers.is_empty()).collect();
+
+        let losses: Vec<_> = column
+            .losses
+            .iter()
+            .map(|loss| (&*loss.name, model.brokers_in(&loss.nodes)))
+            .filter(|(_, brokers)| !brokers.is_empty())
+            .collect();
         let broker_sets: Vec<_> = losses.iter().map(|(_, brokers)| brokers.clone()).collect();
         // Several columns can lose the same brokers, such as `broker` and `disk`.
         if losses.is_empty() || seen.contains(&broker_sets) {
             continue;
         }
         seen.push(broker_sets);
+
         let is_choice = losses.len() > 1;
         let situation = |name: &str| {
             if is_choice {
@@ -50,6 +57,8 @@ pub(super) fn add_capacity(
             }
         };
         networks.extend(model.worst_network(&losses, &situation));
+
+        // Check whether the remaining disks could hold the lost brokers' replicas.
         let is_drained = is_explicit || column.class.is_one(Unit::Broker);
         if disks.is_empty() || !is_drained || losses.len() > DRAINED_LOSSES_MAX {
             continue;
@@ -70,6 +79,7 @@ pub(super) fn add_capacity(
             disks.push(worst);
         }
     }
+
     matrix.capacity = [networks, disks].concat();
     matrix.assumptions.extend(model.assumptions());
     Ok(())

@@ -29,6 +29,7 @@ pub fn propose(
     cluster.topics.extend(
         topics.iter().filter(|topic| assumed.iter().any(|name| topic.name == *name)).cloned(),
     );
+
     let mut fixes: Vec<Fix> = recover(cluster, tolerance).into_iter().collect();
     fixes.extend(fix_quorum(cluster, tolerance));
     let mut placer = Placer::new(&fixed);
@@ -56,6 +57,7 @@ fn recover(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix> {
             subjects.push(Arc::from(&*topic.name));
         }
     }
+
     let down: Vec<&String> = cluster.state.down.iter().collect();
     let change = match (&down[..], &subjects[..]) {
         ([], []) => return None,
@@ -65,6 +67,7 @@ fn recover(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix> {
     if !down.is_empty() {
         subjects = names_of(tolerance, tolerance.rows.iter());
     }
+
     cluster.state.down.clear();
     cluster.state.partitions.clear();
     Some(Fix::new(change, subjects))
@@ -75,6 +78,7 @@ fn recover(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix> {
 fn fix_quorum(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix> {
     let voters: Vec<String> = cluster.voters().into_iter().map(Into::into).collect();
     let may_fail = voters.len().checked_sub(majority_of(voters.len()))?;
+
     let mut zones: Vec<(String, Vec<String>)> = Vec::new();
     for (zone, nodes) in cluster.nodes_by_zone() {
         zones.push((
@@ -87,6 +91,9 @@ fn fix_quorum(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix>
         zones.push((NEW_ZONE.to_owned(), Vec::new()));
     }
     let has_zones = zones.len() > 2;
+
+    // The types of single failure that lose the quorum. With a single zone, no placement of the
+    // voters survives its loss, so that type is left out.
     let mut fatal = Vec::new();
     for (_, column) in tolerance.single_columns() {
         let loses_quorum = column
@@ -101,6 +108,7 @@ fn fix_quorum(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix>
     if fatal.is_empty() || cluster.brokers.len() < 2 {
         return None;
     }
+
     let subjects = names_of(tolerance, tolerance.rows.iter());
     let is_combined = cluster.brokers.iter().any(Broker::is_controller);
     if !is_combined && fatal.iter().all(|column| column.class.is_one(Unit::Zone)) {
@@ -110,6 +118,7 @@ fn fix_quorum(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix>
             return Some(Fix::new(format!("move {}", join_names(&moves)), subjects));
         }
     }
+
     add_voters(cluster, 3);
     if has_zones {
         let added: Vec<String> = cluster.voters().into_iter().map(Into::into).collect();
@@ -133,6 +142,7 @@ fn spread_voters(
         if fullest.len() <= may_fail || fullest.len() <= emptiest.len() + 1 {
             return moves;
         }
+
         let voter = fullest.pop().expect("the fullest zone has a voter");
         moves.push(if to == NEW_ZONE {
             format!("{voter} to a third zone")
@@ -156,17 +166,20 @@ impl Placer {
         if first.kind == SubjectKind::Metadata {
             return None;
         }
+
         let subjects = names_of(tolerance, std::iter::once(row));
         let factor = first.replication_factor;
         // With two replicas, a lower minimum would acknowledge records that have only one copy.
         let lowers_minimum = factor > 2 && first.min_insync_replicas >= factor;
         let needed = if lowers_minimum { factor - 1 } else { first.min_insync_replicas };
         let wanted = self.factor_for(factor, needed);
+
         let mut fix = Fix::new(String::new(), subjects.clone());
         let mut changes = Vec::new();
         if lowers_minimum {
             changes.push(format!("lower {MIN_IN_SYNC} to {needed}"));
         }
+
         for index in 0..cluster.topics.len() {
             let topic = &mut cluster.topics[index];
             if !subjects.iter().any(|name| **name == *topic.name) {
@@ -181,6 +194,7 @@ impl Placer {
                     shell::quote(&name)
                 ));
             }
+
             if topic.assignment.is_empty() {
                 topic.replication_factor = wanted.unwrap_or(factor) as i16;
             }
@@ -201,6 +215,7 @@ impl Placer {
                 cluster.reassign(index, partition, replicas);
             }
         }
+
         let spread = if self.has_zones { "zones" } else { "machines" };
         match wanted {
             Some(wanted) if wanted > factor => {
@@ -217,6 +232,7 @@ impl Placer {
             }
             _ => {}
         }
+
         fix.change = format!("{}: {}", tolerance.title(row), join_names(&changes));
         if first.is_assumed && wanted > Some(factor) {
             let existing = match first.kind {

@@ -40,8 +40,12 @@ pub struct NodeKinds {
 }
 
 fn signature(node: &Broker) -> String {
-    let shared = node.properties.iter().filter(|line| !is_node_specific_key(&line.key));
-    let settings: SortedMap<&str, &str> = shared.map(|line| (&*line.key, &*line.value)).collect();
+    let settings: SortedMap<&str, &str> = node
+        .properties
+        .iter()
+        .filter(|line| !is_node_specific_key(&line.key))
+        .map(|line| (&*line.key, &*line.value))
+        .collect();
     let roles = (node.is_broker(), node.is_controller());
     format!(
         "{} {roles:?} {:?} {:?} {settings:?}",
@@ -51,8 +55,11 @@ fn signature(node: &Broker) -> String {
 
 /// Whether every ZooKeeper server has one vote and every broker is configured with all servers.
 fn is_symmetric_ensemble(cluster: &Cluster) -> bool {
-    let mut lines = cluster.zookeepers.iter().flat_map(|server| &server.properties);
-    !lines.any(|line| line.key.starts_with("group.") || line.value.contains("observer"))
+    !cluster
+        .zookeepers
+        .iter()
+        .flat_map(|server| &server.properties)
+        .any(|line| line.key.starts_with("group.") || line.value.contains("observer"))
         && cluster
             .brokers
             .iter()
@@ -80,6 +87,7 @@ fn node_profiles(cluster: &Cluster) -> Vec<NodeProfile> {
         let signature = if is_symmetric { format!("{times:?}") } else { server.name.clone() };
         profiles.push(NodeProfile { signature, is_voter: true, broker_id: None });
     }
+
     for node in cluster.kafka_nodes() {
         profiles.push(NodeProfile {
             signature: signature(node),
@@ -94,6 +102,8 @@ impl NodeKinds {
     pub fn new(cluster: &Cluster) -> Self {
         let names: Vec<String> = cluster.nodes().map(|(name, _)| name.to_owned()).collect();
         let hosts: SortedSet<&str> = cluster.nodes().map(|(_, host)| host).collect();
+        // Shared hosts and configuration errors can make nodes with equal settings behave
+        // differently.
         let is_irregular = cluster.simulated_errors().next().is_some()
             || hosts.len() < names.len()
             || cluster.findings.iter().any(|finding| {
@@ -105,6 +115,7 @@ impl NodeKinds {
                 )
             });
         let is_distinct = is_irregular && names.len() <= DISTINCT_NODES_MAX;
+
         let mut kinds = Self {
             names,
             ids: Vec::new(),
@@ -113,16 +124,19 @@ impl NodeKinds {
             are_voters: Vec::new(),
             signatures: Vec::new(),
         };
+
         let mut by_signature: SortedMap<String, usize> = SortedMap::new();
         for (node, profile) in node_profiles(cluster).into_iter().enumerate() {
             let NodeProfile { signature, is_voter, broker_id } = profile;
             kinds.ids.push(broker_id);
             kinds.signatures.push(signature.clone());
+
             let is_down = cluster.state.down.contains(&kinds.names[node]);
             if is_down && !is_voter {
                 kinds.kind_of.push(None);
                 continue;
             }
+
             // A node's index is unique, so it gives the node a kind of its own.
             let signature = if is_distinct || is_down { node.to_string() } else { signature };
             let kind = *by_signature.entry(signature).or_insert(kinds.members.len());
@@ -235,12 +249,14 @@ pub struct Partitions<'a> {
 
 impl<'a> Partitions<'a> {
     pub fn new(cluster: &Cluster, topics: &'a [Topic], nodes: &'a NodeKinds) -> Self {
+        // The brokers come last among the nodes.
         let first_broker = nodes.names.len() - cluster.brokers.len();
         let running: Vec<usize> = (first_broker..nodes.names.len())
             .filter(|node| !cluster.state.down.contains(&nodes.names[*node]))
             .collect();
         let node_of: SortedMap<i32, usize> =
             running.iter().filter_map(|node| Some((nodes.ids[*node]?, *node))).collect();
+
         let mut racks: SortedMap<Option<&str>, Vec<usize>> = SortedMap::new();
         let absent = absent_nodes(cluster);
         let mut away = Vec::new();
@@ -253,6 +269,7 @@ impl<'a> Partitions<'a> {
         let racks: Vec<Vec<usize>> = racks.into_values().collect();
         let spreads_evenly =
             cluster.is_kraft() || racks.iter().all(|rack| rack.len() == racks[0].len());
+
         let mut partitions = Self {
             nodes,
             placed: Vec::new(),
@@ -265,6 +282,7 @@ impl<'a> Partitions<'a> {
             kind_ids: Vec::new(),
             kinds: Vec::new(),
         };
+
         for topic in topics {
             let states = cluster.state.partitions.get(topic.name.as_str());
             let mut placed = Vec::new();
@@ -296,6 +314,7 @@ impl<'a> Partitions<'a> {
             replicas.push(ReplicaAfterFailure::Left(kind));
         }
         replicas.resize(factor.min(REPLICAS_MAX), ReplicaAfterFailure::Behind);
+
         let kind = PartitionKind { topic: TopicKind::of(topic), replicas };
         let shape = *self.shape_ids.entry(kind.clone()).or_insert(self.shapes.len());
         if shape == self.shapes.len() {
@@ -312,6 +331,7 @@ impl<'a> Partitions<'a> {
         for &node in &loss.nodes {
             is_lost[node] = true;
         }
+
         // Taken out for the loop, which needs `&mut self` to register new kinds.
         let placed = std::mem::take(&mut self.placed);
         for (index, (topic, known)) in self.topics.iter().zip(&placed).enumerate() {
@@ -329,16 +349,19 @@ impl<'a> Partitions<'a> {
 
     fn kind_of(&mut self, partition: &Placement, is_lost: &[bool]) -> usize {
         assert!(partition.in_sync.len() <= REPLICAS_MAX, "each replica needs a bit in the mask");
+
         let mut lost = 0_u64;
         for (place, &node) in partition.in_sync.iter().enumerate() {
             if is_lost[node] {
                 lost |= 1 << place;
             }
         }
+
         let cached = &mut self.kind_ids[partition.shape];
         if let Some((_, kind)) = cached.iter().find(|(bits, _)| *bits == lost) {
             return *kind;
         }
+
         let mut kind = self.shapes[partition.shape].clone();
         for (replica, node) in kind.replicas.iter_mut().zip(&partition.in_sync) {
             if is_lost[*node]
@@ -355,6 +378,7 @@ impl<'a> Partitions<'a> {
                 *state
             }
         });
+
         cached.push((lost, self.kinds.len()));
         self.kinds.push(kind);
         self.kinds.len() - 1
@@ -365,17 +389,21 @@ impl<'a> Partitions<'a> {
     /// has no replicas.
     fn possible_placements(&mut self, topic: &Topic, is_lost: &[bool]) -> Vec<Placement> {
         let factor = usize::try_from(topic.replication_factor).unwrap_or(1);
-        let brokers = self.racks.iter().flatten();
-        let (gone, left): (Vec<usize>, Vec<usize>) =
-            brokers.partition(|node| is_lost[**node] || self.away.contains(node));
+        let (gone, left): (Vec<usize>, Vec<usize>) = self
+            .racks
+            .iter()
+            .flatten()
+            .partition(|node| is_lost[**node] || self.away.contains(node));
         if factor > gone.len() + left.len() {
             return vec![self.placement(topic, None, Vec::new(), 1)];
         }
+
         let lost: Vec<usize> =
             gone.iter().copied().filter(|node| !self.away.contains(node)).collect();
         let most_lost = self.most_replicas_on(&lost, factor);
         let most_away = self.most_replicas_on(&self.away, factor);
         let fewest = factor - self.most_replicas_on(&left, factor);
+
         let mut all = Vec::new();
         for count in fewest..=self.most_replicas_on(&gone, factor) {
             let left = &left[..factor - count];
@@ -397,6 +425,8 @@ impl<'a> Partitions<'a> {
         let mut placed = 0;
         let mut found = 0;
         for round in 1.. {
+            // Each round gives one replica to every rack that still has a free broker. At worst, it
+            // starts with the racks in which that can be one of `brokers`.
             let racks = self.racks.iter().filter(|rack| rack.len() >= round).count();
             let hits = self
                 .racks

@@ -57,6 +57,7 @@ impl<'a> Units<'a> {
             nodes = shared.flatten().chain(nodes.clone()).collect();
         }
         nodes.retain(|node| !self.cluster.state.down.contains(node));
+
         // A rolling restart stops one node at a time, for an unknown duration.
         let how = match self.question.how {
             FailureMode::Restart => FailureMode::Stop,
@@ -118,6 +119,7 @@ impl<'a> Units<'a> {
                     .collect()
             }
         };
+
         all.retain(|loss| !loss.nodes.is_empty());
         all
     }
@@ -153,6 +155,7 @@ impl<'a> Units<'a> {
             let mut larger = Vec::new();
             for (loss, last) in &chosen {
                 larger.extend(
+                    // Adding only later units yields each combination once.
                     (last + 1..units.len()).map(|next| (together(loss, &units[next]), next)),
                 );
                 if larger.len() > LOSSES_MAX {
@@ -161,6 +164,7 @@ impl<'a> Units<'a> {
             }
             chosen = larger;
         }
+
         let noun = self.noun(unit);
         let (all, plural) = match count {
             1 if unit == Unit::Pod => ("any pod".to_owned(), "pods".to_owned()),
@@ -192,15 +196,20 @@ impl<'a> Units<'a> {
             units.push(Unit::Machine);
         }
         units.push(Unit::Zone);
+
         let mut sets: Vec<_> = units.iter().filter_map(|unit| self.any(1, *unit)).collect();
         if self.question.how == FailureMode::Kill && self.question.return_after.is_none() {
+            // These columns follow the one for brokers.
             sets.splice(1..1, self.any(1, Unit::Disk).into_iter().chain(self.any(1, Unit::Pod)));
         }
+        // A worst case must directly follow its column, which is why zones come last.
         sets.extend(self.zones_at_worst(1));
+
         sets.extend(units.iter().filter_map(|unit| self.any(2, *unit)));
         if units.contains(&Unit::Voter) {
             sets.push(self.broker_and_voter());
         }
+
         sets.retain(|set| !set.losses.is_empty());
         sets
     }
@@ -247,6 +256,7 @@ impl<'a> Units<'a> {
         let units = units_of(selector);
         let size = if units.contains(&Unit::Node) { nodes.len().max(1) } else { units.len() };
         let class = LossClass::of_one(name, units, size);
+
         let mut sets = vec![LossSet { class: class.clone(), losses: vec![loss.clone()] }];
         if class.units.contains(&Unit::Zone) && !unknown.is_empty() {
             let class = LossClass { prominence: Prominence::WorstCase, ..class };
@@ -265,6 +275,7 @@ impl<'a> Units<'a> {
         for broker in self.each(Unit::Broker) {
             losses.extend(voters.iter().map(|voter| together(&broker, voter)));
         }
+
         let class = LossClass {
             heading: format!("broker + {}", self.short_noun(Unit::Voter)),
             all: format!("one broker and one {noun} at the same time"),
@@ -293,6 +304,7 @@ impl<'a> Units<'a> {
             }
             _ => return Ok(None),
         };
+
         let unit = match noun.strip_suffix('s').unwrap_or(noun) {
             "broker" => Unit::Broker,
             "disk" => Unit::Disk,
@@ -302,6 +314,7 @@ impl<'a> Units<'a> {
             "zone" | "rack" => Unit::Zone,
             _ => return Ok(None),
         };
+
         // A rolling restart stops one node at a time.
         let count = if self.question.how == FailureMode::Restart { 1 } else { count };
         let set = self.any(count, unit).ok_or_else(|| too_many(&text))?;
@@ -313,6 +326,7 @@ impl<'a> Units<'a> {
                 available: self.each(unit).len(),
             });
         }
+
         let mut sets = vec![set];
         if unit == Unit::Zone
             && let Some(at_worst) = self.zones_at_worst(count)

@@ -38,7 +38,7 @@ use super::source::SourceCluster;
 use crate::capacity::{CapacityInputs, LoadModel};
 use crate::error::WhatIfError;
 use crate::matrix::{
-    Column, Example, MatrixNode, MatrixSubject, SubjectKind, ToleranceMatrix, Unit,
+    CellRun, Column, Example, MatrixNode, MatrixSubject, SubjectKind, ToleranceMatrix, Unit,
 };
 use kinds::{LossKind, NodeKinds, PartitionKind, Partitions};
 use losses::{Loss, LossSet, Units};
@@ -137,6 +137,7 @@ fn loss_sets(
     if let Some(sets) = Units::new(source, question).parse(text)? {
         return Ok(Some(sets));
     }
+
     let runner = QuestionRunner { source, directory: Path::new(""), name: "choice" };
     let (names, selectors) =
         runner.selectors(&Question { lose: vec![text.to_owned()], ..question.clone() })?;
@@ -173,6 +174,7 @@ fn sets_of_selector(
             (1, Unit::Node, nodes.iter().map(|node| units.loss_of_node(node)).collect())
         }
     };
+
     let mut set =
         units.choose(count as usize, unit, &candidates).ok_or_else(|| losses::too_many(text))?;
     // Keep the selector in the description, because it may cover only some nodes.
@@ -221,9 +223,15 @@ fn nodes_now(selector: &Selector, names: &ScenarioNames, cluster: &Cluster) -> O
         Selector::Replicas { partition } => replicas_of(partition, cluster)?,
         _ => return names.static_nodes(selector),
     };
-    let brokers =
-        cluster.brokers.iter().filter(|broker| broker.id().is_some_and(|id| ids.contains(&id)));
-    Some(brokers.map(|broker| broker.name.clone()).collect())
+
+    Some(
+        cluster
+            .brokers
+            .iter()
+            .filter(|broker| broker.id().is_some_and(|id| ids.contains(&id)))
+            .map(|broker| broker.name.clone())
+            .collect(),
+    )
 }
 
 impl<'a> ToleranceAnalyzer<'a> {
@@ -274,8 +282,11 @@ impl<'a> ToleranceAnalyzer<'a> {
         how: FailureMode,
     ) -> Result<ToleranceMatrix, WhatIfError> {
         let units = Units::new(source, self.question);
-        let losses = nodes.iter().map(|node| Loss { how, ..units.loss_of_node(node) });
-        let losses: Vec<Loss> = losses.filter(|loss| !loss.nodes.is_empty()).collect();
+        let losses: Vec<Loss> = nodes
+            .iter()
+            .map(|node| Loss { how, ..units.loss_of_node(node) })
+            .filter(|loss| !loss.nodes.is_empty())
+            .collect();
         self.tolerance_of(source, units.choose(1, Unit::Node, &losses).into_iter().collect())
     }
 
@@ -338,6 +349,7 @@ impl<'a> ToleranceAnalyzer<'a> {
                 chosen.push((topic, true));
             }
         }
+
         let patterns = &self.options.topics;
         let unused = patterns
             .iter()
@@ -348,6 +360,7 @@ impl<'a> ToleranceAnalyzer<'a> {
                 topics: chosen.iter().map(|(topic, _)| topic.name.to_string()).collect(),
             });
         }
+
         chosen.retain(|(topic, _)| {
             patterns.is_empty()
                 || patterns.iter().any(|pattern| matches_pattern(pattern, &topic.name))
@@ -369,12 +382,15 @@ impl<'a> ToleranceAnalyzer<'a> {
         if cluster.is_migrating() {
             return Err(WhatIfError::MigrationInProgress);
         }
+
         let (topics, assumed) = self.topics(cluster)?;
         let nodes = NodeKinds::new(cluster);
         if self.nodes.as_ref() != Some(&nodes) {
             self.nodes = Some(nodes.clone());
             self.outcomes.clear();
         }
+
+        // Find the kinds of partitions that each kind of failure meets, and simulate them.
         sets.insert(0, Units::new(source, self.question).nothing());
         let mut partitions = Partitions::new(cluster, &topics, &nodes);
         let mut needed: SortedMap<LossKind, SortedSet<usize>> = SortedMap::new();
@@ -392,17 +408,13 @@ impl<'a> ToleranceAnalyzer<'a> {
 
         let mut tally = ImpactTally::new(cluster, &topics, &assumed, self.options);
         let mut columns = Vec::new();
-        let has_zones = sets.iter().any(|set| set.class.units.contains(&Unit::Zone));
-        let guesses = cluster.findings.iter();
-        let guesses = guesses.filter(|finding| {
-            finding.rule == FindingCode::SkippedInput
-                || (finding.rule == FindingCode::GuessedZones && has_zones)
-        });
-        let mut inconclusive_reasons: Vec<String> =
-            guesses.map(|finding| finding.message.clone()).collect();
+
+        let mut inconclusive_reasons = input_doubts(cluster, &sets);
         let mut not_simulated: SortedSet<_> =
             source.approximations().map(ToString::to_string).collect();
         let mut seen = SortedSet::new();
+
+        // Scale up: every real partition gets the outcome of its kind.
         for set in sets {
             tally.begin_column();
             let mut results = Vec::new();
@@ -425,6 +437,8 @@ impl<'a> ToleranceAnalyzer<'a> {
                     &nodes,
                     cached.metadata.expect("every run measures the metadata outcome"),
                 ));
+
+                // Equivalent failures share their runs, so report each run's doubts once.
                 if seen.insert(kind) {
                     if let Some(reason) = cached.inconclusive_reasons.first() {
                         inconclusive_reasons.push(format!(
@@ -438,6 +452,7 @@ impl<'a> ToleranceAnalyzer<'a> {
             }
             columns.push(Column { class: set.class, losses: results });
         }
+
         let mut assumptions = assumptions(cluster);
         assumptions.retain(|assumption| !inconclusive_reasons.contains(assumption));
         if columns.iter().any(|column| column.class.units.contains(&Unit::Machine)) {
@@ -451,6 +466,7 @@ impl<'a> ToleranceAnalyzer<'a> {
                 "{COPYING_TIME}. Operations that must wait for re-replication count as unavailable"
             ));
         }
+
         Ok(ToleranceMatrix {
             cluster: describe_cluster(cluster),
             how: columns_how(self.question).to_owned(),
@@ -490,9 +506,11 @@ impl<'a> ToleranceAnalyzer<'a> {
                 .map(|id| &kinds[*id])
                 .filter(|kind| !cached.partitions.contains_key(*kind));
             let mut batches = batches(missing.collect());
+            // The metadata outcome needs a run even if no partition does.
             if batches.is_empty() && cached.metadata.is_none() {
                 batches.push(Vec::new());
             }
+
             // Without a failure, the outcome does not depend on the seed.
             let is_loss = loss.nodes.iter().any(|counts| counts.lost > 0);
             let seeds =
@@ -505,12 +523,14 @@ impl<'a> ToleranceAnalyzer<'a> {
                 }
             }
         }
+
         let question = self.question;
         let results = in_parallel(&jobs, self.on_progress, |job| {
             let MeasurementJob { loss, kinds, seed, loses_leaders } = job;
             ReducedRun { source, question, nodes, loss, kinds, topic_name: None }
                 .measure(*seed, *loses_leaders)
         });
+
         self.runs += jobs.len();
         for (MeasurementJob { loss, kinds, .. }, result) in jobs.into_iter().zip(results) {
             self.outcomes.get_mut(loss).expect("the entry was added above").add(kinds, result?);
@@ -551,6 +571,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         if fixes.is_empty() {
             return Ok(());
         }
+
         // The cluster with the fixes applied already contains the assumed topic.
         let question = Question { topic: None, ..self.question.clone() };
         let options = ToleranceOptions {
@@ -567,6 +588,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         let mut sets = again.losses(&fixed)?;
         sets.retain(|set| set.class.size == 1);
         let after = again.tolerance_of(&fixed, sets)?;
+
         for fix in &mut fixes {
             fix.before = tolerance.effect_in_single_losses(&fix.subjects);
             fix.after = after.effect_in_single_losses(&fix.subjects);
@@ -593,8 +615,10 @@ impl<'a> ToleranceAnalyzer<'a> {
         let (topics, _) = self.topics(cluster)?;
         let nodes = NodeKinds::new(cluster);
         let mut sets = self.losses(source)?;
+        // The same columns as in `tolerance_of`, because the examples index into them.
         sets.insert(0, Units::new(source, self.question).nothing());
         let mut partitions = Partitions::new(cluster, &topics, &nodes);
+
         let mut jobs = Vec::new();
         for (row, cells) in tolerance.rows.iter().enumerate() {
             for (column, cell) in cells.cells.iter().enumerate() {
@@ -605,6 +629,7 @@ impl<'a> ToleranceAnalyzer<'a> {
                 jobs.push(ExampleJob { row, column, loss, subject, kind, replicas });
             }
         }
+
         let question = self.question;
         let pages = in_parallel(&jobs, self.on_progress, |job| {
             let ExampleJob { loss, subject, replicas, .. } = job;
@@ -621,10 +646,28 @@ impl<'a> ToleranceAnalyzer<'a> {
                 *question.seeds.start(),
                 &description,
             )?;
-            Ok(((job.row, job.column), html::page(&run).expect("the run has a recording")))
+            Ok(CellRun {
+                row: job.row,
+                column: job.column,
+                page: html::page(&run).expect("the run has a recording"),
+            })
         });
         Ok(tolerance.to_page(&pages.into_iter().collect::<Result<Vec<_>, WhatIfError>>()?))
     }
+}
+
+/// What the import skipped or guessed, as far as it matters for these failures.
+fn input_doubts(cluster: &Cluster, sets: &[LossSet]) -> Vec<String> {
+    let has_zones = sets.iter().any(|set| set.class.units.contains(&Unit::Zone));
+    cluster
+        .findings
+        .iter()
+        .filter(|finding| {
+            finding.rule == FindingCode::SkippedInput
+                || (finding.rule == FindingCode::GuessedZones && has_zones)
+        })
+        .map(|finding| finding.message.clone())
+        .collect()
 }
 
 /// The kind and the in-sync replicas of an example's partition. If its placement is unknown, this

@@ -46,6 +46,7 @@ pub fn drain_brokers(source: &SourceCluster, ids: &[i32]) -> (SourceCluster, Vec
     let cluster = &source.cluster;
     let down = cluster.brokers.iter().filter(|broker| cluster.state.down.contains(&broker.name));
     let unavailable: Vec<i32> = down.filter_map(Broker::id).chain(ids.iter().copied()).collect();
+
     for replica in replicas_by_size(cluster) {
         if !ids.contains(&replica.broker) {
             continue;
@@ -105,8 +106,10 @@ impl Mover {
 
     fn relocate(&mut self, replica: PlacedReplica, to: i32) {
         let PlacedReplica { topic, partition, broker: from, size } = replica;
-        let old = self.cluster.topics[topic].assignment[&partition].iter();
-        let new = old.map(|id| if *id == from { to } else { *id }).collect();
+        let new = self.cluster.topics[topic].assignment[&partition]
+            .iter()
+            .map(|id| if *id == from { to } else { *id })
+            .collect();
         self.cluster.reassign(topic, partition, new);
         self.placer.remove(from, size);
         self.placer.add(to, size);
@@ -123,6 +126,7 @@ impl Mover {
         gap: u64,
     ) -> bool {
         let placer = &self.placer;
+        // A move narrows the gap by twice its amount: one side loses what the other gains.
         let narrows_gap = match balance {
             Balance::Bytes => replica.size > 0 && 2 * replica.size <= gap,
             Balance::Replicas => {
@@ -134,6 +138,7 @@ impl Mover {
         if !narrows_gap || self.moved.contains_key(&(replica.topic, replica.partition)) {
             return false;
         }
+
         let others = self.others(replica);
         let is_same_domain = placer.count_beside(&[replica.broker], receiver) == 1;
         !others.contains(&receiver)
@@ -150,6 +155,7 @@ impl Mover {
             let offered = Vec::from_iter(replicas.iter().filter(|replica| replica.broker == donor));
             untried.extend(receivers.iter().map(|id| ((*id, donor), offered.clone().into_iter())));
         }
+
         while let Some(&(receiver, donor)) = untried.keys().min_by_key(|(to, from)| {
             (self.placer.load_of(*to, balance), Reverse(self.placer.load_of(*from, balance)))
         }) {
@@ -161,7 +167,9 @@ impl Mover {
             match candidates.find(|replica| self.is_useful_move(**replica, receiver, balance, gap))
             {
                 Some(replica) => self.relocate(*replica, receiver),
-                None => _ = untried.remove(&(receiver, donor)),
+                None => {
+                    untried.remove(&(receiver, donor));
+                }
             }
         }
     }
@@ -173,6 +181,7 @@ impl Mover {
         let mut moved = Vec::new();
         for (index, topic) in self.cluster.topics.iter().enumerate() {
             for (&partition, replicas) in &topic.assignment {
+                // With a weight of at least 1, partitions of unknown size are balanced by count.
                 let weight = topic.sizes.get(&partition).copied().unwrap_or_default().max(1);
                 if self.moved.contains_key(&(index, partition)) {
                     moved.push((Reverse(weight), (index, partition)));
@@ -181,6 +190,7 @@ impl Mover {
                 }
             }
         }
+
         moved.sort();
         for (Reverse(weight), (topic, partition)) in moved {
             let mut replicas = self.cluster.topics[topic].assignment[&partition].clone();
@@ -222,6 +232,7 @@ impl Placer {
         zones
             .retain(|_, nodes| cluster.brokers.iter().any(|broker| nodes.contains(&&*broker.name)));
         let has_zones = zones.len() > 1;
+
         let machines = source.declared_hosts();
         let mut domain_of = SortedMap::new();
         for broker in &cluster.brokers {
@@ -234,12 +245,14 @@ impl Placer {
                 domain_of.insert(id, domain);
             }
         }
+
         let mut load: SortedMap<i32, usize> = domain_of.keys().map(|id| (*id, 0)).collect();
         let mut bytes: SortedMap<i32, u64> = SortedMap::new();
         for replica in replicas_by_size(cluster) {
             *load.entry(replica.broker).or_default() += 1;
             *bytes.entry(replica.broker).or_default() += replica.size;
         }
+
         let running =
             cluster.brokers.iter().filter(|node| !cluster.state.down.contains(&node.name));
         let disks = running.map(|broker| Some((broker.id()?, cluster.volume_of(broker)?.usable)));
@@ -286,12 +299,14 @@ impl Placer {
     /// The broker for a replica of `size` bytes: in the failure domain that has the fewest of
     /// `replicas`, the one with the emptiest disk or, without a size, with the fewest replicas.
     fn best_broker(&self, replicas: &[i32], excluded: &[i32], size: u64) -> Option<i32> {
-        let brokers = self.domain_of.keys().copied();
-        let free = brokers.filter(|id| !replicas.contains(id) && !excluded.contains(id));
-        free.min_by_key(|id| {
-            let fullness = if size > 0 { self.fullness_with(*id, size) } else { 0 };
-            (self.count_beside(replicas, *id), fullness, self.load[id])
-        })
+        self.domain_of
+            .keys()
+            .copied()
+            .filter(|id| !replicas.contains(id) && !excluded.contains(id))
+            .min_by_key(|id| {
+                let fullness = if size > 0 { self.fullness_with(*id, size) } else { 0 };
+                (self.count_beside(replicas, *id), fullness, self.load[id])
+            })
     }
 
     /// Chooses new replicas for a partition, keeping as many of the current ones as possible,
@@ -300,6 +315,7 @@ impl Placer {
         let factor = self.factor_for(replicas.len(), needed)?;
         let mut placed: Vec<i32> = Vec::new();
         for id in replicas.iter().filter(|id| self.domain_of.contains_key(*id)) {
+            // Losing one domain must leave `needed` replicas.
             if self.count_beside(&placed, *id) < factor - needed {
                 placed.push(*id);
             }
@@ -307,6 +323,7 @@ impl Placer {
         while placed.len() < factor {
             placed.push(self.best_broker(&placed, &[], size)?);
         }
+
         for &id in &placed {
             self.add(id, size);
         }

@@ -138,6 +138,7 @@ impl ChosenNodes {
     /// many other nodes as each kind needs.
     pub fn exactly(nodes: &NodeKinds, loss: &LossKind, lost: &[usize], replicas: &[usize]) -> Self {
         let mut chosen = Self { lost: Vec::new(), left: Vec::new() };
+        assert_eq!(nodes.members.len(), loss.nodes.len(), "a failure has counts for each kind");
         for (members, counts) in nodes.members.iter().zip(&loss.nodes) {
             let mut members = members.clone();
             members.sort_by_key(|node| {
@@ -189,16 +190,19 @@ impl ReducedRun<'_> {
         let chosen = ChosenNodes::new(self.nodes, self.loss, |node| {
             leaders.contains(&self.nodes.names[node]) != loses_leaders
         });
+
         let mut setup = self.setup(&chosen)?;
         let mut outcomes = self.outcomes(&setup, seed)?;
         if outcomes.metadata == PartitionOutcome::of_writes(OperationImpact::Stops, Reason::Other) {
             outcomes.metadata.write = self.later_admin_command(setup.clone(), seed)?;
         }
+
         if self.question.observe_for.is_some()
             || !outcomes.partitions.iter().any(PartitionOutcome::is_unexplained)
         {
             return Ok(outcomes);
         }
+
         // A client is blocked for no apparent reason. Recovery may take several timeouts, so
         // observe the cluster for longer.
         let longer = setup.experiment.observed_for.saturating_mul(3);
@@ -226,14 +230,18 @@ impl ReducedRun<'_> {
 
     fn outcomes(&self, setup: &Setup, seed: u64) -> Result<Outcomes, ScenarioError> {
         let run = setup.runner().measure(&setup.question, &setup.experiment, seed)?;
+
         // The client impact of a known Kafka issue is measured like any other impact.
-        let failed = run.violations.iter().filter(|violation| violation.kind.known().is_none());
-        let mut inconclusive_reasons: Vec<String> = failed
+        let mut inconclusive_reasons: Vec<String> = run
+            .violations
+            .iter()
+            .filter(|violation| violation.kind.known().is_none())
             .map(|violation| format!("{}: {}", violation.invariant, violation.message))
             .collect();
         if self.loss.nodes.iter().any(|counts| counts.lost > 0) {
             inconclusive_reasons.extend(run.inconclusive_reasons.iter().cloned());
         }
+
         let mut outcomes = Outcomes {
             partitions: self
                 .kinds
@@ -245,11 +253,16 @@ impl ReducedRun<'_> {
             inconclusive_reasons,
             not_simulated: run.not_simulated.iter().map(ToString::to_string).collect(),
         };
+
         // Wiping a majority of voters loses all topics, so invariant violations are the expected
         // result.
         let voters = setup.source.cluster.voters();
-        let lost = setup.experiment.losses[0].nodes.names().iter();
-        let wiped = lost.filter(|node| voters.contains(&node.as_str())).count();
+        let wiped = setup.experiment.losses[0]
+            .nodes
+            .names()
+            .iter()
+            .filter(|node| voters.contains(&node.as_str()))
+            .count();
         if self.loss.how == FailureMode::Wipe && wiped >= majority_of(voters.len()) {
             outcomes.inconclusive_reasons.clear();
             outcomes.metadata.loses_records = true;
@@ -273,6 +286,7 @@ impl ReducedRun<'_> {
         for member in experiment.coordinated.iter_mut().filter(|client| !client.is_transactional) {
             member.starts_at = experiment.first_loss_at + LOSS_WINDOW;
         }
+
         let mut expected =
             Expected { description: description.to_owned(), ..Expected::every_loss(experiment) };
         let operations: &[&str] = match (experiment.topics.is_empty(), experiment.is_kraft()) {
@@ -284,6 +298,7 @@ impl ReducedRun<'_> {
             let any_time = outage(ClientOperation::new(work, "*")).may_begin(START..=END);
             expected.entries.push(any_time.into());
         }
+
         let runner = setup.runner();
         let (scenario, cluster) = runner.scenario(&setup.question, &setup.experiment, &expected)?;
         let reproduce_command = self.question.command_line.clone();
@@ -301,6 +316,7 @@ impl ReducedRun<'_> {
         let mut setup = self.setup(&ChosenNodes::new(self.nodes, self.loss, |_| ()))?;
         setup.experiment.topics.clear();
         setup.experiment.coordinated.clear();
+
         let runner = setup.runner();
         let (scenario, cluster) =
             runner.scenario(&setup.question, &setup.experiment, &Expected::default())?;
@@ -309,6 +325,7 @@ impl ReducedRun<'_> {
         plan.duration = setup.experiment.first_loss_at.saturating_sub(Duration::from_secs(1));
         let (_, deployment) =
             runner::run_for_final_state(&plan, &cluster, &mut RunObserver::default());
+
         let history = &deployment.history;
         let world = &deployment.world;
         let of_ensemble = history.leader(history.kafka.ensemble, &SimWorldQuery(world));
@@ -329,9 +346,13 @@ impl ReducedRun<'_> {
             let replicas = self.broker_ids(kind, chosen, &stopped_ids);
             partitions.push(add_partition(&mut cluster, &name, &kind.topic.config, replicas));
         }
-        let brokers = chosen.left.iter().chain(&chosen.lost).flatten();
-        let mut running =
-            brokers.filter(|node| !cluster.state.down.contains(&self.nodes.names[**node]));
+
+        let mut running = chosen
+            .left
+            .iter()
+            .chain(&chosen.lost)
+            .flatten()
+            .filter(|node| !cluster.state.down.contains(&self.nodes.names[**node]));
         let needs_other_topic = self.kinds.is_empty()
             || self.kinds.iter().any(|kind| kind.topic.subject != SubjectKind::Topic);
         if needs_other_topic && let Some(id) = running.find_map(|node| self.nodes.ids[*node]) {
@@ -342,6 +363,9 @@ impl ReducedRun<'_> {
                 vec![id],
             );
         }
+
+        // The internal topics have one partition per kind, and the brokers must map groups and
+        // transactions to that many.
         for (key, topic) in [
             ("offsets.topic.num.partitions", CONSUMER_OFFSETS),
             ("transaction.state.log.num.partitions", TRANSACTION_STATE),
@@ -351,6 +375,7 @@ impl ReducedRun<'_> {
                 broker.set(Property::new(key, &count.to_string(), origin()));
             }
         }
+
         let lost = chosen.lost.iter().flatten().map(|node| self.nodes.names[*node].clone());
         let question = Question {
             // Only a placeholder: the experiment's nodes are replaced below.
@@ -367,6 +392,7 @@ impl ReducedRun<'_> {
         experiment.topics.retain(|tested| {
             tested.topic.name != OTHER_TOPIC || self.kinds.is_empty() || self.topic_name.is_some()
         });
+
         for (kind, partition) in self.kinds.iter().zip(&partitions) {
             if kind.topic.subject == SubjectKind::Topic {
                 continue;
@@ -383,6 +409,7 @@ impl ReducedRun<'_> {
                 starts_at: experiment.clients_start_at,
             });
         }
+
         Ok(Setup { source: self.source.with_cluster(cluster), question, experiment, partitions })
     }
 
@@ -399,6 +426,7 @@ impl ReducedRun<'_> {
         let mut clients = whole.clients.clone();
         clients.consumer.remove("group.id");
         let down = whole.state.down.iter().filter(|node| kept.contains(node)).cloned().collect();
+
         let mut cluster = Cluster {
             hosts: whole.hosts.clone(),
             published_ports: whole.published_ports.clone(),
@@ -417,6 +445,7 @@ impl ReducedRun<'_> {
             clients,
             ..Cluster::default()
         };
+
         // The failure already includes every node that shares a machine.
         for host in &mut cluster.hosts {
             host.machine = None;
@@ -426,15 +455,23 @@ impl ReducedRun<'_> {
 
     /// Adds stopped brokers to stand in for out-of-sync replicas, and returns their ids.
     fn add_stopped_brokers(&self, cluster: &mut Cluster) -> Vec<i32> {
-        let behind = self.kinds.iter().map(|kind| {
-            kind.replicas.iter().filter(|replica| **replica == ReplicaAfterFailure::Behind).count()
-        });
-        let count = behind.max().unwrap_or_default();
+        let count = self
+            .kinds
+            .iter()
+            .map(|kind| {
+                kind.replicas
+                    .iter()
+                    .filter(|replica| **replica == ReplicaAfterFailure::Behind)
+                    .count()
+            })
+            .max()
+            .unwrap_or_default();
         let whole = &self.source.cluster;
         let ids: Vec<i32> = (FIRST_STOPPED_BROKER_ID..)
             .filter(|id| whole.kafka_nodes().all(|node| node.id() != Some(*id)))
             .take(count)
             .collect();
+
         for (number, id) in (1..).zip(&ids) {
             let name = free_name(&format!("behind-{number}"), cluster);
             let model = &whole.brokers[0];
@@ -489,6 +526,7 @@ fn add_partition(
             config: config.iter().cloned().collect(),
         });
     }
+
     let topic =
         cluster.topics.iter_mut().find(|topic| topic.name == name).expect("the topic was added");
     topic.assignment.insert(topic.partitions, replicas);
@@ -510,9 +548,11 @@ fn effect_on_commits(commits: &[Instant], run: &Measurement) -> OperationImpact 
     if commits.last().is_none_or(|last| *last + LAST_COMMIT_WITHIN < run.final_state.at) {
         return OperationImpact::Stops;
     }
+
     let gaps = commits.windows(2).filter(|pair| pair[1] > run.first_loss_at);
     let longest = gaps.map(|pair| pair[1].duration_since(pair[0].max(run.first_loss_at))).max();
     match longest {
+        // Commits are periodic, so only a gap beyond their interval can be an outage.
         Some(gap) if gap > COMMIT_INTERVAL + OUTAGE_MIN => OperationImpact::Pauses(gap.as_millis()),
         _ => OperationImpact::Pauses(0),
     }
@@ -540,6 +580,7 @@ fn outcome_of(
         .iter()
         .find(|topic| *topic.name == *partition.topic)
         .expect("the topic was added");
+
     let returns_after_power_loss =
         setup.question.how == FailureMode::PowerLoss && setup.question.nodes_return();
     let reason = match (left, lost) {
@@ -553,6 +594,7 @@ fn outcome_of(
         _ if left < cluster.min_insync_replicas(topic) => Reason::TooFewInSync,
         _ => Reason::Other,
     };
+
     let has_lost =
         run.lost.iter().any(|((name, _), records)| **name == *partition.topic && *records > 0);
     // The out-of-sync replica would be elected, but its broker is stopped in this run.
@@ -561,19 +603,14 @@ fn outcome_of(
         && lost < kind.replicas.len()
         && cluster.allows_unclean_election(topic);
     let reason = if elects_uncleanly { Reason::UncleanElection } else { reason };
+
     let is_wiped = setup.question.how == FailureMode::Wipe && lost > 0;
     // Re-replication takes seconds here but hours in production, so waiting for it counts as
     // unavailable.
     let waits_for_copy = is_wiped && reason == Reason::TooFewInSync;
-    // Up to Kafka 2.6, request handlers block when a leader cannot write its ISR to ZooKeeper.
-    // Whether a handler remains free for this partition depends on the load on other partitions.
-    let mut victims = setup.experiment.losses[0].nodes.names().iter();
-    let blocks_handlers = !run.final_state.quorum
-        && victims.any(|node| cluster.brokers.iter().any(|broker| broker.name == *node))
-        && cluster
-            .brokers
-            .iter()
-            .any(|broker| broker.mechanisms().isr_write != IsrWrite::AlterPartition);
+
+    let blocks_handlers = may_block_handlers(setup, run);
+
     let Some(tested) =
         setup.experiment.topics.iter().find(|tested| tested.topic.name == topic.name)
     else {
@@ -586,6 +623,7 @@ fn outcome_of(
         let loses_records = elects_uncleanly || ((has_lost || is_wiped) && left == 0);
         return PartitionOutcome { loses_records, ..PartitionOutcome::of_writes(write, reason) };
     };
+
     let write = if run.started_clients.contains(&tested.producer) {
         effect_of(run.produce_waits.get(partition).into_iter().flatten())
     } else {
@@ -600,17 +638,35 @@ fn outcome_of(
     } else {
         OperationImpact::Stops
     };
+
     // Without retries, a request during a leader change fails, even if this run sent no request at
     // that moment.
     let never_retries =
         cluster.clients.producer.get("retries").is_some_and(|retries| retries.value == "0");
     let gives_up = run.giving_up.contains(&*tested.producer)
         || (never_retries && matches!(kind.replicas[0], ReplicaAfterFailure::Lost(_)));
+
     let stops = blocks_handlers || (waits_for_copy && setup.question.acks == Acks::All);
     let write = if stops { OperationImpact::Stops } else { write };
     let loses_records = has_lost || elects_uncleanly || (is_wiped && left == 0);
     let read = if blocks_handlers { OperationImpact::Stops } else { read };
     PartitionOutcome { write, read, loses_records, gives_up, reason }
+}
+
+/// Up to Kafka 2.6, request handlers block when a leader cannot write its ISR to ZooKeeper.
+/// Whether a handler remains free for a partition depends on the load on other partitions.
+fn may_block_handlers(setup: &Setup, run: &Measurement) -> bool {
+    let cluster = &setup.source.cluster;
+    !run.final_state.quorum
+        && setup.experiment.losses[0]
+            .nodes
+            .names()
+            .iter()
+            .any(|node| cluster.brokers.iter().any(|broker| broker.name == *node))
+        && cluster
+            .brokers
+            .iter()
+            .any(|broker| broker.mechanisms().isr_write != IsrWrite::AlterPartition)
 }
 
 fn outcome_for_metadata(experiment: &Experiment, run: &Measurement) -> PartitionOutcome {

@@ -80,11 +80,14 @@ impl ScaleModel {
             for (number, kind) in StandInKind::of_partitions(topic, subject_id) {
                 if let Some(stand_in) = kinds.get_mut(&kind) {
                     stand_in.only_partition = None;
+                    // A topic's partitions are consecutive, so comparing with the last label is
+                    // enough.
                     if stand_in.topics.last().is_none_or(|last| last != label) {
                         stand_in.topics.push(label.to_owned());
                     }
                     continue;
                 }
+
                 let name = stand_in_name(topic, tolerance, kinds.len() + 1, cluster);
                 let stand_in = StandIn {
                     topic: kind.topic(name, &ids, subject_id),
@@ -94,6 +97,7 @@ impl ScaleModel {
                 kinds.insert(kind, stand_in);
             }
         }
+
         let mut stand_ins: Vec<StandIn> = kinds.into_values().collect();
         // A topic with more replicas than there are brokers cannot be created.
         stand_ins.retain(|stand_in| stand_in.topic.partitions > 0);
@@ -136,6 +140,7 @@ impl StandInKind {
             let replicas = topic.replication_factor as usize;
             return vec![(None, Self { config, replicas, is_on_subject: true })];
         }
+
         let mut kinds = Vec::new();
         for (number, replicas) in &topic.assignment {
             let is_on_subject = subject.is_none_or(|id| replicas.contains(&id));
@@ -158,6 +163,7 @@ impl StandInKind {
             }
             ring.rotate_left(1);
         }
+
         Topic {
             name: name.parse().expect("the name is that of a topic, or generated"),
             partitions: assignment.len() as i32,
@@ -188,11 +194,13 @@ fn stand_in_name(
 /// Chooses at least `count` brokers: the subject, every voter, and then one of each kind in turn.
 fn kept_brokers(cluster: &Cluster, count: usize, subject: Option<&str>) -> Vec<String> {
     let nodes = NodeKinds::new(cluster);
-    let needed = cluster
+    let mut kept: Vec<String> = cluster
         .brokers
         .iter()
-        .filter(|broker| broker.is_controller() || Some(&*broker.name) == subject);
-    let mut kept: Vec<String> = needed.map(|broker| broker.name.clone()).collect();
+        .filter(|broker| broker.is_controller() || Some(&*broker.name) == subject)
+        .map(|broker| broker.name.clone())
+        .collect();
+
     let mut others: Vec<(usize, usize)> = Vec::new();
     for members in &nodes.members {
         let brokers = members.iter().filter(|node| nodes.ids[**node].is_some());
@@ -200,6 +208,7 @@ fn kept_brokers(cluster: &Cluster, count: usize, subject: Option<&str>) -> Vec<S
     }
     // Sorting by the position within a kind interleaves the kinds.
     others.sort_unstable();
+
     let running = others.into_iter().map(|(_, node)| &nodes.names[node]);
     for name in running.chain(cluster.brokers.iter().map(|broker| &broker.name)) {
         if kept.len() < count && !kept.contains(name) {

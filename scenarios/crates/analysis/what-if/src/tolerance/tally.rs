@@ -82,6 +82,7 @@ impl ImpactTally {
                 is_assumed: assumed.iter().any(|name| topic.name == *name),
             });
         }
+
         let mut groups: SortedMap<i32, Vec<String>> = SortedMap::new();
         if let Some(offsets) = subjects.iter().find(|subject| subject.kind == SubjectKind::Groups) {
             let configured =
@@ -93,6 +94,7 @@ impl ImpactTally {
                     .push(group.clone());
             }
         }
+
         if options.topics.is_empty() {
             subjects.push(MatrixSubject::metadata(if cluster.brokers.is_empty() {
                 "ZooKeeper operations"
@@ -100,6 +102,7 @@ impl ImpactTally {
                 "admin commands"
             }));
         }
+
         let tolerated_outage_ms =
             options.longest_outage.map_or(u64::MAX, |pause| pause.as_millis());
         Self {
@@ -129,6 +132,8 @@ impl ImpactTally {
         {
             return;
         }
+
+        // Any outage counts for the cell, but only an intolerable one is listed as an impact below.
         let effect = &mut self.effects.last_mut().expect("`begin_column` was called")[subject];
         effect.stops_writing |= write == OperationImpact::Stops;
         effect.stops_reading |= read == OperationImpact::Stops;
@@ -139,12 +144,14 @@ impl ImpactTally {
         if effect.example.as_ref().is_none_or(|(worst, _)| severity > *worst) {
             effect.example = Some((severity, Example { loss: self.loss, subject, partition }));
         }
+
         let pause_ms = write.pause_ms().max(read.pause_ms());
         self.longest_ms = self.longest_ms.max(pause_ms);
         let stops = write.max(read) == OperationImpact::Stops;
         if !stops && !loses_records && !gives_up && pause_ms <= self.tolerated_outage_ms {
             return;
         }
+
         let MatrixSubject { name, kind, .. } = &self.subjects[subject];
         if self.impacts.last().is_none_or(|last| last.subject != *name) {
             self.impacts.push(SubjectImpact::new(name.clone()));
@@ -157,10 +164,13 @@ impl ImpactTally {
             (&mut entry.give_up_records, gives_up && !stops),
             (&mut entry.outage_too_long, pause_ms > self.tolerated_outage_ms && !stops),
         ] {
+            // A topic with unknown placement is added once per possible placement, always as
+            // `None`.
             if applies && list.last() != Some(&partition) {
                 list.push(partition);
             }
         }
+
         if stops && !entry.reasons.contains(&reason) {
             entry.reasons.push(reason);
         }
@@ -193,6 +203,7 @@ impl ImpactTally {
     /// same replication settings and the same single-failure types have a lasting impact on them.
     pub fn finish(self, columns: &[Column]) -> (Vec<MatrixSubject>, Vec<MatrixRow>) {
         assert_eq!(columns.len(), self.effects.len(), "every column was tallied");
+
         let mut alike: SortedMap<_, Vec<usize>> = SortedMap::new();
         let smallest =
             columns.iter().map(|column| column.class.size).filter(|size| *size > 0).min();
@@ -208,6 +219,7 @@ impl ImpactTally {
                     ]);
                 }
             }
+
             let key = RowKey {
                 kind: subject.kind,
                 strength: survived.iter().filter(|survives| **survives).count(),
@@ -218,6 +230,7 @@ impl ImpactTally {
             };
             alike.entry(key).or_default().push(index);
         }
+
         let mut rows = Vec::new();
         for subjects in alike.into_values() {
             let cells = columns
@@ -245,6 +258,7 @@ impl ImpactTally {
                 cell.example = Some(example.clone());
             }
         }
+
         for loss in &column.losses {
             let impacts: Vec<&SubjectImpact> =
                 loss.impacts.iter().filter(|entry| names.contains(&*entry.subject)).collect();

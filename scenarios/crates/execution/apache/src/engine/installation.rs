@@ -54,6 +54,7 @@ impl Installation {
         if let Some(installed) = releases.get(&(version, jars.is_some())) {
             return Ok(installed.clone());
         }
+
         let on_download = || eprintln!("downloading Kafka {version} with Maven");
         let mut distribution = Distribution::get(version, &self.sandbox, &on_download)?;
         jvm::add_classes(&mut distribution, &self.sandbox)?;
@@ -61,6 +62,7 @@ impl Installation {
             distribution.prefer_jars_in(directory, &self.sandbox)?;
         }
         let jvm = Jvm::new(distribution)?;
+
         let installed = Arc::new(InstalledRelease {
             version,
             jvm,

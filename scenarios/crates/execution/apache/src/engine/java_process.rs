@@ -88,11 +88,13 @@ impl JavaProcess {
         if run.has_failed {
             return Err(Termination::Escaped("was stopped, because the engine failed".to_owned()));
         }
+
         let Self { process, monitor, .. } = self;
         let (process, version) = match process {
             Some(process) => process,
             None => process.insert(run.start(&monitor.node, &monitor.program, cx)?),
         };
+
         let now = cx.now();
         let wall_time = cx.wall_time();
         let result = process.handle(input, cx, &mut |activity, disk| {
@@ -101,6 +103,8 @@ impl JavaProcess {
         for event in monitor.events.drain(..) {
             cx.emit(event);
         }
+
+        // The CPU time is sampled at intervals, and a last time when the process ends.
         if now >= self.measure_at || result.is_err() {
             let added = process.cpu_time().saturating_sub(self.counted_cpu_time);
             self.counted_cpu_time += added;
@@ -177,6 +181,7 @@ impl Monitor {
             }
             _ => {}
         }
+
         let messages = self.connections.messages(activity);
         let mut gaps = Vec::new();
         let mut observed = Observed {
@@ -198,6 +203,7 @@ impl Monitor {
                 observer.on_message(message, &mut observed);
             }
         }
+
         if run.doubt.is_none()
             && let Some(gap) = gaps.first()
         {

@@ -90,12 +90,14 @@ impl JavaLaunch {
         self.set("cnxTimeout", config.cnx_timeout.as_millis());
         self.set("extendedTypesEnabled", config.extended_types_enabled);
         self.set("admin.enableServer", false);
+
         if let Some((host, port)) = config.client_port_address.as_deref().and_then(split_host_port)
         {
             self.set("clientPortAddress", host);
             self.set("clientPort", port);
             self.listener_names.insert(port, "client");
         }
+
         for (id, server) in &config.servers {
             let role = if server.is_observer { "observer" } else { "participant" };
             let ports = format!("{}:{}", server.quorum_port, server.election_port);
@@ -105,10 +107,12 @@ impl JavaLaunch {
                 self.listener_names.insert(server.election_port, "election");
             }
         }
+
         let myid = format!("{}/myid", config.data_dir);
         if disk.file_len(&myid).is_none() {
             self.commands.push(format!("write\t{myid}\t{}", config.id.0));
         }
+
         self.commands.extend([
             format!("property\treadonlymode.enabled\t{}", config.read_only_mode_enabled),
             format!("snap-count\t{}", config.snap_count),
@@ -120,18 +124,22 @@ impl JavaLaunch {
         for (key, value) in config.originals.iter().filter(|(key, _)| !is_withheld(key)) {
             self.set(key, value);
         }
+
         // The default of 128 MB would be most of a broker's memory.
         let threads = self.settings.get("log.cleaner.threads").and_then(|count| count.parse().ok());
         let buffer_bytes = threads.unwrap_or(1_u64).max(2) * CLEANER_BUFFER_BYTES_PER_THREAD;
         self.set("log.cleaner.dedupe.buffer.size", buffer_bytes);
+
         self.set("log.dirs", &config.log_dir);
         if !config.zookeeper_connect.is_empty() {
             self.set("zookeeper.connect", &config.zookeeper_connect);
         }
+
         // The simulated network has only IPv4.
         if let Some(listeners) = self.settings.get_mut("listeners") {
             *listeners = listeners.replace("[::]", "");
         }
+
         // Every listener keeps its name, but uses neither TLS nor SASL.
         const PROTOCOLS: &str = "listener.security.protocol.map";
         let mut protocols = BTreeSet::from(["PLAINTEXT:PLAINTEXT".to_owned()]);

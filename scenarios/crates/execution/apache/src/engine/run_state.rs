@@ -89,6 +89,7 @@ impl RunState {
         let installed = self.installation.install(release, &self.cluster);
         let installed = installed
             .map_err(|error| Termination::Escaped(format!("cannot start: {}", error.message)))?;
+
         let seed = cx.rng("java").next_u64().cast_signed();
         let disk = cx.disk().contents().expect("the disk is simulated");
         let mut launch = JavaLaunch::of(program, disk, &self.setup);
@@ -100,16 +101,19 @@ impl RunState {
             let remark = "Kafka's minimum segment size of 1 MiB was lifted for this scenario";
             self.remarks.insert(remark.to_owned());
         }
+
         if let Program::ZooKeeper(_) = program {
             let actual = installed.jvm.distribution.zookeeper_version();
             self.zookeeper_version = actual.map(str::to_owned);
         }
+
         self.processes_started += 1;
         let input = format!(
             "seed\t{seed}\nproperty\trehearsal.process\t{}\n{}\n",
             self.processes_started,
             launch.commands.join("\n")
         );
+
         let (name, known_names) = names_of(node, &self.cluster);
         let settings = Bytes::from(properties::format_file(&launch.settings));
         let host = Host {

@@ -25,9 +25,11 @@ pub fn check(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
         }
         found.extend(clients::unsupported(&client));
     }
+
     for step in plan.steps.iter().filter(|step| !is_supported(step)) {
         found.push(format!("step `{}`", step.id));
     }
+
     let expect = &plan.expectations;
     let windowed = expect.eventually.iter().chain(&expect.always).chain(&expect.never);
     for stated in windowed.map(|(stated, _)| stated).chain(&expect.finally) {
@@ -35,6 +37,7 @@ pub fn check(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
             found.push(format!("expectation `{}`", stated.text));
         }
     }
+
     found.dedup();
     if found.is_empty() {
         return Ok(());
@@ -56,6 +59,7 @@ fn unsupported_setup(plan: &Plan, cluster: &Cluster) -> Vec<String> {
     // Records are identified by their content, which includes the producer's timestamp.
     let replaces_timestamps =
         plan.not_simulated.iter().any(|limit| matches!(limit, NotSimulated::LogAppendTime { .. }));
+
     let features = [
         (replaces_timestamps, "`LogAppendTime`"),
         (!plan.is_faithful(), "mechanism overrides or injected bugs"),

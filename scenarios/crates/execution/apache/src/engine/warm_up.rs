@@ -25,6 +25,7 @@ pub fn snapshot(jvm: &Jvm, is_kraft: bool, sandbox: &Sandbox) -> Result<Snapshot
         ..jvm.host()
     };
     let process = Cell::new(Some(jvm.spawn(host, sandbox)?));
+
     let mut world = World::new(0);
     world.record_only_exits();
     let host = world.add_host(HostSpec::simple(HOST));
@@ -33,6 +34,7 @@ pub fn snapshot(jvm: &Jvm, is_kraft: bool, sandbox: &Sandbox) -> Result<Snapshot
     let change = ClockFault::Step { micros: -TIME_MAX.as_micros().cast_signed() };
     world.apply(&Fault::Clock { node, change });
     world.apply(&Fault::Boot { node });
+
     while let Some(step) = world.step_until(Instant::ZERO + TIME_MAX) {
         assert_eq!(step.panicked, None);
         if let Some(machine) = world.machine_mut(node)
@@ -41,6 +43,7 @@ pub fn snapshot(jvm: &Jvm, is_kraft: bool, sandbox: &Sandbox) -> Result<Snapshot
             return Ok(machine.process.take().expect("the process is running").into_snapshot());
         }
     }
+
     let reason = world.exit_of(node).map_or("does not finish", |(_, reason)| reason);
     Err(Termination::Escaped(format!("{reason} (during its warm-up, which --cold-start skips)")))
 }

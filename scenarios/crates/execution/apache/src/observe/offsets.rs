@@ -36,6 +36,7 @@ pub fn commit_of(request: &Request, names: &TopicNames) -> Option<OffsetCommit> 
             })
         }};
     }
+
     match request {
         Request::OffsetCommit(body) => read!(body),
         Request::TxnOffsetCommit(body) => read!(body),
@@ -61,6 +62,7 @@ pub fn fetched(
             }
         }
     }
+
     // Since version 8, the topics are listed by group instead.
     for group in response.groups.iter().filter(|group| group.error_code == error::NONE) {
         for topic in &group.topics {

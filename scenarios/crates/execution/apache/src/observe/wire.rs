@@ -97,9 +97,12 @@ impl KafkaConnections {
             }
             _ => return Vec::new(),
         };
+
         let Some(connection) = self.0.get_mut(&conn) else { return Vec::new() };
         let is_server = connection.is_server;
         let mut messages = Vec::new();
+
+        // A server receives requests, and a client sends them.
         if is_received == is_server {
             connection.decoder.push_from_client(bytes);
             while let Ok(Some(frame)) = connection.decoder.next_request() {

@@ -152,6 +152,7 @@ impl DependencyConnection {
                 }
             }
         }
+
         if matches!(self.state, State::Idle)
             && !reaction.closes
             && let Some(call) = self.next_call(now)
@@ -194,6 +195,7 @@ impl DependencyConnection {
                     ));
                     return None;
                 };
+
                 let request = request?;
                 let path = request.path.split('?').next().unwrap_or_default();
                 let name = format!(
@@ -220,6 +222,7 @@ impl DependencyConnection {
                 self.dependency.protocol != Protocol::Registry && call.http.is_none();
             call.fault = journal.add_call(self.process, &target, summary, &call.bytes, now);
         }
+
         self.state = State::Stuck;
         match call.fault {
             Some(CallAction::KillBefore) => return Some(now),
@@ -240,6 +243,7 @@ impl DependencyConnection {
             }
             None | Some(CallAction::KillAfter | CallAction::LoseResponse) => {}
         }
+
         let address = match &self.dependency.server {
             DependencyServer::Real(address) => address,
             DependencyServer::Stub(body) => {
@@ -257,6 +261,7 @@ impl DependencyConnection {
                 return self.complete(call, now);
             }
         };
+
         if self.upstream.is_none() {
             match Upstream::connect(address) {
                 Ok(upstream) => self.upstream = Some(upstream),
@@ -265,6 +270,7 @@ impl DependencyConnection {
                 }
             }
         }
+
         self.upstream.as_mut()?.send(&call.bytes);
         self.patient_polls = PATIENT_POLLS;
         let patience = self.patience_for(&call);

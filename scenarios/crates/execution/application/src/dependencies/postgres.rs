@@ -199,6 +199,7 @@ fn summarize_query(sql: &str) -> CallSummary {
     if statements.len() <= 1 {
         return summarize(sql);
     }
+
     let mut names = Vec::new();
     let mut kinds = Vec::new();
     for statement in &statements {
@@ -235,6 +236,7 @@ fn summarize(sql: &str) -> CallSummary {
         .flat_map(|line| line.split([' ', '\t', '(', ')', ';', ',']))
         .filter(|word| !word.is_empty());
     let command = words.next().unwrap_or("ping").to_uppercase();
+
     let mut has_into = false;
     if !matches!(command.as_str(), "UPDATE" | "COPY" | "CALL") {
         for word in words.by_ref() {
@@ -244,6 +246,7 @@ fn summarize(sql: &str) -> CallSummary {
             }
         }
     }
+
     let Some(table) = words.next() else {
         let kind = match command.as_str() {
             "SELECT" => CallKind::BareSelect,
@@ -252,6 +255,7 @@ fn summarize(sql: &str) -> CallSummary {
         };
         return CallSummary { name: command, kind };
     };
+
     let table = table.replace('"', "");
     let name = format!("{command} {table}");
     let kind = match command.as_str() {
@@ -280,6 +284,7 @@ impl PostgresSession {
     /// Takes the client's messages up to the first one after which it can expect a response.
     pub fn next_call(&mut self, sent: &mut BytesMut) -> Option<PostgresCall> {
         if !self.has_started {
+            // A startup message has a length, but no type.
             let size = u32::from_be_bytes(*sent.first_chunk()?) as usize;
             let body = sent.get(4..size)?;
             self.has_started = !ENCRYPTION_REQUESTS.iter().any(|code| code == body);
@@ -290,6 +295,7 @@ impl PostgresSession {
             let summary = Some(CallSummary::control("connect"));
             return Some(PostgresCall::Request { summary, bytes });
         }
+
         let mut length = 0;
         let mut results = 0;
         let mut summary = None;
@@ -354,6 +360,7 @@ impl PostgresSession {
                 }
                 _ => false,
             };
+
             let mut bytes = received.split_to(size);
             // BackendKeyData is random, and only serves to cancel a query.
             if kind == backend::KEY_DATA {

@@ -86,6 +86,7 @@ impl Registry {
                         ..RegisteredSchema::new("PROTOBUF", &file.text, references.collect())
                     }
                 };
+
                 let (root, imports) = files.files.split_last().expect("a file set has a root file");
                 let mut known = BTreeMap::new();
                 // Clients bundle the well-known types.
@@ -132,6 +133,7 @@ impl Registry {
         let (segments, query) = split_target(target);
         let decoded: Vec<_> = segments.into_iter().map(percent_decode).collect();
         let segments: Vec<_> = decoded.iter().map(String::as_str).collect();
+
         Ok(match (method, &segments[..]) {
             ("GET", []) => json!({}),
             ("GET", ["schemas", "types"]) => json!(["JSON", "PROTOBUF", "AVRO"]),

@@ -70,6 +70,7 @@ impl EnsembleChoice {
         let Ok(connect) = connect.parse::<ConnectString>() else {
             return Self { candidates: Vec::new(), seed };
         };
+
         let chroot = connect.chroot().map(ToString::to_string).unwrap_or_default();
         let mut by_ensemble: SortedMap<usize, (ClusterRoot, Vec<&str>)> = SortedMap::new();
         for address in connect.servers() {
@@ -81,6 +82,7 @@ impl EnsembleChoice {
             let (_, addresses) = by_ensemble.entry(ensemble).or_insert((root, Vec::new()));
             addresses.push(address);
         }
+
         let mut candidates = Vec::new();
         for (root, addresses) in by_ensemble.into_values() {
             candidates.push((root, format!("{}{chroot}", addresses.join(","))));

@@ -128,6 +128,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         file_open_time: FILE_OPEN_TIME,
         work_time: cluster.hardware.work_time,
     });
+
     let mut hosts: SortedMap<&str, HostId> = SortedMap::new();
     for host in &cluster.hosts {
         let networks =
@@ -135,6 +136,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         let spec = HostSpec { name: host.name.clone(), networks: networks.collect() };
         hosts.insert(&host.name, world.add_host(spec));
     }
+
     let mut deployment = Deployment {
         network: ClientNetwork::new(&mut world, cluster, &hosts),
         world,
@@ -169,11 +171,13 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         observed_cluster: ObservedCluster::default(),
         processes: ProcessFactory::new(processes, plan),
     };
+
     for zookeeper in &cluster.zookeepers {
         deployment.add_server(zookeeper, plan, hosts[&*zookeeper.host]);
     }
     deployment.open_secure_ports(cluster, &hosts);
     deployment.observe_ensembles(plan);
+
     for node in cluster.brokers.iter().chain(&cluster.controllers) {
         deployment.add_kafka_node(node, plan, hosts[&*node.host]);
     }
@@ -182,6 +186,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
             deployment.world.set_disk_size(deployment.nodes[&broker.name], volume.usable);
         }
     }
+
     if cluster.is_kraft() {
         deployment.history.kafka.hand_metadata_to(MetadataOwner::KRaft);
     }
@@ -194,6 +199,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     if !deployment.processes.is_real() {
         deployment.set_start_times(cluster);
     }
+
     for client in &plan.clients {
         let node = match client.kafka_config(deployment.release) {
             Some(config) => deployment.add_kafka_client(config),
@@ -205,6 +211,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         deployment.add_application(application);
     }
     deployment.add_admins(plan);
+
     deployment.notices.extend(cluster.not_deployed.iter().cloned());
     deployment.notices.remove_duplicates();
     deployment
@@ -284,6 +291,7 @@ impl Deployment {
         let config = self.server_config(zookeeper, plan);
         let sid = config.as_ref().map(|config| config.id).unwrap_or_default();
         let is_startable = config.is_ok();
+
         let config = Rc::new(RefCell::new(config));
         let node = self.add_node(name, host, {
             let config = config.clone();
@@ -295,6 +303,7 @@ impl Deployment {
                 Err(why) => Node::FailsToStart(why.clone()),
             }
         });
+
         self.history.servers.insert(node, ObservedZkServer::new(name, sid, 0));
         if is_startable && let Some(container) = zookeeper.container {
             self.containers.insert(node, container);
@@ -347,6 +356,7 @@ impl Deployment {
                 let (host, _) = self.world.resolve(here, &address)?;
                 index.find(*sid, host, &self.world)
             });
+
             let server = self.history.servers.get_mut(&listed.node);
             let server = server.expect("every listed server is observed");
             server.sid = config.id;
@@ -413,6 +423,7 @@ impl Deployment {
                 self.notices.push(format!("Kafka {release}, not modelled: {what}"));
             }
         }
+
         let mut config = config?;
         config.kraft_mechanisms =
             plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(release));
@@ -424,6 +435,7 @@ impl Deployment {
         }
         config.old_bytes = Arc::clone(&self.existing_data);
         config.stop_time = self.changes.first.hardware.broker_stop_time;
+
         let found = self.network.zookeepers_at(&self.world, host, &config.zookeeper_connect);
         let servers = &self.history.servers;
         let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
@@ -490,6 +502,7 @@ impl Deployment {
                 self.history.kafka.limits.add_broker_config(config);
             }
         }
+
         let id = match &config {
             Ok((config, _)) => config.id,
             Err(_) => broker.id().map_or(BrokerId::NONE, BrokerId),
@@ -504,7 +517,9 @@ impl Deployment {
         let log_dir =
             config.as_ref().map_or("", |(config, _)| config.log_dir.trim_end_matches('/'));
         let log_dir = log_dir.to_owned();
+
         let generated_id = self.generated_ids.add(broker, id);
+        // Each start reads the shared config, so that a change takes effect at the next restart.
         let config = Rc::new(RefCell::new(config));
         let node = self.add_node(name, host, {
             let name = name.clone();
@@ -532,6 +547,7 @@ impl Deployment {
                 Err(why) => Node::FailsToStart(why.clone()),
             }
         });
+
         if let Some(config) = kraft_config {
             if is_observed && broker.is_controller() {
                 self.history.kafka.add_controller(node, name, &config);
@@ -543,6 +559,7 @@ impl Deployment {
             let address = if config.is_controller { config.advertised_address } else { None };
             self.kraft_nodes.add(node, format, address);
         }
+
         if !broker.is_broker() {
             self.controllers.push(node);
         } else if is_observed {
@@ -553,6 +570,7 @@ impl Deployment {
             self.observed_cluster.add_foreign_broker(broker.client_address());
             self.history.kafka.has_foreign_brokers = true;
         }
+
         if is_startable && let Some(container) = broker.container {
             self.containers.insert(node, container);
         }
@@ -676,8 +694,7 @@ impl Deployment {
 
     /// Whether a client can reach a broker at the broker's advertised address.
     pub(crate) fn is_advertised_to(&self, client: NodeId, broker: NodeId) -> bool {
-        let mut addresses = self.network.broker_addresses.iter();
-        addresses.any(|address| {
+        self.network.broker_addresses.iter().any(|address| {
             self.world.listener_at(client, address).is_some_and(|(to, _)| to == broker)
         })
     }
@@ -723,6 +740,7 @@ impl Deployment {
             }
             _ => return,
         };
+
         self.reach_loopback_controllers(self.world.host_of(node));
         self.admin_tools.of_steps.push((index, node));
     }
@@ -836,6 +854,7 @@ impl Deployment {
             self.network.broker_addresses.clone(),
             self.release,
         ));
+
         for (instance, name) in (1..).zip(application.nodes()) {
             let host = self.network.add_client_host(&mut self.world, &name);
             let site = site.clone();
@@ -850,6 +869,7 @@ impl Deployment {
             self.containers.insert(node, container);
             self.application.instances.push(node);
         }
+
         if let Some(config) = feeder::config(application, None, false, self.release) {
             self.application.feeder = Some(self.add_kafka_client(ClientConfig {
                 id: format!("input of {}", application.name),
@@ -860,6 +880,7 @@ impl Deployment {
                 injected_bugs: SortedSet::new(),
             }));
         }
+
         self.application.site = Some(site);
         self.history.has_guests = true;
     }

@@ -131,6 +131,7 @@ impl Deployment {
         if self.changes.servers.get(&node).is_some_and(|server| !server.is_applied) {
             self.reconfigure_server(node, plan);
         }
+
         if let Some(kafka_node) = self.changes.nodes.get(&node)
             && let Ok((config, _)) = &mut *kafka_node.config.borrow_mut()
         {
@@ -142,6 +143,7 @@ impl Deployment {
             }
             self.history.broker_starts(node, config);
         }
+
         if !self.changes.moving.remove(&node) {
             return None;
         }

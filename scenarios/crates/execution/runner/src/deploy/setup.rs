@@ -57,6 +57,7 @@ impl SetupPhase {
                 first + tools.len()
             }
         };
+
         if next == creators.len() {
             *self = Self::Done;
             return Some(SetupStep::StartClients);

@@ -62,11 +62,13 @@ fn difference(topic: &Topic, kafka: &KafkaState) -> Option<String> {
     let Some(actual) = kafka.topics.get(topic.name.as_str()).filter(|actual| actual.exists) else {
         return Some("does not exist when the clients start".to_owned());
     };
+
     let declared = topic.partitions;
     let count = actual.assignment.len();
     if usize::try_from(declared) != Ok(count) {
         return Some(format!("has a partition count of {count} instead of {declared}"));
     }
+
     for (number, replicas) in actual.assignment.iter() {
         let ids: Vec<i32> = replicas.iter().map(|BrokerId(id)| *id).collect();
         let factor = topic.replication_factor;
@@ -81,6 +83,7 @@ fn difference(topic: &Topic, kafka: &KafkaState) -> Option<String> {
             _ => {}
         }
     }
+
     for (key, value) in &topic.config {
         if kafka.topic_config(&topic.name, key) != Some(value.trim()) {
             return Some(format!("lacks {key}={value}"));

@@ -164,6 +164,7 @@ impl Evaluator {
             if self.is_cut_short {
                 return;
             }
+
             let history = &deployment.history;
             let name = failure.invariant.name;
             let Some(failure) = self.metadata_loss.evaluate(failure, at, history) else {
@@ -174,6 +175,7 @@ impl Evaluator {
                 log.add_violation(failure, at, is_event);
                 continue;
             }
+
             let anomaly = failure.anomaly.as_ref();
             let attribution =
                 Attribution::find(anomaly, &failure.subjects, &self.known, deployment);
@@ -346,6 +348,7 @@ impl Evaluator {
         if let Some(reason) = undecided_recovery {
             inconclusive.push(reason);
         }
+
         let exemptions = self.recovery.exemptions();
         Evaluation { expectations, exemptions, losses, metadata_loss, inconclusive }
     }
@@ -430,12 +433,14 @@ impl Evaluator {
         if deployment.brokers.is_empty() || has_violation || self.is_cut_short {
             return Vec::new();
         }
+
         let end = deployment.world.now();
         // The simulation cannot advance without the test that drives the guests, so nothing can be
         // read back.
         if !deployment.guests.is_empty() {
             return read_back::exempt_periods(log, deployment, end);
         }
+
         // The read-back updates the history, but the report describes the end of the scenario.
         let history_at_end = deployment.history.clone();
         let Self { invariants, known, .. } = self;
@@ -445,6 +450,7 @@ impl Evaluator {
         if let Some(reason) = read_back::unexplained_gap(client, deployment, &self.known, log) {
             inconclusive.push(reason);
         }
+
         let exempt_periods = read_back::exempt_periods(log, deployment, end);
         deployment.history = history_at_end;
         exempt_periods
@@ -469,6 +475,7 @@ fn unfinished_steps(
                 inconclusive.push(InconclusiveKind::RollUnfinished.with(message));
             }
         }
+
         let may_miss = step.is_best_effort
             && (has_recovered
                 || matches!(
@@ -480,6 +487,7 @@ fn unfinished_steps(
                 format!("step `{}` was never executed: its trigger did not fire", step.id);
             inconclusive.push(InconclusiveKind::StepNotExecuted.with(message));
         }
+
         if let Some(firings) = steps.firings.get(&step.id)
             && let Some(times) = plan.repetitions.get(&step.id)
             && (firings.len() as u64) < *times

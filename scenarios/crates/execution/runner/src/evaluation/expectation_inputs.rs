@@ -92,6 +92,7 @@ impl ExpectationTracker {
     pub fn sample_health(&mut self, now: Instant, view: &ClusterView<'_>) {
         let Some(recovery) = &view.plan.expectations.recovery else { return };
         self.next_sample_at = now + CHECK_INTERVAL;
+
         let nodes = recovery.nodes.resolve(view).into_iter().collect();
         let mut shortfalls = goal_state::shortfalls(view, &nodes);
         // The impact has the exact times of these outages.
@@ -100,6 +101,7 @@ impl ExpectationTracker {
             !matches!(shortfall.part, GoalPart::Client { is_outage: true, .. })
         });
         let has_outage = shortfalls.len() < count;
+
         let last_step_at = self.recovery.last_step_at();
         let absences = outages::absences(view.plan, view.deployment);
         let health = if !shortfalls.is_empty() {
@@ -114,6 +116,7 @@ impl ExpectationTracker {
             Health::Healthy
         };
         self.recovery.observe(now, health);
+
         if recovery.ends_run {
             let is_stable = self.recovery.is_stable(now) && !has_outage;
             let is_due = self.recovery.is_due(now, &self.firings, view.plan);
@@ -150,6 +153,7 @@ impl ExpectationTracker {
         let mut results = ExpectationResults::default();
         self.sample_health(end, view);
         self.recovery.finish(plan, &self.firings, impact, end, &mut results);
+
         expectations::outages::evaluate(
             plan,
             &self.firings,
@@ -158,6 +162,7 @@ impl ExpectationTracker {
             |outage| outages::error_without_success(outage, plan, deployment),
             &mut results,
         );
+
         let activity = ClientActivity {
             absences: outages::absences(plan, deployment),
             missed_faults: outages::missed_faults(plan, deployment),

@@ -160,6 +160,7 @@ impl Shortfalls {
                 );
             }
         }
+
         if !is_kraft
             && !view.plan.brokers.is_empty()
             && view.controller().is_none_or(|name| !nodes.contains(&name))
@@ -173,6 +174,7 @@ impl Shortfalls {
             if view.is_being_deleted(&partition.topic) {
                 continue;
             }
+
             let isr = view.isr(&partition);
             let replicas = view.replicas(&partition);
             if let Some(leader) = view.partition_leader(&partition)
@@ -191,6 +193,7 @@ impl Shortfalls {
                 }
                 continue;
             }
+
             let text = message!("goal-leader", "{partition} has no leader");
             let anomaly = Some(Anomaly::NoLeader(partition.clone()));
             self.add_part(GoalPart::Leader(partition), "no-partition-leader", anomaly, text);
@@ -211,6 +214,7 @@ impl Shortfalls {
                 );
                 continue;
             }
+
             for number in topic.reassignments.keys() {
                 let partition = TopicPartition::new(name.clone(), *number);
                 // A target replica that is listed as not in sync is the reason.
@@ -276,6 +280,8 @@ impl Shortfalls {
         let history = &view.deployment.history;
         let mut unavailable = outages::unavailable_now(view);
         let outage_count = unavailable.len();
+
+        // A producer with acks=0 waits for nothing, so it can lose records without an outage.
         for client in &history.kafka.clients {
             let since = history.now - ACKS_ZERO_LOSS_TIME;
             if !history.kafka.partitions_losing_records(client, since, history.now).is_empty()
@@ -285,6 +291,7 @@ impl Shortfalls {
                 unavailable.push((name, format!("produce({name})")));
             }
         }
+
         for (index, (client, service)) in unavailable.into_iter().enumerate() {
             if is_finished(client, view.deployment) {
                 continue;
@@ -295,6 +302,7 @@ impl Shortfalls {
             {
                 continue;
             }
+
             let part = GoalPart::Client {
                 name: client.to_owned(),
                 service: service.clone(),
@@ -363,6 +371,7 @@ pub(crate) fn undetected_fault(
     let (_, longest_lag) = limits.replica_lag_max;
     let lag_time = longest_lag.saturating_mul(3).divided_by(2);
     let detection_time = limits.max_failover_time().max(lag_time);
+
     let servers: Vec<NodeId> = nodes.iter().map(|name| view.deployment.nodes[name]).collect();
     let involved = [&servers[..], clients].concat();
     for fault in history.faults.active().filter(|fault| history.now < fault.from + detection_time) {
@@ -377,6 +386,7 @@ pub(crate) fn undetected_fault(
             return Some(name.to_owned());
         }
     }
+
     if history.now >= from + detection_time {
         return None;
     }

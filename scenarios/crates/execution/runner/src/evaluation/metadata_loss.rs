@@ -63,6 +63,7 @@ impl MetadataLoss {
             if let Some(allowed) = &mut self.allowed {
                 allowed.at.get_or_insert(duration(at.as_micros()));
             }
+
             let message = message!(
                 "metadata-wiped",
                 "{leader} leads without the committed metadata, because a majority of the quorum \

@@ -38,6 +38,7 @@ impl ReadBack<'_> {
         let end = self.now();
         let mut failures = Vec::new();
         let mut found = self.read_once(client);
+
         let limits = &self.deployment.history.kafka.limits;
         let failover_time = limits.max_failover_time();
         let limit = failover_time + limits.socket_timeout;
@@ -47,6 +48,7 @@ impl ReadBack<'_> {
         {
             found = self.read_again(client);
         }
+
         // A broker may merely lag, so a stale response counts only if every retry repeats it.
         let mut outdated = self.invariants.take_stale_responses();
         while self.should_continue(&mut found, &mut failures) && !outdated.is_empty() {
@@ -64,6 +66,7 @@ impl ReadBack<'_> {
                 }
                 break;
             }
+
             found = self.read_again(client);
             let earlier = std::mem::replace(&mut outdated, self.invariants.take_stale_responses());
             outdated
@@ -102,8 +105,11 @@ impl ReadBack<'_> {
         let mut partitions =
             unread.iter().filter_map(|name| kafka.find_partition(&name.topic, name.partition));
         partitions.any(|partition| {
-            let mut electable = partition.isr.iter().chain(&partition.elr);
-            electable.any(|broker| world.is_up(kafka.broker(*broker).node))
+            partition
+                .isr
+                .iter()
+                .chain(&partition.elr)
+                .any(|broker| world.is_up(kafka.broker(*broker).node))
         })
     }
 
@@ -142,6 +148,7 @@ impl ReadBack<'_> {
             if let Some(panic) = step.panicked.clone() {
                 return vec![panic_failure(world.name_of(node), &panic)];
             }
+
             let events = world.take_events();
             history.now = at;
             for event in &events {
@@ -166,6 +173,7 @@ impl ReadBack<'_> {
                     }
                 }
             }
+
             world.recycle_events(events);
             if has_exited {
                 history.process_exited(node);
@@ -174,6 +182,7 @@ impl ReadBack<'_> {
                 }
             }
         }
+
         world.advance_to(until);
         failures
     }
@@ -191,6 +200,7 @@ pub(crate) fn unexplained_gap(
     let kafka = &history.kafka;
     let world = SimWorldQuery(world);
     let quorum_leader = history.quorum_leader(&world)?;
+
     let can_serve = |node: NodeId| {
         world.is_healthy(node)
             && deployment.is_advertised_to(client, node)
@@ -199,6 +209,7 @@ pub(crate) fn unexplained_gap(
             && kafka.broker_on(node).is_some_and(|broker| broker.is_serving)
             && (node == quorum_leader || world.has_healthy_connection(node, quorum_leader))
     };
+
     let message = match &log.unread {
         None => {
             let broker = kafka.brokers.iter().find(|broker| can_serve(broker.node))?;
@@ -241,13 +252,16 @@ pub(crate) fn exempt_periods(
     const LOG_INVARIANTS: [&str; 3] =
         ["log-has-what-was-written", "compaction-keeps-latest", "exactly-once"];
     const GROUP_INVARIANTS: [&str; 1] = ["group-offsets-as-committed"];
+
     let Some(partitions) = &log.unread else {
         return vec![not_read(None, &[&LOG_INVARIANTS[..], &GROUP_INVARIANTS].concat(), end)];
     };
+
     let mut all = Vec::new();
     for name in partitions {
         all.push(not_read(Some(name.to_string()), &LOG_INVARIANTS, end));
     }
+
     let kafka = &deployment.history.kafka;
     for group in kafka.readers.iter().filter(|reader| reader.is_group) {
         let Some(partition) = kafka.offsets_partition(&group.name) else { continue };
@@ -256,6 +270,7 @@ pub(crate) fn exempt_periods(
             all.push(not_read(Some(group.name.to_string()), &GROUP_INVARIANTS, end));
         }
     }
+
     if !log.undecided_invariants.is_empty() {
         let reason = "a faulted broker responded to the read-back, so the response may be stale";
         let invariants = log.undecided_invariants.iter().copied().collect();

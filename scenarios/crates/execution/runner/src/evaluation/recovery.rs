@@ -85,12 +85,15 @@ impl RecoveryTracker {
         let Some(phase) = &view.plan.expectations.recovery_phase else {
             return Vec::new();
         };
+
         let recovery = &phase.goal;
         self.next_check_at = now + CHECK_INTERVAL;
         let Some(from) = time_of(&recovery.within.from, view).filter(|from| *from <= now) else {
             return Vec::new();
         };
         let to = time_of(&recovery.within.to, view).unwrap_or(Instant::NEVER);
+
+        // A window that has moved starts a new attempt.
         self.attempt.take_if(|attempt| attempt.from != from);
         let attempt = self
             .attempt
@@ -98,6 +101,7 @@ impl RecoveryTracker {
         if attempt.is_decided {
             return Vec::new();
         }
+
         let goal = OwedRecovery::compare(view, recovery.nodes.resolve(view), from, known);
         attempt.observe(goal, to, view);
         self.ends_run = recovery.ends_run
@@ -107,6 +111,7 @@ impl RecoveryTracker {
         if !attempt.is_violated {
             return Vec::new();
         }
+
         self.next_check_at = Instant::NEVER;
         let violations =
             violations(&attempt.goal.shortfalls, to.duration_since(from), view.deployment, known);
@@ -150,6 +155,7 @@ impl RecoveryAttempt {
             self.is_decided = true;
             return;
         }
+
         self.goal = goal;
         self.checked_at = now;
         if self.goal.no_quorum.is_some() {

@@ -45,10 +45,12 @@ impl OwedRecovery {
             goal.exempt.push((ExemptionReason::TornWrite, server.clone()));
             nodes.remove(server);
         }
+
         goal.no_quorum = why_no_quorum(view, &nodes);
         if goal.no_quorum.is_some() {
             return goal;
         }
+
         let shortfalls = root_causes(goal_state::shortfalls(view, &nodes), view, &nodes);
         let degraded = degraded_partitions(&shortfalls, view, &nodes);
         for shortfall in shortfalls {
@@ -57,6 +59,7 @@ impl OwedRecovery {
                 None => goal.shortfalls.push(shortfall),
             }
         }
+
         goal.undetected_fault = goal_state::undetected_fault(view, &nodes, from);
         goal.has_old_transaction =
             view.deployment.history.kafka.transactions.ids.iter().any(|(id, stored)| {
@@ -154,8 +157,13 @@ fn exemption(
             Some((ExemptionReason::LastReplicaLost, partition.to_string()))
         }
         GoalPart::Deletion(topic) => {
-            let mut replicas = topics.get(topic.as_str())?.assignment.values().flatten();
-            if replicas.all(|id| is_participating(*id, view.deployment, nodes)) {
+            if topics
+                .get(topic.as_str())?
+                .assignment
+                .values()
+                .flatten()
+                .all(|id| is_participating(*id, view.deployment, nodes))
+            {
                 return None;
             }
             Some((ExemptionReason::ReplicasLost, topic.clone()))
@@ -237,6 +245,7 @@ fn client_exemption(
     let needed = kafka.partitions_needed_by(observed);
     let known = known_brokers(client, deployment);
     let knows_leader = |partition: &_| causes.knows_leader(node, partition);
+
     if view.exit_reason(client).is_some() && kafka.has_successor(node) {
         Some(ExemptionReason::ClientReplaced)
     } else if needed.iter().any(|partition| degraded.contains(&partition.name)) {

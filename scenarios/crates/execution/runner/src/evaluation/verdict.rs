@@ -26,6 +26,7 @@ pub(crate) fn evaluate_losses(
     for entry in allowed {
         losses.push(AllowedLoss::new(entry.topic.clone(), entry.exception.keyword().to_owned()));
     }
+
     for (mut failure, loss) in invariants.permissible_losses() {
         log.allowed_violations.insert(failure.invariant.name);
         let index = allowed.iter().position(|entry| {
@@ -64,6 +65,7 @@ pub(crate) fn evaluate_admin_steps(
         let name = view.deployment.world.name_of(*node);
         let client = view.deployment.history.kafka.client_on(*node);
         let result = client.and_then(|client| client.admin.results.get(name));
+
         let mut checks = Vec::new();
         if let Some(exit) = admin.expect_exit {
             let held = result.is_some_and(|result| result.exit_code == exit);
@@ -73,6 +75,7 @@ pub(crate) fn evaluate_admin_steps(
             let held = result.is_some_and(|result| result.output.contains(text));
             checks.push((format!("prints `{text}`"), held));
         }
+
         for (what, held) in checks {
             let explanation = match result {
                 None if !was_executed => "the step was never executed".to_owned(),

@@ -51,14 +51,19 @@ impl PartitionLog {
         } else {
             kafka.active_partitions().collect()
         };
+
         for (index, partition) in suspects {
             if partition.state.is_none()
                 || kafka.topics_to_be_deleted.contains(&partition.name.topic)
             {
                 continue;
             }
-            let isr = partition.isr.iter();
-            let running = isr.filter(|member| world.is_up(kafka.broker(**member).node)).count();
+
+            let running = partition
+                .isr
+                .iter()
+                .filter(|member| world.is_up(kafka.broker(**member).node))
+                .count();
             self.note_in_sync_replicas(partition, running, kafka);
             let state = if !has_running_leader(
                 partition,
@@ -73,12 +78,15 @@ impl PartitionLog {
             } else {
                 continue;
             };
+
             let since = match self.open.get(&index) {
                 Some(&(before, since)) if before == state => since,
                 _ => times.of(partition, kafka),
             };
             open.insert(index, (state, since));
         }
+
+        // End the periods of the partitions that have recovered or changed their state.
         for (index, period) in std::mem::replace(&mut self.open, open) {
             if self.open.get(&index) != Some(&period) {
                 let to = times.of(&kafka.partitions[index], kafka);
@@ -220,6 +228,7 @@ pub(crate) fn of(
     let mut impact = Impact::default();
     impact.outages = outages;
     impact.lost = losses(kafka);
+
     for (_, partition) in kafka.active_partitions() {
         if impact.data_losses().any(|loss| *loss.topic == *partition.name.topic) {
             for batch in partition.reappeared_batches() {
@@ -227,6 +236,7 @@ pub(crate) fn of(
             }
         }
     }
+
     let mut lost = SortedSet::new();
     for topic in &plan.topics {
         for (&number, &bytes) in &topic.sizes {
@@ -237,6 +247,7 @@ pub(crate) fn of(
         }
     }
     impact.lost_old_data = lost.iter().map(ToString::to_string).collect();
+
     impact.lost_metadata = history.has_lost_metadata();
     impact.metadata_has_intact_copy = kafka.migration.is_none() && history.raft.has_intact_copy();
     for (_, partition) in kafka.active_partitions() {
@@ -246,6 +257,7 @@ pub(crate) fn of(
             impact.may_have_lost.push(partition.name.to_string());
         }
     }
+
     for client in clients.iter().filter(|client| !plan.expectations.is_probe(&client.id)) {
         if client.never_arrived > 0 {
             let topic = client.topic.clone().unwrap_or_default();
@@ -263,6 +275,7 @@ pub(crate) fn of(
         impact.skipped += reader.skipped;
         impact.redelivered += reader.redelivered;
     }
+
     partitions.finish(history, &mut impact);
     impact.lowest_redundancy.clone_from(&kafka.lowest_redundancy);
     impact.isr_shrinks = kafka.partitions.iter().map(|partition| partition.isr_shrinks).sum();

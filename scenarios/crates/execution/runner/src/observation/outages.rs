@@ -70,8 +70,10 @@ pub fn unavailable_now<'v>(view: &ClusterView<'v>) -> Vec<(&'v str, String)> {
     let history = &view.deployment.history;
     let mut services = services(view.plan, &view.deployment.clients);
     services.retain(|entry| {
-        let mut waits = history.open_waits(entry.node, entry.service).into_iter();
-        waits.any(|wait| wait.is_overdue(history.now))
+        history
+            .open_waits(entry.node, entry.service)
+            .into_iter()
+            .any(|wait| wait.is_overdue(history.now))
     });
     services
         .into_iter()
@@ -86,59 +88,75 @@ pub fn observed(plan: &Plan, deployment: &Deployment) -> (Vec<Outage>, Vec<Timel
     let mut outages = Vec::new();
     let mut timeline = Vec::new();
     for service in services(plan, &deployment.clients) {
-        let ClientService { name, node, .. } = &service;
-        if plan.expectations.is_probe(deployment.world.name_of(*node)) {
+        if plan.expectations.is_probe(deployment.world.name_of(service.node)) {
             continue;
         }
-        for observed in history.outages(*node, service.service) {
-            let from = observed.from;
-            let to = observed.to.map(|to| to.at);
-            let topic = service.topic.as_ref().and_then(|name| history.kafka.topics.get(&name[..]));
-            let symptom = observed.symptom(history.now);
-            let mut outage =
-                Outage::new(name.clone(), duration(from.as_micros()), service.work, symptom);
-            outage.to = to.map(|to| duration(to.as_micros()));
-            let stretch = observed.longest_stretch(history.now);
-            let length = to.unwrap_or(history.now).duration_since(from);
-            let is_intermittent = stretch + OUTAGE_MIN < length;
-            if is_intermittent {
-                outage.longest_stretch = Some(duration(stretch.as_micros()));
-            }
-            outage.client = deployment.world.name_of(*node).to_owned();
-            let group = history.kafka.client_on(*node).and_then(|client| client.group.as_deref());
-            outage.group = group.map(str::to_owned);
-            outage.topic = service.topic.clone();
-            outage.topic_partitions = topic.map_or(0, |topic| topic.assignment.len());
-            outage.partitions = partitions_of(&observed, history);
+
+        for observed in history.outages(service.node, service.service) {
+            let outage = describe(&service, &observed, deployment);
             timeline.extend(timeline_entries(&outage, &observed));
             outages.push(outage);
         }
     }
+
     outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
     (outages, timeline)
+}
+
+/// Converts an outage in the history into its form in the report.
+fn describe(service: &ClientService, observed: &ClientOutage, deployment: &Deployment) -> Outage {
+    let history = &deployment.history;
+    let ClientService { name, node, .. } = service;
+    let from = observed.from;
+    let to = observed.to.map(|to| to.at);
+    let topic = service.topic.as_ref().and_then(|name| history.kafka.topics.get(&name[..]));
+    let symptom = observed.symptom(history.now);
+    let mut outage = Outage::new(name.clone(), duration(from.as_micros()), service.work, symptom);
+    outage.to = to.map(|to| duration(to.as_micros()));
+
+    // The longest stretch is reported only if it is notably shorter than the whole outage.
+    let stretch = observed.longest_stretch(history.now);
+    let length = to.unwrap_or(history.now).duration_since(from);
+    let is_intermittent = stretch + OUTAGE_MIN < length;
+    if is_intermittent {
+        outage.longest_stretch = Some(duration(stretch.as_micros()));
+    }
+
+    outage.client = deployment.world.name_of(*node).to_owned();
+    let group = history.kafka.client_on(*node).and_then(|client| client.group.as_deref());
+    outage.group = group.map(str::to_owned);
+    outage.topic = service.topic.clone();
+    outage.topic_partitions = topic.map_or(0, |topic| topic.assignment.len());
+    outage.partitions = partitions_of(observed, history);
+    outage
 }
 
 /// The periods in which all clients with the same workload, topic and group were down or paused,
 /// each with one of their names. Such a client waits for nothing, so it has no outage.
 pub(crate) fn absences(plan: &Plan, deployment: &Deployment) -> Vec<(String, Period)> {
     let history = &deployment.history;
-    let faults = history.faults.between(Instant::ZERO, history.now);
-    let faults: Vec<_> = faults
+    let faults: Vec<_> = history
+        .faults
+        .between(Instant::ZERO, history.now)
         .filter(|fault| {
             matches!(fault.kind, FaultKind::Down | FaultKind::Paused | FaultKind::PowerLoss)
                 && deployment.clients.contains(&fault.node)
         })
         .collect();
+
     let mut absences = Vec::new();
     for fault in &faults {
         let index = deployment.clients.iter().position(|node| *node == fault.node);
         let client = &plan.clients[index.expect("the fault is on a client")];
+
         // The absence ends as soon as any client with this role runs, including this one.
         let mut back_at = Instant::NEVER;
         for (peer, node) in plan.clients.iter().zip(&deployment.clients) {
             if !have_same_role(&peer.work, &client.work) {
                 continue;
             }
+
+            // The peer runs once it has started, and the faults that had begun by then are over.
             let mut runs_from = peer.start.unwrap_or_default();
             for other in &faults {
                 if other.node == *node && other.from <= fault.from {
@@ -147,6 +165,7 @@ pub(crate) fn absences(plan: &Plan, deployment: &Deployment) -> Vec<(String, Per
             }
             back_at = back_at.min(runs_from);
         }
+
         if fault.from < back_at {
             let to =
                 if back_at <= history.now { Some(duration(back_at.as_micros())) } else { None };
@@ -162,10 +181,14 @@ pub(crate) fn missed_faults(plan: &Plan, deployment: &Deployment) -> Vec<(String
     let mut missed = Vec::new();
     for client in &plan.clients {
         let Some(start) = client.start else { continue };
-        let mut peers = plan.clients.iter().filter(|peer| peer.work.topic() == client.work.topic());
-        if peers.any(|peer| peer.start < client.start) {
+        let has_earlier_peer = plan
+            .clients
+            .iter()
+            .any(|peer| peer.work.topic() == client.work.topic() && peer.start < client.start);
+        if has_earlier_peer {
             continue;
         }
+
         for fault in deployment.history.faults.between(Instant::ZERO, start) {
             if fault.to <= start {
                 let from = duration(fault.from.as_micros());
@@ -207,12 +230,13 @@ pub(crate) fn error_without_success(
     deployment: &Deployment,
 ) -> Option<Message> {
     let history = &deployment.history;
-    let mut services = services(plan, &deployment.clients).into_iter();
-    let ClientService { node, service, .. } =
-        services.find(|service| service.name == outage.operation)?;
+    let ClientService { node, service, .. } = services(plan, &deployment.clients)
+        .into_iter()
+        .find(|service| service.name == outage.operation)?;
     if history.wait_log(node, service).is_some_and(|log| log.has_ever_worked()) {
         return None;
     }
+
     Some(match history.kafka.client_on(node).and_then(|client| client.last_error) {
         Some(error) => Message::join([Message::default(), error.message(deployment.release)], ": "),
         None => Message::default(),
@@ -228,6 +252,7 @@ fn partitions_of(observed: &ClientOutage, history: &History) -> Vec<String> {
             *end = wait.to.map_or(Instant::NEVER, |to| to.at).max(*end);
         }
     }
+
     let mut ends: Vec<_> = ends.into_iter().collect();
     ends.sort_by_key(|(_, end)| std::cmp::Reverse(*end));
     ends.iter().map(|(index, _)| history.kafka.partitions[*index].name.to_string()).collect()

@@ -86,8 +86,8 @@ pub(crate) struct RunLog {
 
 impl RunLog {
     pub(crate) fn new(plan: &Plan, deployment: &Deployment, is_logged: bool) -> Self {
-        let mut servers = deployment.history.servers.values();
-        let skips_sync = servers.any(|server| server.ensemble_config.skips_sync);
+        let skips_sync =
+            deployment.history.servers.values().any(|server| server.ensemble_config.skips_sync);
         Self {
             unlogged: if is_logged { Some(Vec::new()) } else { None },
             accepted_issues: plan.expectations.known.clone(),
@@ -207,6 +207,7 @@ impl RunLog {
             let (Attribution::Known(issue) | Attribution::Consequence(issue)) = attribution;
             self.accepted_issues.contains(&issue)
         });
+
         let kind = match attribution {
             Some(Attribution::Known(issue)) => {
                 let mut info = invariant_list::describe_known(issue);
@@ -239,12 +240,15 @@ impl RunLog {
         is_event: bool,
     ) {
         let InvariantDescription { name: invariant, rule, .. } = *invariant;
-        let all = self.violations.iter().chain(&self.accepted);
-        let alike =
-            all.filter(|violation| violation.invariant == invariant && violation.kind == kind);
+        let alike = self
+            .violations
+            .iter()
+            .chain(&self.accepted)
+            .filter(|violation| violation.invariant == invariant && violation.kind == kind);
         if self.has_panicked || alike.count() >= VIOLATIONS_PER_INVARIANT {
             return;
         }
+
         let step = if is_event { Some(self.timeline.current_step()) } else { None };
         let partition = anomaly.as_ref().and_then(Anomaly::partition).map(ToString::to_string);
         let trail = self.timeline.lead_up(step, at.as_micros(), partition.as_deref(), TRAIL_LENGTH);
@@ -253,6 +257,7 @@ impl RunLog {
         let entry =
             TimelineEntry::new(at.as_micros(), TimelineKind::Violation, invariant, message.clone());
         self.add_to_timeline(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
+
         if kind.known().is_none() && !is_accepted {
             self.other_violations += 1;
         }

@@ -61,11 +61,13 @@ pub(crate) fn scrape_node(
     if is_up && let Some(machine) = world.machine(node) {
         machine.scrape(&mut scrape);
     }
+
     if scrape.is_catching_up
         && let Some(lag) = scrape.samples.iter_mut().find(|sample| sample.metric == Metric::MaxLag)
     {
         lag.value = true_max_lag(node, deployment);
     }
+
     if let Some(server) = deployment.history.servers.get(&node) {
         scrape.add(Metric::ZooKeeperUp, is_up);
         if is_up {
@@ -105,11 +107,13 @@ fn scrape_kafka_exporter(has_partitions: bool, deployment: &Deployment) -> Vec<S
     if !kafka.brokers.iter().any(|broker| broker.is_serving && world.is_up(broker.node)) {
         return Vec::new();
     }
+
     let listed = kafka.brokers.iter().filter(|broker| kafka.is_id_registered(broker.id));
     scrape.add(Metric::Brokers, listed.count());
     if !has_partitions {
         return scrape.samples;
     }
+
     for (_, partition) in kafka.active_partitions() {
         let TopicPartition { topic, partition: number } = partition.name.clone();
         let in_sync = kafka.isr(&topic, number).len();
@@ -121,12 +125,14 @@ fn scrape_kafka_exporter(has_partitions: bool, deployment: &Deployment) -> Vec<S
             scrape.add_labelled(Metric::CurrentOffset, labels, end);
         }
     }
+
     for (group, name, offset) in kafka.groups.committed_offsets() {
         // The exporter asks the group's coordinator, which leads this partition.
         let Some(offsets_partition) = kafka.offsets_partition(group) else { continue };
         if served_high_watermark(offsets_partition, deployment).is_none() {
             continue;
         }
+
         let TopicPartition { topic, partition } = name.clone();
         let observed = kafka.find_partition(&topic, partition);
         let end = observed.and_then(|observed| latest_offset(observed, deployment));
@@ -375,6 +381,7 @@ impl Scraper {
                     is_counter: metric.kind() == MetricKind::Counter,
                 });
             }
+
             let node = match target {
                 ScrapeTarget::Cluster => "",
                 ScrapeTarget::Node(node) => deployment.world.name_of(node),

@@ -67,10 +67,12 @@ fn quorum(deployment: &Deployment) -> Table {
     if history.kafka.metadata_owner() != MetadataOwner::KRaft {
         return table(&columns, Vec::new());
     }
+
     let raft = &history.raft;
     let leader = raft.leader(&SimWorldQuery(world));
     let leader_end = leader.and_then(|node| raft.replica(node)).map(|replica| replica.log_end.0);
     let voters = raft.voters();
+
     let mut rows = Vec::new();
     for node in controllers.iter().chain(brokers) {
         let Some(replica) = raft.replica(*node) else { continue };
@@ -127,6 +129,7 @@ fn replicas(deployment: &Deployment, filter: &DescriptionFilter<'_>) -> Table {
         Vec::from_iter(kafka.active_partitions().map(|(_, partition)| &partition.name));
     partitions.retain(|name| (filter.has_partition)(name));
     partitions.sort();
+
     let mut rows = Vec::new();
     for name in partitions {
         for broker in kafka.brokers.iter().filter(|broker| (filter.has_node)(&broker.name)) {

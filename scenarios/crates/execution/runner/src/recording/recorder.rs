@@ -129,6 +129,7 @@ impl<'w> Recorder<'w> {
             recording = Some(RecordingBuilder::new(plan, cluster, deployment));
         }
         let scraper = observer.scrapes.map(|options| Box::new(Scraper::new(options)));
+
         Self {
             next_scrape_at: scraper.as_ref().map_or(Instant::NEVER, |scraper| scraper.next_at()),
             scraper,
@@ -240,6 +241,7 @@ impl<'w> Recorder<'w> {
         } else {
             Component::NetworkClient
         };
+
         self.log_entries(log);
         self.observer.log(&Record {
             at: Some(Instant::from_micros(entry.at)),

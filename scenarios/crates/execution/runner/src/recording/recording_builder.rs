@@ -72,6 +72,7 @@ impl RecordingBuilder {
         } else {
             deployment.controllers.clone()
         };
+
         let mut ensembles = Vec::new();
         if !is_kraft {
             for (node, observed) in history.servers.iter() {
@@ -82,6 +83,7 @@ impl RecordingBuilder {
                 ensembles.push(new_ensemble(index, history));
             }
         }
+
         let first_controller = servers.len();
         for node in &controllers {
             let id = history.raft.replica(*node).map_or(0, |replica| replica.id.0.unsigned_abs());
@@ -95,6 +97,7 @@ impl RecordingBuilder {
                 state: Track::default(),
             });
         }
+
         let mut brokers = Vec::new();
         for broker in &history.kafka.brokers {
             roles[broker.node.0 as usize] = RecordedRole::Broker(brokers.len());
@@ -109,6 +112,7 @@ impl RecordingBuilder {
                 controller_epoch: Default::default(),
             });
         }
+
         let clients = plan.clients.iter().zip(&deployment.clients).map(|(client, node)| Client {
             operation: format!("{}({})", client.work.keyword(), client.id),
             name: client.id.clone(),
@@ -130,6 +134,7 @@ impl RecordingBuilder {
             .nodes_by_zone()
             .into_iter()
             .map(|(zone, nodes)| (zone.to_owned(), nodes.into_iter().map(str::to_owned).collect()));
+
         let recording = Recording {
             version: RECORDING_VERSION,
             description: plan.description.split_whitespace().collect::<Vec<_>>().join(" "),
@@ -149,6 +154,7 @@ impl RecordingBuilder {
             zones: zones.collect(),
             traffic: None,
         };
+
         Self {
             recording,
             roles,
@@ -199,6 +205,7 @@ impl RecordingBuilder {
                         _ => {}
                     }
                 }
+
                 if let BrokerEvent::TransactionalAppend {
                     partition,
                     base,
@@ -215,6 +222,7 @@ impl RecordingBuilder {
                         is_commit,
                     });
                 }
+
                 if let BrokerEvent::ReplicaStopped { partition, deleted: true } = event {
                     self.record_deletion(now, index, partition);
                 }
@@ -226,9 +234,11 @@ impl RecordingBuilder {
             (NodeEvent::KafkaClient(event), _) => self.record_assignment(now, node, event, state),
             _ => {}
         }
+
         if matches!(event, NodeEvent::Broker(BrokerEvent::Raft(_) | BrokerEvent::Controller(_))) {
             self.record_controllers(now, state, world);
         }
+
         for change in &state.kafka.changes {
             is_sampled |= self.on_change(now, change, state, world);
         }
@@ -250,6 +260,7 @@ impl RecordingBuilder {
         if let Some(fault) = fault {
             self.record_cuts(at, fault);
         }
+
         if self.recording.is_kraft || !self.controllers.is_empty() {
             self.record_controllers(now, state, world);
         }
@@ -261,12 +272,14 @@ impl RecordingBuilder {
                 self.record_ensemble(now, index, state, world);
             }
         }
+
         for index in 0..self.recording.brokers.len() {
             self.record_broker(now, index, state, world);
         }
         for index in 0..self.recording.partitions.len() {
             self.record_service(now, index, state, world);
         }
+
         for (client, node) in self.recording.clients.iter_mut().zip(&self.clients) {
             client.state.set(at, client_state(*node, world));
             if world.machine(*node).is_none() && client.assigned.last().is_some() {
@@ -278,6 +291,7 @@ impl RecordingBuilder {
                 instance.state.set(at, client_state(*node, world));
             }
         }
+
         self.sample(now, state);
     }
 
@@ -404,6 +418,7 @@ impl RecordingBuilder {
         } else {
             ServerState::Down
         };
+
         let recorded = &mut self.recording.servers[index];
         recorded.epoch.set(at, server.current_epoch.0);
         recorded.is_voter.set(at, state.voters(server.ensemble).contains(server.sid));
@@ -439,6 +454,7 @@ impl RecordingBuilder {
         let at = now.as_micros();
         let raft = &state.raft;
         let voters = raft.voters();
+
         // The controllers are the last of the recording's servers.
         for (recorded, node) in
             self.recording.servers.iter_mut().rev().zip(self.controllers.iter().rev())
@@ -458,6 +474,7 @@ impl RecordingBuilder {
                 .epoch
                 .set(at, replica.and_then(|replica| replica.epoch.0.try_into().ok()).unwrap_or(0));
         }
+
         let leader = raft.leader(&SimWorldQuery(world));
         let leader = self.controllers.iter().position(|node| Some(*node) == leader);
         let ensemble = self.recording.ensembles.last_mut().expect("the controllers come last");
@@ -466,6 +483,7 @@ impl RecordingBuilder {
         let voters = voters.len();
         let quorum = EnsembleState { leader, up, voters, is_quorum: 2 * up > voters };
         ensemble.state.set(at, quorum);
+
         if state.kafka.metadata_owner() != MetadataOwner::KRaft {
             return;
         }
@@ -478,6 +496,8 @@ impl RecordingBuilder {
         let at = now.as_micros();
         let recorded = &mut self.recording.brokers[index];
         let has_process = world.machine(broker.node).is_some();
+
+        // A broker that has just gone down loses the roles of its replicas.
         if !(has_process && broker.is_alive) && recorded.state.last() != Some(&BrokerState::Down) {
             let replicas =
                 self.recording.partitions.iter_mut().flat_map(|partition| &mut partition.replicas);
@@ -485,6 +505,7 @@ impl RecordingBuilder {
                 replica.role.set(at, None);
             }
         }
+
         let current = if !has_process || !broker.is_alive {
             BrokerState::Down
         } else if !world.is_up(broker.node) {
@@ -669,6 +690,7 @@ impl RecordingBuilder {
             self.recording.samples.push(at);
         }
         let sample = self.recording.samples.len() - 1;
+
         for (recorded, server) in self.recording.servers.iter_mut().zip(state.servers.values()) {
             let zxid = i64::try_from(server.last_zxid().0).unwrap_or(i64::MAX);
             recorded.zxid.set(sample, zxid);
@@ -677,6 +699,7 @@ impl RecordingBuilder {
                 .committed
                 .set(sample, server.history.count_up_to(server.last_processed) as i64);
         }
+
         // The controllers are the last of the recording's servers.
         for (recorded, node) in
             self.recording.servers.iter_mut().rev().zip(self.controllers.iter().rev())
@@ -690,6 +713,7 @@ impl RecordingBuilder {
                 replica.and_then(|replica| replica.high_watermark).map_or(0, |offset| offset.0),
             );
         }
+
         for (client, node) in self.recording.clients.iter_mut().zip(&self.clients) {
             let kafka = state.kafka.client_on(*node).map(|observed| observed.counts);
             client
@@ -702,6 +726,7 @@ impl RecordingBuilder {
                 kafka.or(state.clients.get(node).map(|observed| observed.acked)).unwrap_or(0);
             client.done.set(sample, i64::try_from(done).unwrap_or(i64::MAX));
         }
+
         let partitions = self.recording.partitions.iter_mut().zip(&state.kafka.partitions);
         for (number, (recorded, partition)) in partitions.enumerate() {
             for replica in &mut recorded.replicas {
@@ -730,10 +755,12 @@ impl RecordingBuilder {
         for cut in &mut recording.cuts {
             cut.until = cut.until.min(recording.end);
         }
+
         for (recorded, partition) in recording.partitions.iter_mut().zip(&state.kafka.partitions) {
             recorded.is_internal = broker::topic_names::is_internal(&partition.name.topic);
             recorded.min_insync_replicas = state.kafka.effective_min_isr(partition);
         }
+
         for loss in state.kafka.losses() {
             let partition = state.kafka.partitions.iter().position(|partition| {
                 partition.name.topic == loss.topic && partition.name.partition == loss.partition
@@ -749,8 +776,10 @@ impl RecordingBuilder {
                 });
             }
         }
+
         // Until here, partitions must have the same indices as in the history.
         recording.partitions.sort_by_key(|partition| partition.is_internal);
+
         for ExpectedOutageWindow { service, from, to } in expected {
             if let Some(client) =
                 recording.clients.iter_mut().find(|client| client.operation == service)
@@ -758,6 +787,7 @@ impl RecordingBuilder {
                 client.expected.push((from.as_micros(), to.as_micros().min(recording.end)));
             }
         }
+
         assert_eq!(recording.steps.len(), self.actions.len(), "every step has its action");
         for index in 0..recording.steps.len() {
             recording.steps[index].until = end_of_step(&recording, &self.actions, index);
@@ -833,9 +863,12 @@ fn end_of_step(recording: &Recording, actions: &[ActionKind], index: usize) -> u
         return step.at.saturating_add(lasts.as_micros()).min(recording.end);
     }
     let undo = actions[index].undo();
-    let mut later = recording.steps.iter().zip(actions).skip(index + 1);
-    let undone =
-        later.find(|(other, action)| undo.as_ref() == Some(action) && other.nodes == step.nodes);
+    let undone = recording
+        .steps
+        .iter()
+        .zip(actions)
+        .skip(index + 1)
+        .find(|(other, action)| undo.as_ref() == Some(action) && other.nodes == step.nodes);
     match step.kind {
         StepKind::Repair | StepKind::Command => step.at,
         StepKind::Process => {

@@ -72,6 +72,7 @@ fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
     // During a migration, the plan's servers are those of ZooKeeper.
     let voters = plan.servers.iter().map(|name| deployment.nodes[name]).collect();
     let nodes: Vec<_> = if plan.is_kraft { voters } else { deployment.controllers.clone() };
+
     let rows = nodes.into_iter().map(|node| {
         let name = &world.name_of(node).to_owned();
         let replica = raft.replica(node);
@@ -84,6 +85,7 @@ fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
                 (false, Some((code, _)), _) => format!("exited {code}"),
                 (false, None, _) => "down".to_owned(),
             };
+
         let cells = [
             Some(name.clone()),
             replica.map(|replica| replica.id.to_string()),
@@ -105,6 +107,7 @@ fn broker_table(deployment: &Deployment) -> Table {
     let world = &deployment.world;
     let partitions: Vec<_> =
         kafka.describe_topics().into_iter().flat_map(|topic| topic.partitions).collect();
+
     let rows = deployment.brokers.iter().map(|node| {
         let observed = kafka.broker_on(*node);
         let id = observed.map_or(BrokerId::NONE, |broker| broker.id);
@@ -120,6 +123,7 @@ fn broker_table(deployment: &Deployment) -> Table {
             (false, Some((code, _))) => format!("exited {code}"),
             (false, None) => "down".to_owned(),
         };
+
         let mut leads = 0;
         let mut follows = 0;
         if owns_id {
@@ -131,6 +135,7 @@ fn broker_table(deployment: &Deployment) -> Table {
                 }
             }
         }
+
         let registered = if owns_id && kafka.is_id_registered(id) {
             "yes"
         } else if deployment.history.raft.replica(*node).is_some() && kafka.is_fenced(id) {
@@ -138,6 +143,7 @@ fn broker_table(deployment: &Deployment) -> Table {
         } else {
             "no"
         };
+
         vec![
             world.name_of(*node).to_owned(),
             if id == BrokerId::NONE { "-".to_owned() } else { id.to_string() },
@@ -169,6 +175,7 @@ fn client_summary(client: &Client, node: NodeId, deployment: &Deployment) -> Cli
     summary.id = client.id.to_string();
     summary.topic = client.work.topic().map(str::to_owned);
     summary.work = Some(crate::observation::outages::work_of(&client.work));
+
     if let Some(observed) = state.kafka.client_on(node) {
         let counts = observed.counts;
         let oldest = observed.pending_batches().map(|batch| batch.offered_at).min();
@@ -216,6 +223,7 @@ fn reader_summary(reader: &Reader, kafka: &KafkaState) -> ReaderSummary {
         "the record counts of {} must add up",
         reader.name
     );
+
     let mut summary = ReaderSummary::default();
     summary.name = reader.name.to_string();
     summary.is_group = reader.is_group;
@@ -226,6 +234,7 @@ fn reader_summary(reader: &Reader, kafka: &KafkaState) -> ReaderSummary {
     summary.skipped = skipped;
     summary.unread = unread;
     summary.unnoticed = unnoticed;
+
     // A group that consumes several topics has a single redelivery count, which is reported
     // with its first topic.
     let mut readers = kafka.readers.iter().filter(|other| other.is_group && other.has_started);
@@ -278,9 +287,11 @@ pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec
         summary.is_routine = reason == ExemptionReason::Faulted && !stays_slow;
         all.push(summary);
     }
+
     for (invariant, skip) in invariants.skips() {
         all.push(to_report(skip, vec![invariant], deployment));
     }
+
     for (invariant, open) in invariants.open_conditions() {
         let (name, reason) = if open.is_blocked {
             (
@@ -296,6 +307,7 @@ pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec
         summary.is_routine = invariants.evaluated().all(|evaluated| evaluated != invariant);
         all.push(summary);
     }
+
     all.dedup();
     all
 }
@@ -347,6 +359,7 @@ pub fn describe_topics(
     let kafka = &deployment.history.kafka;
     let mut topics = kafka.describe_topics();
     topics.sort_by_key(|topic| broker::topic_names::is_internal(&topic.name));
+
     let mut text = String::new();
     for topic in topics {
         let topic = topic_description(topic, deployment);
@@ -389,6 +402,7 @@ fn topic_description(topic: TopicSummary, deployment: &Deployment) -> TopicDescr
             elr: state.map(|state| (state.elr.clone(), state.last_known_elr.clone())),
         });
     }
+
     TopicDescription {
         topic: topic.name,
         id: image.map(|image| image.id).unwrap_or_default(),

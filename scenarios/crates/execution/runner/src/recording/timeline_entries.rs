@@ -29,6 +29,7 @@ pub(crate) fn of_event(
         logger: Some(event.component().logger()),
         ..TimelineEntry::new(at.as_micros(), kind, world.name_of(node), event.message(release))
     };
+
     if let NodeEvent::ZooKeeper(QuorumPeerEvent::SessionExpired { idle_ms, timeout_ms, .. }) = event
     {
         if let Some(owner) = &entry.peer {
@@ -81,6 +82,7 @@ pub(crate) fn of_connect_failure(
     let is_explained = has_since_opened
         || peers.iter().any(|peer| is_unavailable(*peer, node, reason, deployment));
     let aspect = if is_explained { Aspect::PeerUnavailable } else { Aspect::CannotConnect };
+
     let reason = match reason {
         CloseReason::Refused => phrase!("connect-refused", "connection refused"),
         CloseReason::UnknownHost => phrase!("connect-unknown-host", "unknown host"),

@@ -215,16 +215,20 @@ impl ApplicationRun {
         let now = world.now();
         let call_fault_end =
             self.site.journal.borrow().calls.injected.as_ref().map(|fault| fault.until);
+
+        // A call fault counts as a step that lasts until the fault ends.
         let timeline = &TimelineProgress {
             has_pending_steps: timeline.has_pending_steps || call_fault_end > Some(now),
             last_step_at: timeline.last_step_at.max(call_fault_end.map(|end| end.min(now))),
             ..*timeline
         };
+
         let next = self.next_phase(timeline, deployment);
         let mut faults = match next {
             Some(phase) => self.enter(phase, deployment),
             None => Vec::new(),
         };
+
         if self.phase == AppPhase::CatchingUp && !timeline.has_pending_steps {
             // Restart stopped instances now, so that neither a step nor the crash backoff uses up
             // the application's recovery time.
@@ -249,6 +253,7 @@ impl ApplicationRun {
         if self.site.journal.borrow().problem.is_some() {
             return Some(AppPhase::Done);
         }
+
         let world = &deployment.world;
         let instances = &deployment.application.instances;
         match self.phase {
@@ -365,6 +370,7 @@ impl ApplicationRun {
                 .is_some_and(|at| now > *at + LISTEN_DELAY),
             None => application.input.topic.is_none() && !journal.client.output_requests.is_empty(),
         };
+
         let work = match &application.input.topic {
             Some(topic) => format!("read from {topic}"),
             None if let Some(input) = &http_input => {
@@ -375,6 +381,7 @@ impl ApplicationRun {
                 format!("written to {}", application.results.output.as_deref().unwrap_or_default())
             }
         };
+
         let fault_free_since = timeline.last_step_at.unwrap_or(self.since).max(self.since);
         let has_timed_out = now > fault_free_since + application.results.recovers_within;
         let problem = if is_ready && timeline.is_over {
@@ -409,6 +416,7 @@ impl ApplicationRun {
         } else {
             return None;
         };
+
         self.problem = Some(problem);
         Some(AppPhase::Done)
     }
@@ -451,6 +459,7 @@ impl ApplicationRun {
         let world = &deployment.world;
         let now = world.now();
         let mut timeout = application.results.recovers_within;
+
         if !application.has_input() {
             let instances = &deployment.application.instances;
             let has_recovered = journal.results.last_at > Some(self.since)
@@ -458,7 +467,9 @@ impl ApplicationRun {
             self.has_stalled = !has_recovered && now > self.since + timeout;
             return has_recovered || self.has_stalled;
         }
+
         if self.input_partitions(deployment) > self.initial_partitions {
+            // A client may see new partitions only at its next metadata refresh.
             timeout = timeout + METADATA_AGE_MAX;
         }
         let has_all_input = match deployment.application.feeder {
@@ -471,6 +482,7 @@ impl ApplicationRun {
         {
             timeout = timeout.min(STRAGGLER_TIMEOUT);
         }
+
         // Requests that keep failing are not progress, even if they have effects.
         let is_failing = load.first_final_id.is_some() && !load.has_recovered();
         let progress_at =
@@ -479,6 +491,7 @@ impl ApplicationRun {
             self.has_stalled = is_failing;
             return true;
         }
+
         // A comparison may run the user's command, so the intervals between them double.
         let activity = journal.results.acknowledged.len() + journal.calls.records.len();
         let wait = self.compared_at.max(progress_at).duration_since(progress_at);
@@ -490,6 +503,7 @@ impl ApplicationRun {
         {
             return false;
         }
+
         self.compared_at = now;
         self.compared_activity = activity;
         let key = BaselineKey::new(&site, &self.committed);
@@ -511,12 +525,14 @@ impl ApplicationRun {
                 "the cluster could not create the coordinator's internal topic".to_owned(),
             );
         }
+
         for partition in &kafka.partitions {
             let name = &partition.name;
             let is_own = self.site.uses_topic(&name.topic);
             if !is_own && !topic_names::is_internal(&name.topic) {
                 continue;
             }
+
             let leader = kafka.leader(&name.topic, name.partition).and_then(|id| kafka.node_of(id));
             let Some(leader) = leader.filter(|node| world.is_healthy(*node)) else {
                 return Some(format!("{name} had no healthy leader"));
@@ -550,17 +566,20 @@ impl ApplicationRun {
             }
             return Some(format!("{name} {problem}"));
         }
+
         if !self.is_done() || log.read_back.is_none() {
             return Some(format!("{name} was not evaluated because of an earlier failure"));
         }
         if deployment.application.feeder.is_some() && self.offered == 0 {
             return Some("the final input records could not be produced".to_owned());
         }
+
         let load = self.site.http_load.borrow();
         if application.input.http.is_some() && load.accepted.is_empty() && !self.is_faulted(log) {
             let response = load.last_error.as_deref().unwrap_or("none");
             return Some(format!("{name} accepted no request. Its last response: {response}"));
         }
+
         let partitions =
             deployment.history.kafka.partitions.iter().map(|partition| &partition.name);
         for partition in partitions.filter(|name| self.site.uses_topic(&name.topic)) {
@@ -608,6 +627,7 @@ impl ApplicationRun {
         let records = input.ids.len() as u64;
         let rate = original.input.records_per_second.min(BASELINE_RATE_MAX);
         let rate = if input.is_varied { (rate * 2).div_ceil(3) } else { rate };
+
         // Without a group, each instance may be responsible for its own partitions.
         let has_group = self.site.journal.borrow().client.group.is_some();
         let mut application = original.clone();
@@ -619,6 +639,7 @@ impl ApplicationRun {
         application.input.records = Some(records);
         application.input.records_per_second = rate;
         application.input.is_transactional = false;
+
         Plan {
             seed: if input.is_varied { self.plan.seed.wrapping_add(1) } else { self.plan.seed },
             duration: Duration::from_secs(records / rate) + BASELINE_SPARE_TIME,
@@ -643,6 +664,7 @@ impl ApplicationRun {
         if let Some(expected) = self.options.baselines.get(&key) {
             return Ok(expected);
         }
+
         let run = |input: BaselineInput| {
             let plan = self.baseline_plan(&input);
             let options = ApplicationOptions {
@@ -658,6 +680,7 @@ impl ApplicationRun {
         } else {
             HTTP_INPUT_PARTITIONS
         };
+
         let expected = Arc::new(Expected::learn(site, &key.inputs, partitions, &run)?);
         self.options.baselines.insert(key, expected.clone());
         Ok(expected)
@@ -683,6 +706,7 @@ impl ApplicationRun {
             }
             Ok(observation)
         });
+
         let ending = RunEnd {
             observation: observation.as_ref(),
             expected: expected.as_deref(),
@@ -696,6 +720,7 @@ impl ApplicationRun {
         {
             output_verdict.inconclusive.push(format!("the call was never made: {fault}"));
         }
+
         // A stall or a crash loop is explained by the last lines instead.
         if let Some((invariant, _)) = output_verdict.violations.first()
             && invariant.name != verdict::RECOVERS.name
@@ -704,6 +729,7 @@ impl ApplicationRun {
             let call_at = call_at.map(|at| report::time::duration(at.as_micros()));
             output_verdict.report.excerpt_from = call_at.or(log.steps.first().map(|step| step.at));
         }
+
         for (invariant, message) in output_verdict.violations {
             let message = Message::Verbatim(message);
             log.add_violation(
@@ -712,6 +738,7 @@ impl ApplicationRun {
                 false,
             );
         }
+
         let messages = output_verdict.inconclusive.into_iter();
         inconclusive
             .splice(0..0, messages.map(|message| InconclusiveKind::Application.with(message)));

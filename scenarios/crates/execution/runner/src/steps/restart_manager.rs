@@ -143,6 +143,7 @@ impl RestartManager {
         }
         let Some(probe) = self.liveness_probe else { return false };
         let Some(process) = self.probed.get_mut(&node) else { return false };
+
         let now = world.now();
         process.has_started |= broker.is_serving;
         if process.has_started
@@ -152,6 +153,7 @@ impl RestartManager {
         {
             process.responded_at = now;
         }
+
         let limit = match probe.startup_timeout {
             Some(timeout) if !process.has_started => timeout,
             _ => probe.fails_after,
@@ -162,6 +164,7 @@ impl RestartManager {
             schedule.add(next, ScheduledAction::ProbeLiveness(node, incarnation));
             return false;
         }
+
         let message = message!(
             "liveness-probe-failed",
             "is killed and restarted because its liveness probe failed"

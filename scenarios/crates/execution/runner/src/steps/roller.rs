@@ -89,6 +89,7 @@ impl Rollers {
         let roller = self.0.get_mut(&index)?;
         let tool = roller.tool;
         let action = roller.poll(now, deployment);
+
         let mut next_poll = now + POLL_INTERVAL;
         if let RollerState::Stopping { kill_at } = roller.state {
             match action {
@@ -102,6 +103,7 @@ impl Rollers {
             self.0.remove(&index);
         }
         schedule.add(next_poll, ScheduledAction::PollRoll(index));
+
         let unfinished = &mut deployment.unfinished_rolls;
         match action? {
             RollAction::Apply(kind, node) => {
@@ -280,11 +282,13 @@ impl Roller {
                 return Some(RollAction::RunCommand(command));
             }
         };
+
         self.commands_started = 0;
         self.is_blocked = blocker.is_some();
         if self.is_blocked {
             self.next_check_at = now + self.roll.interval;
         }
+
         match (self.state, blocker) {
             (RollerState::AtGate, None) => {
                 let container_grace_period =

@@ -88,6 +88,7 @@ impl StepEffects {
             corruptions: Vec::new(),
             filters: Vec::new(),
         };
+
         if action.kind.has_targets() && targets.is_empty()
             || action.peers.is_some() && peers.is_empty()
         {
@@ -126,6 +127,7 @@ impl StepEffects {
                 && action.change.is_none()
                 && faults.iter().filter_map(node_of).any(|node| containers.has_restarted(node));
         }
+
         let waits_for_exit = !is_best_effort || action.kind == ActionKind::Restart;
         self.track_processes(faults, waits_for_exit, deployment);
         self.outcomes.push(outcome);
@@ -313,6 +315,7 @@ impl StepEffects {
                     Some(format!("{name} was not started with the change; `stop` it first"));
             }
         }
+
         assert_eq!(steps.len(), self.outcomes.len(), "every executed step has an outcome");
         let world = &deployment.world;
         let mut problems: Vec<StepProblem> = Vec::new();
@@ -329,6 +332,7 @@ impl StepEffects {
             {
                 outcome.effect = StepEffect::None("it affected no connection".to_owned());
             }
+
             let at = Instant::from_micros(step.at.micros());
             let problem = match (&outcome.effect, &outcome.shortfall) {
                 _ if outcome.is_exempted => None,
@@ -344,6 +348,7 @@ impl StepEffects {
                 _ => None,
             };
             step.effect = outcome.effect;
+
             let Some(problem) = problem else { continue };
             match problems.iter_mut().find(|earlier| earlier.id == step.id) {
                 Some(earlier) => earlier.count += 1,
@@ -352,6 +357,7 @@ impl StepEffects {
                 }
             }
         }
+
         let mut reasons = Vec::new();
         for StepProblem { id, first, count } in problems {
             let times =

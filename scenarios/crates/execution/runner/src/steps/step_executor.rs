@@ -103,6 +103,7 @@ impl StepExecutor {
         if let (ActionKind::ForceStandalone, [survivor]) = (&action.kind, &targets[..]) {
             deployment.kraft_nodes.force_standalone(deployment.nodes[survivor]);
         }
+
         let requested =
             fault_injection::faults_of(&action.kind, &targets, &peers, plan, deployment);
         let mut faults = requested.clone();
@@ -114,6 +115,7 @@ impl StepExecutor {
                 fault_injection::faults_of(kind, &targets, &peers, plan, deployment)
             });
         }
+
         let execution = Execution {
             action,
             targets: &targets,
@@ -122,6 +124,7 @@ impl StepExecutor {
             is_undo: undo.is_some(),
         };
         self.effects.before_faults(&execution, &mut faults, deployment, restart_manager);
+
         if let Some(change) = &action.change
             && action.kind.starts_processes()
         {
@@ -135,6 +138,7 @@ impl StepExecutor {
                 deployment.set_send_interval(name, interval, plan);
             }
         }
+
         let mut text = fault_injection::describe_action(&action.kind, &targets, &peers);
         if let Some(change) = &action.change {
             text = change.describe(text);
@@ -144,6 +148,7 @@ impl StepExecutor {
         {
             text = fault_injection::with_request(&text, &action.kind, pattern, &self.senders[id]);
         }
+
         let firing = StepFiring { at: now, targets, peers };
         PreparedStep { id: id.clone(), firing, faults, text }
     }
@@ -165,6 +170,7 @@ impl StepExecutor {
             let undo = fault_injection::with_fixed_targets(undo, &firing.targets, &firing.peers);
             schedule.add(now + *after, ScheduledAction::UndoStep(index, Box::new(undo)));
         }
+
         let firings = self.firings.entry(step.id.clone()).or_default();
         firings.push(firing);
         let is_first = firings.len() == 1;
@@ -178,6 +184,7 @@ impl StepExecutor {
                 }
             }
         }
+
         for at in ConditionTracker::evaluation_times(plan, |id| (id == step.id).then_some(now)) {
             schedule.add(at.max(now), ScheduledAction::Evaluate);
         }

@@ -46,10 +46,18 @@ struct OutageTimes {
 pub fn expectations_for(scenario: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
     let mut groups: SortedMap<OutageKey, OutageTimes> = SortedMap::new();
     for run in runs {
-        let clients = run.impact.outages.iter().filter(|outage| outage.expected.is_none());
-        let clients = clients.map(|outage| (outage.operation.clone(), outage.period()));
-        let commits = run.impact.commit_outages.iter().filter(|outage| !outage.is_expected);
-        let commits = commits.map(|outage| (outage.operation(), outage.period));
+        let clients = run
+            .impact
+            .outages
+            .iter()
+            .filter(|outage| outage.expected.is_none())
+            .map(|outage| (outage.operation.clone(), outage.period()));
+        let commits = run
+            .impact
+            .commit_outages
+            .iter()
+            .filter(|outage| !outage.is_expected)
+            .map(|outage| (outage.operation(), outage.period));
         for (operation, outage) in clients.chain(commits) {
             let from = outage.from.micros();
             let begin = last_step_until(scenario, run, from + IN_FLIGHT_MICROS);
@@ -60,6 +68,7 @@ pub fn expectations_for(scenario: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
                 }
                 None => (OutageEnding::Never, None),
             };
+
             let key = OutageKey { operation, begins_after: begin.step, ends };
             let times = groups.entry(key).or_default();
             // An operation that was in flight has started before its step.

@@ -69,6 +69,7 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
         cause,
         help: None,
     })?;
+
     let imported = args.target.import_cluster()?;
     let loaded = args.target.load_scenario(file, imported.as_ref())?;
     if loaded.scenario.apache.is_some() {
@@ -85,11 +86,13 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
             Some("update the scenario's [cluster] table first"),
         ));
     }
+
     loaded.warn_of_settings_not_simulated();
     let runs = run_seeds(&loaded, &seeds);
     if report_other_failure(&runs) {
         return Ok(Exit::Fail);
     }
+
     let entries = expectations::expectations_for(&loaded.scenario, &runs);
     if entries.is_empty() {
         print_result(args, &entries, "nothing to add: all outages are already expected\n");
@@ -99,6 +102,7 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
             Exit::Fail
         });
     }
+
     let mut text = editor::add_expected_outages(&source, &entries);
     // A formatted file stays formatted, and any other file keeps its layout.
     if scenario::format_source(&source, file)? == source {
@@ -107,6 +111,8 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
     if !args.json {
         show_change(&source, &text);
     }
+
+    // The file is written only if the edited scenario has no violation on the same seeds.
     let mut scenario = scenario::parse(&text, file)?;
     args.target.hosts.apply(&mut scenario)?;
     let changed = LoadedScenario { scenario, ..loaded };
@@ -118,6 +124,7 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
         );
         return Ok(Exit::Fail);
     }
+
     if !args.dry_run {
         output::edit(file.as_ref(), &text)?;
     }

@@ -95,11 +95,13 @@ impl Kind {
 
     /// Whether `path` is an unedited output of this kind.
     pub fn recognises(self, path: &Path) -> bool {
+        // A database is recognised by its header, up to the end of the four-byte id.
         let length = if self == Self::Database { DATABASE_ID_OFFSET as u64 + 4 } else { u64::MAX };
         let mut bytes = Vec::new();
         if File::open(path).and_then(|file| file.take(length).read_to_end(&mut bytes)).is_err() {
             return false;
         }
+
         match self {
             Self::Baseline => serde_json::from_slice::<Vec<Weakness>>(&bytes).is_ok(),
             Self::Recording => {
@@ -110,6 +112,7 @@ impl Kind {
                     && bytes.get(DATABASE_ID_OFFSET..) == Some(&DATABASE_ID.to_be_bytes())
             }
             _ => {
+                // The checksum has a fixed width, so all stamps of a kind are equally long.
                 let (body, stamp) =
                     bytes.split_at(bytes.len().saturating_sub(self.stamp(b"").len()));
                 stamp == self.stamp(body).as_bytes()

@@ -74,6 +74,7 @@ impl Outputs {
                 "choose another file",
             ));
         }
+
         let is_stream = DESCRIPTOR_PATHS.iter().any(|prefix| path.starts_with(prefix))
             || path.metadata().is_ok_and(|metadata| !metadata.is_file());
         let sink = if (is_stdout || is_stream) && kind == Kind::Database && !path.is_dir() {
@@ -91,6 +92,7 @@ impl Outputs {
         } else {
             self.take_file(path)?
         };
+
         let destination = OutputTarget { path: path.to_owned(), kind, sink, force: self.force };
         destination.check_replaceable()?;
         Ok(destination)

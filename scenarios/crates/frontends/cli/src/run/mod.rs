@@ -68,6 +68,7 @@ fn load(
 fn load_all(args: &RunArgs) -> Result<RunInputs, CommandError> {
     args.target.check_distinct_versions()?;
     let imported = args.target.import_cluster()?;
+
     let mut scenarios = Vec::new();
     let mut skipped = Vec::new();
     let mut skip_errors = Vec::new();
@@ -95,6 +96,8 @@ fn load_all(args: &RunArgs) -> Result<RunInputs, CommandError> {
             }
         }
     }
+
+    // Skipping is an error if it leaves nothing to run.
     if scenarios.is_empty() {
         failed.extend(skip_errors);
     }
@@ -125,11 +128,13 @@ fn prepare(args: &RunArgs) -> Result<Jobs, CommandError> {
     if args.save.is_some() {
         check_saveable(args.target.files())?;
     }
+
     // The outputs are opened even if loading fails, which clears the reports of an earlier command.
     let loaded = load_all(args);
     let files = open_files(args, loaded.as_ref().map_or(&[], |loaded| &loaded.scenarios));
     let RunInputs { imported, mut scenarios, skipped } = loaded?;
     let files = files?;
+
     for loaded in &mut scenarios {
         args.target.select_engine(loaded)?;
         if !loaded.engine.is_model()
@@ -138,9 +143,42 @@ fn prepare(args: &RunArgs) -> Result<Jobs, CommandError> {
             return Err(engine_args::no_metrics());
         }
     }
+
     // From here on, `files` has one entry per scenario and Kafka version.
     let paths = scenarios.iter().map(|loaded| loaded.path.clone()).collect();
     let args = &RunArgs { files: paths, ..args.clone() };
+    check_single_run_options(args)?;
+
+    let rules = args.monitoring.read_rules()?;
+    let logger = Logger::from_environment()
+        .map_err(|invalid| CommandError::usage(invalid.to_string(), InvalidDirective::HELP))?;
+
+    print_warnings(args, &scenarios, imported.as_ref());
+
+    let simulated_ms = Default::default();
+    Ok(Jobs { args: args.clone(), scenarios, skipped, files, simulated_ms, logger, rules })
+}
+
+fn print_warnings(args: &RunArgs, scenarios: &[LoadedScenario], imported: Option<&Cluster>) {
+    if !args.quiet && !args.chaos && args.target.each_variant().len() == 1 {
+        let warnings = scenarios.iter().flat_map(|loaded| loaded.scenario.lint(&loaded.cluster));
+        diagnostics::print_as_text(&warnings.collect::<Vec<_>>());
+    }
+    if !args.json && (args.quiet || args.total_runs() > 1) {
+        scenarios.iter().for_each(LoadedScenario::warn_of_settings_not_simulated);
+    }
+    if let Some(cluster) = imported {
+        args.target.print_cluster_errors(cluster, "");
+    } else {
+        for loaded in scenarios {
+            if matches!(loaded.scenario.cluster_section.source, ServerSource::Files(_)) {
+                args.target.print_cluster_errors(&loaded.cluster, &loaded.path);
+            }
+        }
+    }
+}
+
+fn check_single_run_options(args: &RunArgs) -> Result<(), CommandError> {
     let single_run_files =
         [&args.save, &args.html, &args.trace, &args.metrics].into_iter().flatten();
     if let Some(path) = single_run_files.chain(&args.monitoring.alerts).next()
@@ -154,27 +192,7 @@ fn prepare(args: &RunArgs) -> Result<Jobs, CommandError> {
             Some("pass one scenario and one --seed"),
         ));
     }
-    let rules = args.monitoring.read_rules()?;
-    let logger = Logger::from_environment()
-        .map_err(|invalid| CommandError::usage(invalid.to_string(), InvalidDirective::HELP))?;
-    if !args.quiet && !args.chaos && args.target.each_variant().len() == 1 {
-        let warnings = scenarios.iter().flat_map(|loaded| loaded.scenario.lint(&loaded.cluster));
-        diagnostics::print_as_text(&warnings.collect::<Vec<_>>());
-    }
-    if !args.json && (args.quiet || args.total_runs() > 1) {
-        scenarios.iter().for_each(LoadedScenario::warn_of_settings_not_simulated);
-    }
-    if let Some(cluster) = &imported {
-        args.target.print_cluster_errors(cluster, "");
-    } else {
-        for loaded in &scenarios {
-            if matches!(loaded.scenario.cluster_section.source, ServerSource::Files(_)) {
-                args.target.print_cluster_errors(&loaded.cluster, &loaded.path);
-            }
-        }
-    }
-    let simulated_ms = Default::default();
-    Ok(Jobs { args: args.clone(), scenarios, skipped, files, simulated_ms, logger, rules })
+    Ok(())
 }
 
 /// The reason why printing stopped.
@@ -191,6 +209,7 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
     let mut output = RunOutput::new(jobs);
     let (printed, end) = print_runs(jobs, &mut output);
     output.clear();
+
     let RunId { scenario: index, seed } = args.run_id(printed);
     match end {
         OutputEnd::Complete => output.finish(),
@@ -232,6 +251,7 @@ fn print_runs(jobs: &Arc<Jobs>, output: &mut RunOutput) -> (u64, OutputEnd) {
     let mut driver = Driver::start(options, runs, move |run, preview| {
         worker::execute(&worker_jobs, run, preview)
     });
+
     let mut printed = 0;
     while printed < total {
         match driver.next_event().expect("the driver delivers every run unless it has stopped") {

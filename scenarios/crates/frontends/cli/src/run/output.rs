@@ -44,6 +44,7 @@ impl RunOutput {
             jobs.scenarios.iter().map(|loaded| loaded.scenario.duration.value.as_millis());
         let total = lengths.fold(0, u64::saturating_add);
         let total = total.saturating_mul(jobs.args.seeds_per_scenario());
+
         // Hide the progress bar if `--quiet` or `--json` output, or a log, goes to the terminal.
         let style = terminal::stdout_style();
         let is_hidden = (jobs.args.quiet || jobs.args.json) && terminal::is_stdout_terminal()
@@ -53,6 +54,7 @@ impl RunOutput {
         } else {
             progress::start(Some(total), "starting")
         };
+
         Self {
             jobs: Arc::clone(jobs),
             style,
@@ -81,6 +83,12 @@ impl RunOutput {
     /// Prints a run and writes its files. Returns `false` if the output is closed.
     pub fn add_run(&mut self, finished: &FinishedRun) -> bool {
         let is_open = self.print_run(finished);
+        self.write_files(finished);
+        self.test_alerts(&finished.run);
+        is_open
+    }
+
+    fn write_files(&mut self, finished: &FinishedRun) {
         let RunFiles { save, html, trace, metrics, .. } = &self.jobs.files;
         let page = html.as_ref().and_then(|_| html::page(&finished.run));
         let files = [
@@ -96,9 +104,11 @@ impl RunOutput {
                 self.errors.push(error.into());
             }
         }
+    }
+
+    fn test_alerts(&mut self, run: &Run) {
         if let Some(rules) = &self.jobs.rules {
             self.clear();
-            let run = &finished.run;
             let (scenario, cluster) = &self.jobs.scenarios[0].at_seed(run.seed);
             let case = FaultCase {
                 name: "This run".to_owned(),
@@ -112,7 +122,6 @@ impl RunOutput {
                 self.errors.push(error);
             }
         }
-        is_open
     }
 
     fn print_run(&mut self, finished: &FinishedRun) -> bool {
@@ -133,10 +142,12 @@ impl RunOutput {
         if let Some(saved) = saved_fingerprint {
             self.compare_with_saved(run, saved);
         }
+
         self.summary.add_run(run, sometimes_points);
         for setting in run.not_simulated.iter().filter(|feature| feature.is_setting()) {
             self.summary.add_not_simulated(setting.clone());
         }
+
         let args = &self.jobs.args;
         if args.compares_variants() {
             if self.tables.last().is_none_or(|(name, _)| *name != run.scenario) {
@@ -224,6 +235,7 @@ impl RunOutput {
                 terminal::print(&format!("SKIPPED  {scenario} on {kafka_variant}  {reason}\n"));
             }
         }
+
         if args.compares_variants() {
             let seeds = match args.seeds().into_inner() {
                 (first, last) if first == last => format!("seed {first}"),
@@ -250,10 +262,12 @@ impl RunOutput {
                 terminal::print_to_stderr(&format!("{} runs in {cost}\n", self.summary.runs()));
             }
         }
+
         self.summary.check_coverage(&[]);
         if let Err(error) = self.jobs.files.reports.write(&self.summary) {
             self.errors.push(error.into());
         }
+
         if !self.errors.is_empty() {
             self.errors.iter().for_each(diagnostics::print_error);
             return Exit::Unusable;
@@ -298,14 +312,20 @@ fn empty_table(jobs: &Jobs, name: &str) -> VariantTable {
             .skipped
             .iter()
             .find(|skipped| skipped.scenario == name && skipped.kafka_variant == kafka_variant);
-        let mut loaded =
-            jobs.scenarios.iter().filter(|loaded| loaded.kafka_variant == Some(kafka_variant));
-        let ignored = loaded.find(|loaded| *loaded.scenario.name == name).and_then(|loaded| {
-            let keys = loaded.scenario.cluster_section.ignored_keys(&loaded.cluster);
-            let keys = keys.iter().filter(|key| **key != "kafka-version");
-            let keys: Vec<_> = keys.map(|key| format!("`{key}`")).collect();
-            if keys.is_empty() { None } else { Some(format!("without {}", keys.join(", "))) }
-        });
+        let ignored = jobs
+            .scenarios
+            .iter()
+            .filter(|loaded| loaded.kafka_variant == Some(kafka_variant))
+            .find(|loaded| *loaded.scenario.name == name)
+            .and_then(|loaded| {
+                let keys = loaded.scenario.cluster_section.ignored_keys(&loaded.cluster);
+                let keys: Vec<_> = keys
+                    .iter()
+                    .filter(|key| **key != "kafka-version")
+                    .map(|key| format!("`{key}`"))
+                    .collect();
+                if keys.is_empty() { None } else { Some(format!("without {}", keys.join(", "))) }
+            });
         let skipped = skipped.map(|skipped| format!("not run: {}", skipped.reason));
         table.add_variant(kafka_variant.to_string(), skipped.or(ignored));
     }

@@ -39,6 +39,7 @@ pub fn confirm_command(
     if !has_all_steps || !reproducible::blockers(plan, cluster).is_empty() {
         return None;
     }
+
     let mut options = options_of_run(plan.seed, is_chaos);
     if !left_out.is_empty() {
         options.push("--skip-unsupported".to_owned());
@@ -89,6 +90,7 @@ fn resume_command(args: &RunArgs, files: &[String], from: u64) -> String {
             options.push(flag.to_owned());
         }
     }
+
     // Each file is listed once per Kafka version.
     let mut files = files.to_vec();
     files.dedup();

@@ -89,6 +89,7 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     let scenario = scenario.as_ref();
     let cluster = cluster.as_ref();
     let plan = plan::make_plan(scenario, cluster, seed);
+
     let mut trace = args.trace.is_some().then(Vec::new);
     let mut done_ms = 0;
     let mut advance = |ms: u64| {
@@ -112,11 +113,13 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     if args.html.is_some() {
         observer = observer.with_report(&plan);
     }
+
     let cpu_before = thread_cpu_micros();
     let mut run = loaded.engine.run(&plan, cluster, &mut observer);
     add_cost(&mut run.statistics, thread_cpu_micros().saturating_sub(cpu_before));
     // The progress bar expects the full duration, even if the run has ended early.
     advance(scenario.duration.value.as_millis());
+
     let mut second_fingerprint = None;
     let mut saved_fingerprint = None;
     // The point at which a run reaches the memory limit is not determined by its seed.
@@ -129,11 +132,13 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
             saved_fingerprint = loaded.scenario.fingerprint.clone();
         }
     }
+
     add_cluster_errors(&mut run, cluster);
     if let Some(warning) = loaded.scope().and_then(|scope| scope.warning()) {
         run.warnings.push(warning);
     }
     run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
+
     run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));
     if run.verdict == Verdict::Fail && loaded.engine.is_model() {
         run.confirm = reproduce::confirm_command(&loaded.path, &plan, cluster, args.chaos, &target);
@@ -144,10 +149,12 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
         cold.engine.cold_start = true;
         run.confirm = Some(reproduce::rerun_command(&loaded.path, seed, args.chaos, &cold));
     }
+
     let sometimes_points = plan.expectations.sometimes.clone();
     if args.total_runs() == 1 {
         report_sometimes(&mut run, &sometimes_points);
     }
+
     // Re-runs on Apache's code are slow, so they are left to `explain`.
     if loaded.engine.is_model() && args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
         if args.prints_short_report() {
@@ -159,6 +166,7 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     if args.html.is_some() {
         runner::add_traffic(&mut run, &plan, cluster);
     }
+
     let mut record = None;
     if args.save.is_some() {
         let recorded = record::record(scenario, cluster, &run, args.target.files());
@@ -171,6 +179,7 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
         let exporter = args.monitoring.exporter(cluster, jobs.rules.as_ref());
         metrics = Some(monitoring::time_series(scraped, &exporter));
     }
+
     FinishedRun {
         run,
         sometimes_points,

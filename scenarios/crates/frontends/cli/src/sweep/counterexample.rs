@@ -42,6 +42,7 @@ impl Counterexample {
         let (shrunk, interruption) =
             shrink::with_progress(&loaded.fixed_at(seed), files, seed, Preserve::UnmetExpectation)?;
         let text = record::saved_text(&shrunk.scenario);
+
         let name = format!("{}-seed-{seed}.toml", loaded.scenario.name);
         let save = match save {
             Some(save) => Ok(save),
@@ -57,6 +58,7 @@ impl Counterexample {
                 None
             }
         };
+
         let options = loaded.cluster.import_options.permissions();
         let cluster = TargetCluster::FromScenario.resolve_with(&shrunk.scenario, &options)?;
         let command = format!("rehearsal run {}", quote(file.as_deref().unwrap_or("FILE")));

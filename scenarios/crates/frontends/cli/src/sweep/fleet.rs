@@ -60,11 +60,14 @@ async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result
     let results = format!("rehearsal-{digest}-results");
     let queue = open_stream(&context, &jobs, RetentionPolicy::WorkQueue).await?;
     let mut log = open_stream(&context, &results, RetentionPolicy::Limits).await?;
+
+    // Every member of the fleet publishes all jobs, under the same ids.
     let all: Vec<(usize, u64)> = sweep.jobs().collect();
     for job in all.chunks(SEEDS_PER_JOB) {
         let (index, first) = job[0];
         publish(&context, &jobs, format!("{index}-{first}"), serde_json::to_vec(job)?).await?;
     }
+
     let consumer: PullConsumer = queue
         .get_or_create_consumer(
             "workers",
@@ -82,6 +85,8 @@ async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result
         let results = results.clone();
         workers.spawn(take_jobs(context, consumer.clone(), results, Arc::clone(&sweep)));
     }
+
+    // The result stream also counts the runs of other members.
     progress.set_length(all.len() as u64);
     loop {
         let done = log.info().await?.state.messages;
@@ -96,6 +101,7 @@ async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result
             Some(ended) = workers.join_next() => ended??,
         }
     }
+
     workers.abort_all();
     read_results(&log, all.len()).await
 }

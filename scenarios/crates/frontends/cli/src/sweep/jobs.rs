@@ -109,21 +109,25 @@ impl Sweep {
     pub fn run(&self, index: usize, seed: u64) -> (SweptRun, Option<String>) {
         let loaded = &self.scenarios[index];
         let scenario = loaded.fixed_at(seed);
+
         let cpu_before = thread_cpu_micros();
         let plan = plan::make_plan(&scenario.scenario, &scenario.cluster, seed);
         let mut observer = RunObserver { stops_at_memory_limit: true, ..RunObserver::default() };
         let mut run = scenario.engine.run(&plan, &scenario.cluster, &mut observer);
         let cpu = thread_cpu_micros().saturating_sub(cpu_before);
         run.statistics.cpu_seconds += cpu as f64 / 1e6;
+
         let target = self.target.for_replay(loaded);
         run.reproduce = rerun_command(&loaded.path, seed, true, &target);
         run.shrink = Some(shrink_command(&loaded.path, seed, true, &target));
         run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
+
         // The point at which a run reaches the memory limit is not determined by its seed.
         let is_replayed =
             seed.is_multiple_of(DETERMINISM_CHECK_INTERVAL) && !run.has_exceeded_memory();
         let difference =
             if is_replayed { describe_difference(&run, &run_once(&scenario, seed)) } else { None };
+
         runner::add_cluster_errors(&mut run, &scenario.cluster);
         let mut swept = SweptRun::from(&run);
         // The database keeps this, so that a resumed or merged sweep cannot pass either.
@@ -180,6 +184,7 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
     target.deny = args.deny.clone();
     target.engine = args.engine.clone();
     target.check_distinct_versions()?;
+
     let imported = target.import_cluster()?;
     let imported = imported.as_ref();
     let mut loaded = Vec::new();
@@ -191,6 +196,7 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
             loaded.push(target.load_chaos(Some(name), imported)?);
         }
     }
+
     // The summary and the database identify a scenario by its title.
     for (index, candidate) in loaded.iter().enumerate() {
         if loaded[..index].iter().any(|other| other.title() == candidate.title()) {
@@ -202,6 +208,7 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
             ));
         }
     }
+
     loaded.iter_mut().try_for_each(|loaded| target.select_engine(loaded))?;
     Ok((target, loaded))
 }

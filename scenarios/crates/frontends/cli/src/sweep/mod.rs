@@ -167,27 +167,12 @@ fn combine(args: &SweepArgs) -> Result<Exit, CommandError> {
         .with_json(args.json);
     let reports = args.reports.open(&mut outputs)?;
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
+
     let mut summary = with_baseline(args)?;
     let mut seen = BTreeSet::new();
     let mut shards: BTreeMap<(String, u64), BTreeSet<u64>> = BTreeMap::new();
     for path in &args.combine {
-        if !path.is_file() {
-            let name = path.display().to_string();
-            return Err(CommandError::unusable_file(
-                &name,
-                format!("file `{name}` not found"),
-                None,
-            ));
-        }
-        if !Kind::Database.recognises(path) {
-            let name = path.display().to_string();
-            let message = format!("`{name}` is not a sweep database");
-            return Err(CommandError::unusable_file(
-                &name,
-                message,
-                Some("create one with `rehearsal sweep --database FILE`"),
-            ));
-        }
+        check_is_database(path)?;
         let failed = |error| database_error(Some(path), error);
         let store = SweepStore::open(Some(path)).map_err(failed)?;
         for run in store.runs().map_err(failed)? {
@@ -206,16 +191,36 @@ fn combine(args: &SweepArgs) -> Result<Exit, CommandError> {
             _ => summary.set_incomplete(format!("the sweep in {} is unfinished", path.display())),
         }
     }
+
+    // A missing shard may hold a failure, so the others alone must not pass.
     for ((_, parts), present) in shards {
         if let Some(missing) = (1..=parts).find(|part| !present.contains(part)) {
             summary.set_incomplete(format!("shard {missing}/{parts} is missing or unfinished"));
         }
     }
+
     let exit = finish(args, &reports, &mut summary)?;
     if let Some(html) = html {
         html.write(summary.page(None))?;
     }
     Ok(exit)
+}
+
+fn check_is_database(path: &Path) -> Result<(), CommandError> {
+    if !path.is_file() {
+        let name = path.display().to_string();
+        return Err(CommandError::unusable_file(&name, format!("file `{name}` not found"), None));
+    }
+    if !Kind::Database.recognises(path) {
+        let name = path.display().to_string();
+        let message = format!("`{name}` is not a sweep database");
+        return Err(CommandError::unusable_file(
+            &name,
+            message,
+            Some("create one with `rehearsal sweep --database FILE`"),
+        ));
+    }
+    Ok(())
 }
 
 fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
@@ -230,6 +235,7 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
     let save = outputs.optional(args.save.as_deref(), Kind::Scenario)?;
     let mut summary = empty_summary(args, &sweep)?;
+
     #[cfg(feature = "fleet")]
     if let Some(server) = &args.fleet {
         let progress = progress::start(Some(0), "connecting to the fleet");
@@ -248,37 +254,25 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
         let interruption = show_failure(args, &sweep, &summary, save, html, &mut outputs)?;
         return Ok(end.or(interruption).unwrap_or(exit));
     }
+
     let path = args.database.as_deref();
     if let Some(path) = path {
         prepare_database(args, path, &outputs.file(path, Kind::Database)?)?;
     }
     let failed = |error| database_error(path, error);
     let mut store = SweepStore::open(path).map_err(failed)?;
-    for loaded in &sweep.scenarios {
-        if !store
-            .register(&loaded.title(), &jobs::digest(loaded), &loaded.scope().unwrap_or_default())
-            .map_err(failed)?
-        {
-            let message = format!(
-                "`{}` or its options have changed since the sweep started",
-                loaded.scenario.name.value
-            );
-            return Err(CommandError::unusable_file(
-                &loaded.path,
-                message,
-                Some("start a new sweep"),
-            ));
-        }
-    }
+    register_scenarios(&sweep, &store, path)?;
     let (part, parts) = args.shard.unwrap_or((1, 1));
     let shard = Shard { sweep: sweep.name(), part, parts, is_complete: false };
     store.set_shard(&shard).map_err(failed)?;
 
     let mut done = BTreeSet::new();
+    // A resumed sweep counts the stored runs and does not repeat them.
     for run in store.runs().map_err(failed)? {
         summary.add(&run);
         done.insert((run.scenario, run.seed));
     }
+
     let is_finite = args.seed.range().is_some() || args.time_limit.is_none();
     let planned = if is_finite {
         Some(summary.runs().saturating_add(sweep.count_without(&done)))
@@ -289,6 +283,8 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
     if end == Some(Exit::Panicked) {
         return Ok(Exit::Panicked);
     }
+
+    // `--combine` trusts a shard that is marked complete, so rule out every early end first.
     let is_interrupted = matches!(end, Some(Exit::Interrupted | Exit::Terminated));
     if is_interrupted {
         summary.set_incomplete("the sweep was interrupted".to_owned());
@@ -304,11 +300,13 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
     } else {
         store.set_shard(&Shard { is_complete: true, ..shard }).map_err(failed)?;
     }
+
     let exit = finish(args, &reports, &mut summary)?;
     if !is_interrupted {
         let interruption = show_failure(args, &sweep, &summary, save, html, &mut outputs)?;
         return Ok(end.or(interruption).unwrap_or(exit));
     }
+
     if let Some(html) = html {
         html.write(summary.page(None))?;
     }
@@ -317,6 +315,31 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
         terminal::print_to_stderr(&format!("to continue: add --resume --database {name}\n"));
     }
     Ok(end.unwrap_or(exit))
+}
+
+/// Fails if the database at `path` holds a different version of one of the scenarios.
+fn register_scenarios(
+    sweep: &Sweep,
+    store: &SweepStore,
+    path: Option<&Path>,
+) -> Result<(), CommandError> {
+    for loaded in &sweep.scenarios {
+        if !store
+            .register(&loaded.title(), &jobs::digest(loaded), &loaded.scope().unwrap_or_default())
+            .map_err(|error| database_error(path, error))?
+        {
+            let message = format!(
+                "`{}` or its options have changed since the sweep started",
+                loaded.scenario.name.value
+            );
+            return Err(CommandError::unusable_file(
+                &loaded.path,
+                message,
+                Some("start a new sweep"),
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Executes the runs that are not in `done`, and adds them to the summary and the database. Returns
@@ -338,6 +361,7 @@ fn run_locally(
     let mut driver = Driver::start(options, sweep.jobs_without(done), move |run, _| {
         worker_sweep.run(run.scenario, run.seed)
     });
+
     let mut end = None;
     let mut panicked = None;
     let mut unstored = Vec::new();
@@ -360,6 +384,7 @@ fn run_locally(
             DriverEvent::Interrupted(exit) => end = Some(exit),
             DriverEvent::Preview(_) | DriverEvent::Tick => {}
         }
+
         if stored_at.elapsed() >= COMMIT_INTERVAL {
             progress.inc(unstored.len() as u64);
             progress.set_message(driver::progress_text(
@@ -372,6 +397,7 @@ fn run_locally(
             stored_at = Instant::now();
         }
     }
+
     store.add(&unstored)?;
     progress.finish_and_clear();
     if let Some(run) = panicked {
@@ -421,6 +447,7 @@ fn show_failure(
             Err(error) => terminal::print_warning(&format!("the run was not shrunk: {error}")),
         }
     }
+
     let Some(page) = page else { return Ok(interruption) };
     if shown.is_none()
         && let Some(failed) = summary.simplest_failure()
@@ -438,6 +465,7 @@ fn show_failure(
         );
         shown = Some((format!("The simplest failing run: seed {}", failed.seed), run));
     }
+
     let report = shown.as_ref().and_then(|(_, run)| html::page(run));
     let heading = shown.as_ref().map(|(heading, _)| heading.as_str());
     page.write(summary.page(heading.zip(report.as_deref())))?;
@@ -510,12 +538,14 @@ fn finish(
             KnownIssue::named(name).map_or(runs, |issue| explore::chaos::runs_max(issue, runs))
         });
     }
+
     if args.json {
         terminal::print_json(ObjectType::Sweep, &summary.to_json());
     } else {
         terminal::print(&summary.render(&terminal::stdout_style()));
     }
     reports.write(summary)?;
+
     if std::env::var_os("GITHUB_ACTIONS").is_some() {
         if !args.json {
             terminal::print_verbatim(&summary.github_annotations());
@@ -527,6 +557,7 @@ fn finish(
             output::append(&path, &summary.markdown())?;
         }
     }
+
     if summary.worst_class() == Some(FailureClass::Unexplained) {
         return Ok(Exit::Unexplained);
     }

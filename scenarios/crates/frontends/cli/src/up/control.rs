@@ -37,11 +37,24 @@ impl LiveNodeStatus {
     }
 }
 
+#[derive(Clone)]
+struct ControlledNode {
+    name: String,
+    address: SocketAddr,
+    /// `None` for a KRaft controller or a ZooKeeper server.
+    broker_id: Option<i32>,
+}
+
 pub struct ControlInterface {
-    pub live: LiveHandle,
-    /// Node names: the KRaft controllers or ZooKeeper servers first, then the brokers.
-    pub names: Vec<String>,
-    pub expected: ExpectedCluster,
+    live: LiveHandle,
+    /// The KRaft controllers or ZooKeeper servers first, then the brokers.
+    nodes: Vec<ControlledNode>,
+    expected: ExpectedCluster,
+}
+
+/// The topic and the partition in a selector such as `leader(orders-0)`.
+fn parse_leader_selector(selector: &str) -> Option<(&str, &str)> {
+    selector.strip_prefix("leader(")?.strip_suffix(')')?.rsplit_once('-')
 }
 
 /// The response to a request that conflicts with the current cluster state.
@@ -55,6 +68,26 @@ fn heal(faults: &mut NodeFaults) {
 }
 
 impl ControlInterface {
+    /// `servers` and `brokers` name the nodes of `expected`, in the same order.
+    pub fn new(
+        live: LiveHandle,
+        servers: &[String],
+        brokers: &[String],
+        expected: ExpectedCluster,
+    ) -> Self {
+        assert_eq!(servers.len(), expected.servers.len(), "every server has a name");
+        assert_eq!(brokers.len(), expected.brokers.len(), "every broker has a name");
+
+        let mut nodes = Vec::new();
+        for (name, &address) in servers.iter().zip(&expected.servers) {
+            nodes.push(ControlledNode { name: name.clone(), address, broker_id: None });
+        }
+        for (name, (&id, &address)) in brokers.iter().zip(expected.brokers.iter()) {
+            nodes.push(ControlledNode { name: name.clone(), address, broker_id: Some(id) });
+        }
+        Self { live, nodes, expected }
+    }
+
     pub fn handle(&self, request: &AuthorizedRequest) -> Response {
         // A client may percent-encode the parentheses in `leader(orders-0)`.
         let path = request.path.replace("%28", "(").replace("%29", ")");
@@ -92,7 +125,11 @@ impl ControlInterface {
             ["isolate", node] => self.change_faults(node, |faults| faults.is_isolated = true),
             ["heal", node] => self.change_faults(node, heal),
             ["heal"] => {
-                return self.names.iter().map(|name| self.change_faults(name, heal)).collect();
+                return self
+                    .nodes
+                    .iter()
+                    .map(|node| self.change_faults(&node.name, heal))
+                    .collect();
             }
             ["slow-disk", node] => return self.execute(&["slow-disk", node, "1s"]),
             ["slow-disk", node, delay] => {
@@ -111,6 +148,7 @@ impl ControlInterface {
                 Err(Response::error(404, &format!("unknown command `{}`; {help}", words.join("/"))))
             }
         }?;
+
         tracing::warn!(node, "ctl {}", words.join(" "));
         Ok(vec![node])
     }
@@ -142,27 +180,25 @@ impl ControlInterface {
         })
     }
 
-    /// The id and name of each broker.
-    fn brokers(&self) -> impl Iterator<Item = (i32, &String)> {
-        self.expected.brokers.keys().copied().zip(&self.names[self.expected.servers.len()..])
+    fn node(&self, name: &str) -> Option<&ControlledNode> {
+        self.nodes.iter().find(|node| node.name == name)
     }
 
     fn broker_id(&self, name: &str) -> Option<i32> {
-        self.brokers().find(|(_, other)| *other == name).map(|(id, _)| id)
+        self.node(name)?.broker_id
     }
 
     fn broker_name(&self, id: i64) -> Option<String> {
-        self.brokers().find(|(other, _)| i64::from(*other) == id).map(|(_, name)| name.clone())
+        let broker = self.nodes.iter().find(|node| node.broker_id.map(i64::from) == Some(id))?;
+        Some(broker.name.clone())
     }
 
     /// Returns the status of all nodes, with `role` unset.
-    fn nodes(&self) -> Result<Vec<LiveNodeStatus>, Response> {
-        let addresses = self.expected.servers.iter().chain(self.expected.brokers.values());
-        let addresses: Vec<_> = addresses.copied().collect();
-        let nodes = self.names.clone().into_iter().zip(addresses);
+    fn statuses(&self) -> Result<Vec<LiveNodeStatus>, Response> {
+        let nodes = self.nodes.clone();
         self.call(|live| {
             let mut statuses = Vec::new();
-            for (node, address) in nodes {
+            for ControlledNode { name: node, address, .. } in nodes {
                 let running = live.is_running(&node);
                 let faults = live.faults(&node);
                 statuses.push(LiveNodeStatus {
@@ -181,7 +217,7 @@ impl ControlInterface {
 
     fn status(&self) -> Result<Vec<LiveNodeStatus>, Response> {
         let controller = self.resolve("controller").ok();
-        let mut nodes = self.nodes()?;
+        let mut nodes = self.statuses()?;
         for node in &mut nodes {
             if Some(&node.node) == controller.as_ref() {
                 node.role = Some("controller".to_owned());
@@ -197,7 +233,7 @@ impl ControlInterface {
 
     fn wait(&self) -> Result<(), Response> {
         if let Some(LiveNodeStatus { node, .. }) =
-            self.nodes()?.iter().find(|status| !status.is_reachable())
+            self.statuses()?.iter().find(|status| !status.is_reachable())
         {
             return Err(conflict(&format!("{node} is down, paused or isolated")));
         }
@@ -205,7 +241,7 @@ impl ControlInterface {
     }
 
     fn zk_leader(&self) -> Result<LiveNodeStatus, Response> {
-        let servers = self.nodes()?.into_iter().take(self.expected.servers.len());
+        let servers = self.statuses()?.into_iter().take(self.expected.servers.len());
         for server in servers.filter(LiveNodeStatus::is_reachable) {
             if let Some("leader" | "standalone") = client::server_mode(server.address).as_deref() {
                 return Ok(server);
@@ -215,15 +251,16 @@ impl ControlInterface {
     }
 
     fn active_controller(&self) -> Result<LiveNodeStatus, Response> {
-        let mut controllers = self.nodes()?.into_iter().take(self.expected.servers.len());
-        let leader = controllers
-            .find(|node| node.is_reachable() && client::caught_up_voters(node.address).is_some());
-        leader.ok_or_else(|| conflict("no active controller is reachable"))
+        self.statuses()?
+            .into_iter()
+            .take(self.expected.servers.len())
+            .find(|node| node.is_reachable() && client::caught_up_voters(node.address).is_some())
+            .ok_or_else(|| conflict("no active controller is reachable"))
     }
 
     /// The leader of a partition, according to the first broker that knows one.
     fn leader_in_metadata(&self, topic: &str, partition: &str) -> Result<String, Response> {
-        let brokers = self.nodes()?.into_iter().skip(self.expected.servers.len());
+        let brokers = self.statuses()?.into_iter().skip(self.expected.servers.len());
         let leader = brokers.filter(LiveNodeStatus::is_reachable).find_map(|broker| {
             let topics = client::metadata(broker.address)?.topics;
             let topic = topics
@@ -261,32 +298,41 @@ impl ControlInterface {
 
     /// Resolves a selector to a node name. In ZooKeeper mode, broker roles are read from ZooKeeper.
     fn resolve(&self, selector: &str) -> Result<String, Response> {
-        let partition = selector.strip_prefix("leader(").and_then(|rest| rest.strip_suffix(')'));
+        if self.node(selector).is_some() {
+            return Ok(selector.to_owned());
+        }
+
         let is_kraft = self.expected.is_kraft;
-        let (path, key) = match (selector, partition.and_then(|name| name.rsplit_once('-'))) {
-            _ if self.names.iter().any(|name| name == selector) => return Ok(selector.to_owned()),
-            ("controller" | "controller.leader" | "zk.leader", _) if is_kraft => {
-                return Ok(self.active_controller()?.node);
-            }
-            (_, Some((topic, partition))) if is_kraft => {
+        if let Some((topic, partition)) = parse_leader_selector(selector) {
+            if is_kraft {
                 return self.leader_in_metadata(topic, partition);
             }
-            ("zk.leader", _) => return Ok(self.zk_leader()?.node),
-            ("controller", _) => ("/controller".to_owned(), "brokerid"),
-            (_, Some((topic, partition))) => {
-                (format!("/brokers/topics/{topic}/partitions/{partition}/state"), "leader")
+            let path = format!("/brokers/topics/{topic}/partitions/{partition}/state");
+            return self.broker_in_znode(&path, "leader", selector);
+        }
+
+        match selector {
+            "controller" | "controller.leader" | "zk.leader" if is_kraft => {
+                Ok(self.active_controller()?.node)
             }
-            _ => {
-                let known = self.names.join(", ")
-                    + if is_kraft { "" } else { ", zk.leader" }
-                    + ", controller or leader(TOPIC-0)";
-                return Err(Response::error(
-                    404,
-                    &format!("unknown node `{selector}`; expected {known}"),
-                ));
-            }
-        };
-        let znode = self.query_zookeeper(|server| client::read_znode(server, &path))?;
+            "controller" => self.broker_in_znode("/controller", "brokerid", selector),
+            "zk.leader" => Ok(self.zk_leader()?.node),
+            _ => Err(self.unknown_node(selector)),
+        }
+    }
+
+    fn unknown_node(&self, selector: &str) -> Response {
+        let mut choices: Vec<&str> = self.nodes.iter().map(|node| node.name.as_str()).collect();
+        if !self.expected.is_kraft {
+            choices.push("zk.leader");
+        }
+        choices.push("controller or leader(TOPIC-0)");
+        Response::error(404, &format!("unknown node `{selector}`; expected {}", choices.join(", ")))
+    }
+
+    /// The name of the broker whose id is stored under `key` in the znode at `path`.
+    fn broker_in_znode(&self, path: &str, key: &str, selector: &str) -> Result<String, Response> {
+        let znode = self.query_zookeeper(|server| client::read_znode(server, path))?;
         let name = znode.and_then(|(json, _)| self.broker_name(json[key].as_i64()?));
         name.ok_or_else(|| conflict(&format!("no node currently matches `{selector}`")))
     }
@@ -307,6 +353,7 @@ impl ControlInterface {
                 (name, znode.map_or(SessionId::NONE, |(_, stat)| stat.ephemeral_owner))
             }
         };
+
         let close = |server| client::use_and_close_session(server, session, &[]);
         if session == SessionId::NONE || self.query_zookeeper(close)?.is_none() {
             return Err(conflict(&format!("{name} has no open session")));

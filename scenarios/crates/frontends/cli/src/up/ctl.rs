@@ -85,6 +85,7 @@ fn execute(args: &CtlArgs) -> Result<Exit, String> {
         Some(url) => url.clone(),
         None => only_cluster()?,
     };
+
     let method = if args.verb == CtlVerb::Status { "GET" } else { "POST" };
     let (status, mut json) = send(method, &url, &path)
         .map_err(|error| format!("cannot reach a cluster at `{url}`: {error}"))?;
@@ -93,6 +94,7 @@ fn execute(args: &CtlArgs) -> Result<Exit, String> {
         // These two statuses mean that the request is valid, but the cluster's state prevents it.
         return Ok(if matches!(status, 409 | 503) { Exit::Fail } else { Exit::Unusable });
     }
+
     if args.json {
         terminal::print_json(ObjectType::Nodes, &json);
         return Ok(Exit::Pass);

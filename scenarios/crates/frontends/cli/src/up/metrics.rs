@@ -49,6 +49,7 @@ fn respond(
     if selected.is_empty() {
         return Response::error(404, "use /metrics or /metrics/NODE");
     }
+
     // All nodes are asked first, so that they collect their samples in parallel.
     let requests = live.call(move |live| {
         let mut requests = Vec::new();
@@ -59,12 +60,14 @@ fn respond(
         }
         requests
     });
+
     let mut nodes = Vec::new();
     for (name, response) in requests.unwrap_or_default() {
         if let Ok(samples) = response.recv_timeout(SCRAPE_TIMEOUT) {
             nodes.push((name, samples));
         }
     }
+
     if let Some(node) = node
         && nodes.is_empty()
     {

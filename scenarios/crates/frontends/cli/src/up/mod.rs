@@ -118,14 +118,17 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     if security.is_enabled() && settings.brokers.is_empty() {
         return Err("TLS and SASL require at least one broker".into());
     }
+
     let mut live = LiveCluster::new(Options::default());
     let nodes = Nodes::configure(&settings, &args.addresses, &security, &mut live)?;
     let metrics_server = args.metrics.bind(args.addresses.host)?;
+
     let mut outputs = Outputs::new(args.output, settings.input_files.clone()).with_json(args.json);
     if let Some(directory) = &args.data {
         outputs.directory(directory)?;
     }
     let ready_file = outputs.optional(args.ready_file.as_deref(), Kind::ReadyFile)?;
+
     let directory = data_directory(args.data.as_deref())?;
     if !args.output.force {
         check_no_foreign_files(&directory)?;
@@ -135,11 +138,13 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     if let Some(file) = &ready_file {
         file.remove()?;
     }
+
     let tls = security.tls_config(args.addresses.advertised_hosts(), &directory)?;
     let client_files = security
         .write_client_files(&directory)
         .map_err(|error| cannot_write(&directory, &error))?;
     print_warnings(&settings, &nodes);
+
     // Install the signal handlers before printing any address, because the caller may stop this
     // process as soon as it reads one.
     live.watch_signals().map_err(cannot_receive_signals)?;
@@ -153,6 +158,7 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
             terminal::print(&format!("{}  {}  {}\n", node.name, node.address, data.display()));
         }
     }
+
     let http = HttpServer::bind(0).map_err(|error| format!("no port is free: {error}"))?;
     let _entry = registry::register(&http.url());
     let mut entries = vec![("control".to_owned(), http.url())];
@@ -167,21 +173,28 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     for (kind, path) in client_files {
         entries.push((kind.to_owned(), path.display().to_string()));
     }
-    let shown = entries.iter().filter(|(_, value)| !value.is_empty());
-    let text: String = shown.map(|(name, value)| format!("{name}  {value}\n")).collect();
+
+    let text: String = entries
+        .iter()
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(name, value)| format!("{name}  {value}\n"))
+        .collect();
     let ready_text = if args.json {
         entries.push(("data".to_owned(), directory.display().to_string()));
         json::line(ObjectType::LocalCluster, &BTreeMap::from_iter(entries))
     } else {
         format!("{text}ready\n")
     };
+
     let servers = names(&nodes.servers);
     let brokers = names(&nodes.brokers);
     let expected = expectation(settings, &nodes);
     let names = [&servers[..], &brokers].concat();
-    args.metrics.serve(metrics_server, live.handle(), names.clone());
-    let control = ControlInterface { live: live.handle(), names, expected: expected.clone() };
+    args.metrics.serve(metrics_server, live.handle(), names);
+    let control = ControlInterface::new(live.handle(), &servers, &brokers, expected.clone());
     http.spawn(move |request| control.handle(request));
+
+    // Readiness is awaited on another thread, because this one has to supervise the nodes.
     let (write_failed, write_failures) = channel();
     let (running, stopped) = channel();
     std::thread::spawn(move || {
@@ -197,11 +210,13 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
         }
         terminal::print(&ready_text);
     });
+
     std::thread::spawn(return_free_memory);
     let was_signalled = restart_until_signal(&mut live, &[&brokers[..], &servers].concat())?;
     // This ends the readiness check, if it is still waiting.
     drop(running);
     stop_nodes(&mut live, &brokers, &servers, is_kraft);
+
     if !was_signalled {
         diagnostics::print_message("all servers have exited", None);
     }
@@ -321,14 +336,17 @@ fn check_earlier_cluster(directory: &Path, settings: &ClusterSettings) -> Result
     let earlier_controllers = (1..=99)
         .take_while(|number| directory.join(format!("controller-{number}")).is_dir())
         .last();
+
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let ids = entries
         .filter_map(|entry| entry.file_name().to_str()?.strip_prefix("kafka-")?.parse().ok());
     let missing = ids.filter(|id| !settings.brokers.contains_key(id)).min();
+
     let record = directory.join(VARIANT_FILE);
     let first = std::fs::read_to_string(&record)
         .ok()
         .and_then(|text| text.trim().parse::<KafkaVariant>().ok());
+
     let advice = if let Some(count) = earlier_controllers
         && (!is_kraft || count != settings.servers)
     {
@@ -364,11 +382,13 @@ fn data_directory(given: Option<&Path>) -> Result<PathBuf, String> {
             .canonicalize()
             .map_err(|error| format!("cannot use the directory `{}`: {error}", given.display()));
     }
+
     let failed = |error| format!("cannot create a temporary directory: {error}");
     let parent = std::env::temp_dir().canonicalize().map_err(failed)?;
     let mut builder = DirBuilder::new();
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+
     for number in 0.. {
         let directory = parent.join(format!("rehearsal-{}-{number}", std::process::id()));
         match builder.create(&directory) {

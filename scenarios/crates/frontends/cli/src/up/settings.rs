@@ -122,6 +122,7 @@ impl SettingsArgs {
             Some(cluster) => self.imported_settings(cluster)?,
             None => self.default_settings()?,
         };
+
         let lines = self.set.iter().filter(|(key, _)| !is_security_key(key));
         for (key, _) in lines.clone() {
             check_key(key, settings.kafka_variant.version)?;
@@ -134,15 +135,19 @@ impl SettingsArgs {
         for (broker, rack) in settings.brokers.values_mut().zip(self.racks.iter().cycle()) {
             broker.insert("broker.rack".to_owned(), rack.clone());
         }
+
         let brokers = settings.brokers.len();
         let other = self.topics_source()?;
         let files = other.iter().chain(&imported).flat_map(|cluster| &cluster.source_files);
         settings.input_files = files.chain(&self.topics_from).cloned().collect();
         for topic in other.iter().chain(&imported).flat_map(Cluster::user_topics) {
+            // The first definition of a topic wins: the command line, then `--topics-from`, then
+            // the cluster files.
             if settings.topics.iter().all(|given| topic.name != given.name) {
                 settings.topics.push(NewTopic::of(topic));
             }
         }
+
         for NewTopic { name, replicas, .. } in &settings.topics {
             let needed = replicas.unwrap_or(1);
             if usize::from(needed) > brokers {
@@ -165,6 +170,7 @@ impl SettingsArgs {
             // members.
             ("group.initial.rebalance.delay.ms", "0"),
         ]);
+
         let ids = (i32::from(self.first_broker_id)..).take(count.into());
         Ok(ClusterSettings {
             kafka_variant: self.kafka_variant(None)?,
@@ -195,6 +201,7 @@ impl SettingsArgs {
             let message = format!("the broker count in the cluster files is {}", brokers.len());
             return Err(UpError::new(message, "omit --brokers"));
         }
+
         let voters = u16::try_from(cluster.voters().len()).unwrap_or(u16::MAX).max(1);
         let controller = cluster.all_controllers().next().or(cluster.brokers.first());
         Ok(ClusterSettings {
@@ -279,6 +286,7 @@ fn differences_from(cluster: &Cluster) -> Vec<String> {
              these keys in the cluster files: {keys}"
         ));
     }
+
     if cluster.brokers.iter().any(Broker::is_controller) {
         warnings.push("the controllers run as dedicated nodes, not combined with brokers".into());
     }

@@ -245,6 +245,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
     if args.save.is_some() {
         load::check_saveable(&args.files)?;
     }
+
     // Use absolute paths if the final location of the saved scenario is unknown.
     let mut files = args.files.clone();
     if let Some(path) = args.save.as_deref()
@@ -254,6 +255,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
     }
     let source = read_source(&files, args)?;
     let rules = args.monitoring.read_rules()?;
+
     let words = load::arguments_for_reports(&source.cluster);
     let words: Vec<_> = words[1..].iter().map(|word| quote(&mask_text(word))).collect();
     let seeds = args.seed.range();
@@ -265,6 +267,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
     }
     let first_seed = seeds.as_ref().map_or(1, |seeds| *seeds.start());
     let mut lose: Vec<_> = args.lose.iter().chain(&args.then).cloned().collect();
+    // A restart that names no nodes applies to the whole cluster.
     if lose.is_empty() && args.how == FailureMode::Restart {
         let servers = if source.cluster.is_kraft() { "controllers" } else { "zk.servers" };
         lose.push(format!("{servers}, brokers"));
@@ -280,6 +283,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
         seeds: seeds.clone().unwrap_or(SEEDS_DEFAULT),
         command_line: format!("rehearsal {}", words.join(" ")),
     };
+
     let needs_scenario = args.full || args.show || args.save.is_some();
     let needs_table = args.markdown.is_some()
         || args.tolerance.is_requested()
@@ -297,18 +301,24 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
             rules.as_ref(),
         );
     }
+
     let mut outputs = outputs(args, &source, Vec::new());
     let save = outputs.optional(args.save.as_deref(), Kind::Scenario)?;
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
     let junit = args.junit.open(&mut outputs)?;
+
     let saved_file = save.as_ref().and_then(OutputTarget::file);
     let directory = saved_file.and_then(Path::parent).unwrap_or(Path::new(""));
-    let stem = saved_file.and_then(Path::file_stem).and_then(|stem| stem.to_str());
-    let stem = stem.map(|stem| stem.replace(['.', ' '], "-"));
+    let stem = saved_file
+        .and_then(Path::file_stem)
+        .and_then(|stem| stem.to_str())
+        .map(|stem| stem.replace(['.', ' '], "-"));
     let name = stem.unwrap_or_else(|| what_if::scenario_name(&question));
+
     let progress = progress::start(None, "simulating the failure");
     let answer = what_if::answer(&question, &source, directory, &name)?;
     progress.finish_and_clear();
+
     if args.json {
         terminal::print_json(ObjectType::WhatIf, &answer);
     } else {
@@ -325,6 +335,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
         let words: Vec<_> = [quote(&name)].into_iter().chain(args.import.read.words()).collect();
         terminal::print_to_stderr(&format!("\nto run it: rehearsal run {}\n", words.join(" ")));
     }
+
     if let Some(html) = &html {
         let run = what_if::run_answer(&answer, &source, first_seed, question.command_line.clone());
         let page = html::page(&run).expect("the run was recorded");
@@ -333,6 +344,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
     if let Some(rules) = &rules {
         test_alerts(args, rules, &[what_if::run_whole(&question, &source, &answer)?], None)?;
     }
+
     let verdict = match answer.verdict {
         _ if source.cluster.errors().next().is_some() => Verdict::Fail,
         Verdict::Pass if !answer.never_started.is_empty() => Verdict::Inconclusive,

@@ -97,6 +97,7 @@ impl ToleranceFiles {
         } else if let Some(path) = &args.baseline {
             inputs.push(path.clone());
         }
+
         let mut outputs = outputs(all_args, source, inputs);
         let mut fixes = None;
         if let Some(directory) = &args.fix {
@@ -135,6 +136,7 @@ pub fn tolerance(
         longest_outage: args.max_outage,
         capacity: all_args.capacity.inputs(),
     };
+
     let baseline = match &args.baseline {
         Some(path) if !args.update_baseline => read_baseline(path)?,
         _ => Vec::new(),
@@ -142,6 +144,7 @@ pub fn tolerance(
     let before =
         if args.before.is_empty() { None } else { Some(read_source(&args.before, all_args)?) };
     let files = ToleranceFiles::open(all_args, source, before.as_ref())?;
+
     let progress = progress::start(None, "starting");
     let on_progress = |done, all| progress.set_message(format!("{done} of {all} runs"));
     let mut analyzer = ToleranceAnalyzer::new(&question, &options, &on_progress);
@@ -152,6 +155,7 @@ pub fn tolerance(
     if !args.is_gate() || all_args.html.is_some() || all_args.markdown.is_some() {
         analyzer.add_fixes(source, &mut tolerance)?;
     }
+
     let mut reports = Vec::new();
     if let Some(html) = &files.html {
         reports.push((html, analyzer.page(source, &tolerance)?));
@@ -164,6 +168,7 @@ pub fn tolerance(
     if let Some(markdown) = &files.markdown {
         reports.push((markdown, tolerance.to_markdown(before.as_ref())));
     }
+
     let has_errors = source.cluster.errors().next().is_some();
     let (verdict, text) = if args.is_gate() {
         evaluate(tolerance, &baseline, files.baseline.as_ref(), has_errors, all_args)?
@@ -175,6 +180,7 @@ pub fn tolerance(
         let verdict = if has_errors { Verdict::Fail } else { Verdict::Pass };
         (verdict, tolerance.render(args.all, &Style::default()))
     };
+
     if let Some(junit) = &files.junit {
         reports.push((junit, junit_of_analysis(&question.command_line, verdict, &text)));
     }
@@ -215,12 +221,14 @@ fn evaluate(
         tolerance.subtract_unused();
         words = ["YES", "NO", "NOT SURE"];
     }
+
     let mut gate = BaselineCheck::new(&tolerance, baseline, has_errors);
     let update = new_baseline.map(|destination| (destination, gate.to_baseline()));
     if update.is_some() {
         // The verdict uses the updated baseline, which accepts the weaknesses just found.
         gate = BaselineCheck::new(&tolerance, &gate.new, has_errors);
     }
+
     if all_args.json {
         terminal::print_json(
             ObjectType::FaultToleranceGate,
@@ -261,6 +269,7 @@ fn write_fixes(files: &[OutputTarget; 2], tolerance: &ToleranceMatrix) -> Result
             }
         }
     }
+
     terminal::print_to_stderr(&match &written[..] {
         [] => "no files written: none of the fixes is a reassignment or a command\n".to_owned(),
         files => format!(

@@ -56,6 +56,7 @@ pub fn declare(
         importer.refuse(FindingCode::NoCluster, file, message, "", help);
         return None;
     }
+
     // cp-ansible refuses to run with any other hash behaviour.
     let hosts = hosts_with(importer, inventory, &PlayVariables::default(), HashBehaviour::Merge);
     let first = HostVariables::new(&hosts, &brokers[0]);
@@ -71,10 +72,12 @@ pub fn declare(
             return None;
         }
     }
+
     let location = importer.location(file);
     let mut declared =
         DeclaredCluster::new(version(importer, &first, is_kraft, file), location.clone());
     declared.platform.cp_ansible = Some(DeploymentStrategy::Rolling);
+
     let mut nodes = Vec::new();
     for component in [BROKERS, voters] {
         let members = inventory.hosts_in(component.group);
@@ -166,6 +169,7 @@ fn custom_settings(
     if custom.as_str().is_some() {
         importer.leave_out(file, format!("`{variable}` cannot be evaluated"));
     }
+
     let text = importer.text_at(file.start);
     let mut settings = Vec::new();
     for (key, value) in entries_of(&custom) {

@@ -176,8 +176,9 @@ impl Object for HostVariables {
             let scope = |host: &String| {
                 Value::from_object(Self { host: host.clone(), ..Self::clone(self) })
             };
-            let hosts = self.hosts.variables.keys();
-            return Some(Value::from_pairs(hosts.map(|host| (host.clone(), scope(host)))));
+            return Some(Value::from_pairs(
+                self.hosts.variables.keys().map(|host| (host.clone(), scope(host))),
+            ));
         }
         let value = self.get(name);
         if value.is_some() || ENVIRONMENT.globals().any(|(global, _)| global == name) {
@@ -237,10 +238,9 @@ impl HostVariables {
                 };
                 value.ok().filter(|value| !value.is_undefined()).unwrap_or(UNKNOWN.into())
             }
-            (ValueKind::Map, _) => {
-                let entries = entries_of(written).into_iter();
-                Value::from_pairs(entries.map(|(key, value)| (key, self.evaluate(&value))))
-            }
+            (ValueKind::Map, _) => Value::from_pairs(
+                entries_of(written).into_iter().map(|(key, value)| (key, self.evaluate(&value))),
+            ),
             (ValueKind::Seq, _) => {
                 let items = written.try_iter().into_iter().flatten();
                 Vec::from_iter(items.map(|item| self.evaluate(&item))).into()

@@ -63,6 +63,7 @@ fn build(
 ) -> Cluster {
     let label = |host: &str| host.split('.').next().unwrap_or_default().to_owned();
     let hosts: Vec<String> = nodes.iter().map(|placed| placed.host.clone()).collect();
+    // The first label of a host identifies it, unless it is shared or part of an IP address.
     let machine_of = |host: &str| {
         let is_shared = hosts.iter().any(|other| other != host && label(other) == label(host));
         sanitize_name(&if host.starts_with(|letter: char| letter.is_ascii_digit()) {
@@ -73,9 +74,11 @@ fn build(
             label(host)
         })
     };
+
     declared.platform.is_managed_by_ansible = true;
     // A broker takes the name of its host.
     nodes.sort_by_key(|placed| !placed.node.role.is_broker());
+
     let mut guests = Vec::new();
     for PlacedNode { host, mut node, address } in nodes {
         let machine = machine_of(&host);
@@ -86,10 +89,13 @@ fn build(
             node.name = format!("{machine}-{role}");
             guests.push((node.name.clone(), machine));
         }
+
         // A listener may depend on a variable that only Ansible knows.
         let address = address.filter(|address| !address.contains(jinja::UNKNOWN));
         match address.unwrap_or_else(|| format!("{host}:9092")).parse::<Address>() {
-            Ok(address) => _ = declared.platform.addresses.insert(node.name.clone(), address),
+            Ok(address) => {
+                declared.platform.addresses.insert(node.name.clone(), address);
+            }
             Err(error) => importer.errors.push(Diagnostic {
                 help: Some(error.help().to_owned()),
                 ..crate::file_error(
@@ -101,6 +107,7 @@ fn build(
         }
         declared.nodes.push(node);
     }
+
     let mut cluster = declared.build(importer);
     for host in &mut cluster.hosts {
         let guest = guests.iter().find(|(name, _)| *name == host.name);
@@ -152,6 +159,7 @@ fn hosts_with(
     let groups = Value::from_pairs(names.map(|group| (group, inventory.hosts_in(group))));
     let mut hosts = Hosts::default();
     hosts.expansion = importer.expansion.clone();
+
     for host in inventory.hosts() {
         let short = host.split('.').next().unwrap_or_default();
         let address = Value::from_pairs([("address", "{{ ansible_host }}")]);
@@ -169,7 +177,9 @@ fn hosts_with(
         ]
         .map(|(name, value)| (name.to_owned(), value))
         .into();
+
         let layers = inventory.layers_of(importer, host, play.playbook.as_deref());
+        // Later layers take precedence.
         for layer in [vec![play.defaults.clone()], layers, vec![play.overrides.clone()]].concat() {
             add_layer(&mut all, layer, behaviour);
         }

@@ -85,6 +85,7 @@ pub fn declare(
                 .or(kafka_version(&scope).filter(|_| template.role != DeclaredRole::ZooKeeper));
         }
     }
+
     let Some(first) = nodes.iter().find(|placed| placed.node.role.is_broker()) else {
         let help = format!("pass the template of `server.properties` too, or {SNAPSHOT_HELP}");
         let base = importer.add_file(&sources[0].name, &sources[0].text);
@@ -97,6 +98,7 @@ pub fn declare(
         );
         return None;
     };
+
     let (location, settings) = (first.node.location.clone(), first.node.settings.clone());
     let version = version.unwrap_or(DetectedVersion::assumed(3, 9, 1));
     let mut declared = DeclaredCluster::new(version, location);
@@ -123,10 +125,13 @@ fn add_listed_voters(
 ) -> Option<()> {
     let setting = |key: &str| Some(&*settings.iter().rfind(|line| line.key == key)?.value);
     let (role, listed): (DeclaredRole, Vec<(&str, Option<i32>)>) = match setting("process.roles") {
-        Some(_) => {
-            let voters = ListedController::all(&setting).into_iter();
-            (DeclaredRole::Controller, voters.map(|voter| (voter.host, voter.id)).collect())
-        }
+        Some(_) => (
+            DeclaredRole::Controller,
+            ListedController::all(&setting)
+                .into_iter()
+                .map(|voter| (voter.host, voter.id))
+                .collect(),
+        ),
         None => {
             let connect = split_chroot(setting("zookeeper.connect").unwrap_or_default()).0;
             (
@@ -135,6 +140,7 @@ fn add_listed_voters(
             )
         }
     };
+
     let location = &declared.location;
     let is_vague = listed.iter().any(|(host, _)| host.is_empty() || host.contains(UNKNOWN));
     let is_local = listed.iter().any(|(host, _)| is_loopback(host)) && nodes.len() > 1;
@@ -145,6 +151,7 @@ fn add_listed_voters(
     {
         importer.leave_out(location, "cannot confirm that all brokers use the same quorum");
     }
+
     if described > 0 {
         return Some(());
     }
@@ -155,9 +162,11 @@ fn add_listed_voters(
         importer.errors.push(cluster::diagnostic::Diagnostic { help: Some(help), ..error });
         return None;
     }
+
     let hosts: Vec<&str> = listed.iter().map(|(host, _)| *host).collect();
     let message = format!("no template for {}: assuming the usual settings", join_names(&hosts));
     importer.assume(location, message);
+
     for (number, (host, id)) in (1..).zip(listed) {
         let unused = if role == DeclaredRole::Controller { 1_000 + number } else { number };
         let mut placed = PlacedNode::new(host, id.unwrap_or(unused), role, location);
@@ -242,6 +251,7 @@ impl<'s> Template<'s> {
             let message = format!("several plays apply the role `{role}`; only the first is read");
             importer.leave_out(&self.start, message);
         }
+
         if plays.first().is_some_and(|play| !play.hosts.is_empty()) {
             return Some(plays.swap_remove(0));
         }
@@ -252,6 +262,8 @@ impl<'s> Template<'s> {
             );
             importer.leave_out(&self.start, message);
         }
+
+        // No play gives the hosts. Guess them, but only if all likely groups agree.
         let is_match = |group: &&str| {
             let group = group.to_lowercase();
             let has = |words: &[&str]| words.iter().any(|word| group.contains(word));
@@ -274,13 +286,15 @@ impl<'s> Template<'s> {
             );
             return None;
         }
+
         let message = format!(
             "this template is assumed to be for group `{}`, in a play that sets no variables",
             groups[0]
         );
         importer.assume(&self.start, message);
         // A playbook is usually next to the `roles` directory.
-        let playbook = self.source.name.rfind("roles/").map(|at| &self.source.name[..at + 5]);
+        let playbook =
+            self.source.name.rfind("roles/").map(|at| &self.source.name[..at + "roles".len()]);
         Some(Play { hosts, playbook: playbook.map(str::to_owned), ..Play::default() })
     }
 
@@ -300,6 +314,7 @@ impl<'s> Template<'s> {
         number: i32,
     ) -> Option<PlacedNode> {
         let text = self.render(importer, scope, host)?;
+
         let mut settings = Vec::new();
         for entry in properties::parse(&text) {
             let (key, value) = (entry.key.trim(), entry.value.trim());
@@ -320,6 +335,7 @@ impl<'s> Template<'s> {
                 importer.leave_out_setting(&span, key, message);
             }
         }
+
         let location = importer.location(&self.start);
         if self.role == DeclaredRole::ZooKeeper {
             let servers = settings.iter().filter(|line| line.key.starts_with("server."));
@@ -333,6 +349,7 @@ impl<'s> Template<'s> {
             placed.node.settings = settings;
             return Some(placed);
         }
+
         let broker = Broker { properties: settings, ..Broker::new(host, KafkaRelease::LATEST) };
         let role = DeclaredRole::of(broker.list("process.roles")).unwrap_or(DeclaredRole::Broker);
         let unset = if broker.is_kraft() { number } else { GENERATED_ID };

@@ -104,8 +104,9 @@ fn check_bound_address(
             help,
         );
     }
-    let mut earlier = all.nodes().take_while(|other| other.name() != node.name());
-    let owner = earlier.find(|other| {
+
+    // Comparing only with earlier nodes reports each conflict once.
+    let owner = all.nodes().take_while(|other| other.name() != node.name()).find(|other| {
         let has_port = other.bound().any(|listener| listener.port == bound.port);
         other.host() == node.host() && has_port
     });
@@ -163,6 +164,7 @@ fn check_inter_broker_address(
     if all.peers(node).any(|other| other.advertises(endpoint)) {
         return false; // already reported as K05
     }
+
     let mut cut_off = Vec::new();
     for other in all.cluster_of(node) {
         let place = all.names.destination_from(other.host(), host, port);
@@ -171,6 +173,7 @@ fn check_inter_broker_address(
             cut_off.push(other.name());
         }
     }
+
     if !cut_off.is_empty() {
         let UnreachableCause { rule, reason, help } = explain_unreachable(all, node, endpoint);
         let message = if cut_off == [node.name()] {
@@ -217,6 +220,7 @@ fn explain_unreachable(
             help: format!("publish it: `\"{port}:{port}\"`"),
         };
     }
+
     let mapping = node.broker.ports.iter().find(|mapping| mapping.host_port == Some(port));
     if let Some(mapping) = mapping
         && mapping.container_port != port
@@ -228,6 +232,7 @@ fn explain_unreachable(
             help: format!("advertise {host}:{inner} on the inter-broker listener"),
         };
     }
+
     if all.names.resolve_anywhere(host).is_none() && !is_loopback(host) {
         return UnreachableCause {
             rule: FindingCode::UnknownHost,
@@ -252,6 +257,7 @@ fn check_address_for_clients(
     if node.broker.uses_host_network {
         return;
     }
+
     let host = &endpoint.host;
     let port = endpoint.port;
     let listener = &endpoint.name;
@@ -271,6 +277,7 @@ fn check_address_for_clients(
         }
         _ => return,
     };
+
     let message = format!(
         "clients on the Docker host cannot use {host}:{port} for listener {listener} ({reason})"
     );
@@ -343,6 +350,7 @@ fn report_client_listener(
     let unreachable = all.brokers.iter().filter(|node| !is_reachable(all, node, listener));
     let names = join_names(&unreachable.map(|node| node.name()).collect::<Vec<_>>());
     let mut advertised = all.brokers.iter().filter_map(|node| node.advertised(listener));
+
     let (severity, message, help) = if reached == 0 {
         let message =
             "the advertised address is not reachable from other containers or from the Docker host";
@@ -364,6 +372,7 @@ fn report_client_listener(
     } else {
         return;
     };
+
     let location = first.broker.location_of(&ADVERTISED_KEYS);
     importer.report(severity, FindingCode::UnreachableFromHost, location, &names, message, help);
 }

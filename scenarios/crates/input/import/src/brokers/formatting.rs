@@ -35,6 +35,7 @@ pub(super) fn check_formatting(
     let version = node.version;
     let broker = &node.broker;
     let is_static = !config.quorum.voters.is_empty();
+
     // KIP-853 (Kafka 3.9) added both dynamic quorums and advertised controller listeners.
     if !version.is_at_least(3, 9) {
         if !is_static {
@@ -61,6 +62,7 @@ pub(super) fn check_formatting(
             );
         }
     }
+
     let mut bound =
         config.controller_listeners.iter().filter(|listener| listener.host == "0.0.0.0");
     if version.is_release([3, 9, 0])
@@ -78,6 +80,7 @@ pub(super) fn check_formatting(
             &help,
         );
     }
+
     let location = node.format_location();
     // Since 3.7, any string is a valid cluster id (KAFKA-17122).
     if let ClusterIdArgument::Given(id) = &node.format.cluster_id
@@ -89,6 +92,7 @@ pub(super) fn check_formatting(
         let help = "generate a 22-character id with `kafka-storage random-uuid`";
         return fail(FindingCode::WrongClusterId, location, reason, help);
     }
+
     let (reason, help) = match &node.format.voters {
         VotersArgument::Given(_) if !version.is_at_least(3, 9) => (
             format!("has no options for initial voters in Kafka {version}"),

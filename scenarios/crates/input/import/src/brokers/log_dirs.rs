@@ -104,6 +104,8 @@ pub(super) fn check_storage(
     namespaces: &[Namespace],
     endpoints: &[ZooKeeperEndpoint],
 ) {
+    assert_eq!(brokers.len(), namespaces.len(), "each broker has a namespace");
+
     let mut is_reported = vec![false; servers.len()];
     let mut lost: Vec<(FindingCode, &ImportedBroker)> = Vec::new();
     for (broker, namespace) in brokers.iter().zip(namespaces) {
@@ -130,6 +132,7 @@ pub(super) fn check_storage(
             }
         }
     }
+
     for (server, is_reported) in servers.iter().zip(is_reported) {
         if !is_reported && !server.storage.is_persistent() {
             let location = &server.location;
@@ -143,6 +146,7 @@ pub(super) fn check_storage(
             );
         }
     }
+
     for (rule, broker) in lost {
         let location = broker.location_of(&["log.dirs"]);
         let unused = broker
@@ -163,6 +167,7 @@ pub(super) fn check_storage(
             report_lost_data(importer, rule, location, broker.name(), &broker.storage);
         }
     }
+
     check_controller_storage(importer, brokers, namespaces);
 }
 
@@ -218,6 +223,7 @@ fn report_forgotten_cluster(
         "the broker has persistent storage but {names} {verb} not. After `docker compose down` \
          and `up`, the broker {usually}fails to start (InconsistentClusterIdException)"
     );
+
     let directories = storage.lost.join(" and ");
     let (location, help) = match &storage.misplaced {
         Some((location, target)) => {
@@ -260,10 +266,12 @@ fn report_lost_data(
             "mount the directory itself",
         );
     }
+
     if directories.contains(HOSTNAME_PLACEHOLDER) {
         let message = "each new container starts with an empty log directory";
         return importer.remark(Warning, FindingCode::EphemeralBrokerData, location, node, message);
     }
+
     let message = if storage.is_in_container {
         "all data is lost when the container is removed"
     } else {

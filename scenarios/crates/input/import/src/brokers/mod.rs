@@ -95,12 +95,15 @@ pub(crate) fn check_brokers(
         .iter()
         .map(|connect| check_connect_string(importer, endpoints, names, connect))
         .collect();
+
     let (namespaces, clusters) = namespaces::find_namespaces(importer, brokers, endpoints, names);
     assert_eq!(namespaces.len(), brokers.len(), "the checks pair each node with its namespace");
     namespaces::assign_broker_ids(importer, brokers, &namespaces);
+
     let configs: Vec<_> = brokers.iter_mut().map(|broker| read_config(importer, broker)).collect();
     log_dirs::check_log_dirs(importer, brokers, &configs);
     log_dirs::check_storage(importer, servers, brokers, &namespaces, endpoints);
+
     let mut all = BrokerSet { brokers: Vec::new(), controllers: Vec::new(), names };
     for ((broker, config), namespace) in brokers.iter().zip(configs).zip(&namespaces) {
         let Some(config) = config else { continue };
@@ -111,12 +114,14 @@ pub(crate) fn check_brokers(
             all.controllers.push(node);
         }
     }
+
     let formats = quorums::check_quorums(importer, brokers, &all);
     settings::check_settings(importer, brokers, &all);
     let locked_out = security::check_authorizers(importer, &all);
     addresses::check_addresses(importer, &all);
     let addresses = addresses::choose_bootstrap_addresses(importer, &all);
     let topics = settings::created_topics(importer, brokers, &all);
+
     // `all` borrows the nodes, so the results can only be stored in them after the last check.
     for (name, address) in addresses {
         let broker = brokers.iter_mut().find(|broker| broker.name() == name);
@@ -126,6 +131,7 @@ pub(crate) fn check_brokers(
         let node = brokers.iter_mut().find(|node| node.name() == name);
         node.expect("it was checked").broker.format = format;
     }
+
     security::check_zookeeper_authorizers(importer, brokers);
     for node in brokers.iter_mut().filter(|node| locked_out.contains(&node.broker.name)) {
         node.broker.startup_failure = Some(StartupFailure::Other(security::LOCKED_OUT.to_owned()));
@@ -163,8 +169,10 @@ impl StartingBroker<'_> {
     }
 
     fn advertises(&self, endpoint: &Endpoint) -> bool {
-        let mut advertised = self.config.advertised_listeners.iter();
-        advertised.any(|address| address.port == endpoint.port && address.host == endpoint.host)
+        self.config
+            .advertised_listeners
+            .iter()
+            .any(|address| address.port == endpoint.port && address.host == endpoint.host)
     }
 }
 
@@ -261,6 +269,7 @@ fn report_config_error(importer: &mut Importer<'_>, broker: &ImportedBroker, err
         ),
         _ => (FindingCode::InvalidListeners, "fix the setting so that the broker can start"),
     };
+
     let location = broker.location_of(&[&error.key]);
     let message = format!("startup fails: {error}");
     importer.report(Error, rule, location, broker.name(), message, help);

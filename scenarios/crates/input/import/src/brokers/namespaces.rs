@@ -62,6 +62,7 @@ pub(super) fn find_namespaces(
             namespaces.push(Namespace { quorum, ..Namespace::default() });
             continue;
         }
+
         let broker = migrating.map_or(broker, |(controller, _)| controller);
         let (list, chroot) = split_chroot(broker.setting("zookeeper.connect").unwrap_or_default());
         let mut ensembles = SortedSet::new();
@@ -77,6 +78,7 @@ pub(super) fn find_namespaces(
         let chroot = chroot.trim_end_matches('/').to_owned();
         namespaces.push(Namespace { chroot, ensembles, quorum: None });
     }
+
     let clusters = check_one_cluster(importer, brokers, &namespaces, endpoints);
     for (broker, namespace) in brokers.iter().zip(&namespaces) {
         check_ensemble_changes(importer, broker, namespace);
@@ -92,6 +94,7 @@ fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Optio
     let Some(first) = first_controller.or(first_kraft_node) else {
         return vec![None; nodes.len()];
     };
+
     // Each node starts as a cluster of its own, and merges with those of the controllers it lists.
     let mut numbers: Vec<usize> = (0..nodes.len()).collect();
     for (index, node) in nodes.iter().enumerate().filter(|(_, node)| !node.uses_zookeeper()) {
@@ -111,6 +114,7 @@ fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Optio
                 joined.push(*number);
             }
         }
+
         if joined.is_empty() {
             joined.push(numbers[first]);
         }
@@ -121,6 +125,7 @@ fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Optio
             }
         }
     }
+
     nodes
         .iter()
         .zip(numbers)
@@ -233,6 +238,7 @@ fn check_one_cluster(
         }
     }
     let [first, second, ..] = clusters.as_slice() else { return Vec::new() };
+
     let location = second.members[0].location_of(CONNECT);
     if are_separate_on_purpose(&clusters) {
         let groups: Vec<String> =
@@ -257,6 +263,7 @@ fn check_one_cluster(
         }
         return nodes_by_cluster;
     }
+
     let chroots_differ =
         clusters.iter().any(|other| other.namespace.chroot != first.namespace.chroot);
     let groups = clusters.iter().map(|cluster| {

@@ -143,6 +143,7 @@ impl<'s> KRaftCluster<'s> {
         if self.nodes.iter().all(|node| self.cluster_id(node) == *usual_id) {
             return;
         }
+
         for node in &self.nodes {
             let difference = match &node.broker.format.cluster_id {
                 ClusterIdArgument::Random => {
@@ -173,9 +174,13 @@ impl<'s> KRaftCluster<'s> {
 
     /// K25, K26, K30: checks that all nodes list the same voters and can reach them.
     fn check_voters(&self, importer: &mut Importer<'_>) {
-        let mut lists = self.controllers().chain(self.nodes.iter().copied());
-        let first = lists.find(|node| !self.voters_of(node).is_empty());
+        // All lists are compared with one reference, preferably that of a controller.
+        let first = self
+            .controllers()
+            .chain(self.nodes.iter().copied())
+            .find(|node| !self.voters_of(node).is_empty());
         let voters = first.map(|node| self.voters_of(node)).unwrap_or_default();
+
         for node in &self.nodes {
             let listed = self.voters_of(node);
             let location = node.broker.location_of(&QUORUM_KEYS);
@@ -212,6 +217,7 @@ impl<'s> KRaftCluster<'s> {
                 self.check_voter_address(importer, node, *id, address);
             }
         }
+
         if let Some(first) = first {
             self.check_majority(importer, first, &voters);
         } else if let Some(node) = self.controllers().next() {
@@ -244,6 +250,7 @@ impl<'s> KRaftCluster<'s> {
                 None => format!("unknown host `{host}`"),
             });
         };
+
         let there = self.all.nodes().filter(|node| node.host() == place.host);
         let mut bound: Vec<String> = Vec::new();
         for node in there {
@@ -252,6 +259,7 @@ impl<'s> KRaftCluster<'s> {
             }
             bound.extend(node.config.controller_listeners.iter().map(ToString::to_string));
         }
+
         Err(match self.imported.iter().find(|node| node.broker.host == place.host) {
             None => format!("{} does not publish port {port} for a controller", place.host),
             Some(_)
@@ -275,10 +283,15 @@ impl<'s> KRaftCluster<'s> {
         id: BrokerId,
         address: &str,
     ) {
-        let mut failed = self.imported.iter().filter(|node| node.broker.startup_failure.is_some());
-        if failed.any(|node| node.broker.id() == Some(id.0)) {
+        if self
+            .imported
+            .iter()
+            .filter(|node| node.broker.startup_failure.is_some())
+            .any(|node| node.broker.id() == Some(id.0))
+        {
             return; // its startup failure is already reported
         }
+
         let (rule, reason) = match self.controller_at(node, address) {
             Ok(found) if found.config.id == id => return,
             Ok(found) => (
@@ -291,6 +304,7 @@ impl<'s> KRaftCluster<'s> {
             ),
             Err(reason) => (FindingCode::UnreachableControllers, reason),
         };
+
         let help = match self.controllers().find(|node| node.config.id == id) {
             Some(voter) => {
                 let name = voter.name();
@@ -344,6 +358,7 @@ impl<'s> KRaftCluster<'s> {
         let count = voters.len();
         let majority = majority_of(voters.len());
         let brokers = self.all.cluster_of(first).count();
+
         if starting < majority {
             let message = format!(
                 "only {starting} of {count} voters can start, but a quorum needs {majority}. No \
@@ -359,6 +374,7 @@ impl<'s> KRaftCluster<'s> {
                 help,
             );
         }
+
         if count.is_multiple_of(2) {
             let message = format!(
                 "with {count} voters, a quorum needs {majority} votes, so the cluster \
@@ -385,10 +401,22 @@ impl<'s> KRaftCluster<'s> {
                 "use 3 voters",
             );
         }
+
         if count > 1 && self.are_voters_assumed() {
             let message = "the quorum is dynamic, and all controllers are assumed to be voters";
             importer.remark(Information, FindingCode::IncompleteFiles, location, "", message);
         }
+
+        self.check_controller_roles(importer, voters, brokers);
+    }
+
+    /// Reports controllers that only observe, or that are also one of several brokers.
+    fn check_controller_roles(
+        &self,
+        importer: &mut Importer<'_>,
+        voters: &ListedVoters,
+        brokers: usize,
+    ) {
         for node in self.controllers() {
             let location = node.broker.location_of(&["process.roles"]);
             let is_voter = voters.iter().any(|(id, _)| *id == node.config.id);

@@ -191,6 +191,7 @@ fn check_replication_factors(
     let offsets_factor = internal_replication_factor(node, offsets);
     let groups_fail = offsets_factor > brokers;
     let transactions_fail = internal_replication_factor(node, transactions) > brokers;
+
     if !importer.is_incomplete && (groups_fail || transactions_fail) {
         let (key, effect) = match (groups_fail, transactions_fail) {
             (true, true) => (offsets, "consumer groups and transactions cannot work"),
@@ -226,6 +227,7 @@ fn check_replication_factors(
             help,
         );
     }
+
     let recommended = brokers.min(RECOMMENDED_REPLICAS);
     if brokers > 1 && offsets_factor == 1 {
         let message =
@@ -241,6 +243,7 @@ fn check_replication_factors(
             help,
         );
     }
+
     if brokers > 1 && node.config.replication_factor == 1 {
         let key = "default.replication.factor";
         let message = "new topics have replication factor 1, so a partition is offline while its \
@@ -255,6 +258,7 @@ fn check_replication_factors(
             help,
         );
     }
+
     if node.broker.setting("min.insync.replicas").is_some() {
         let location = node.broker.location_of(&["min.insync.replicas"]);
         let factor = u32::try_from(node.config.replication_factor).unwrap_or_default();
@@ -307,6 +311,7 @@ pub(crate) fn check_min_insync_replicas(
     } else {
         return;
     };
+
     let replicas = if factor == 1 { "replica" } else { "replicas" };
     let message = format!(
         "min.insync.replicas is {min_isr} with {factor} {replicas} per partition for {topics}; \
@@ -360,6 +365,7 @@ fn creation_failure(
     let Some(config) = config else {
         return Some((format!("{name} never starts"), "fix the broker's startup error"));
     };
+
     if config.listeners.iter().all(|listener| listener.port.to_string() != *port) {
         let reason = format!(
             "the start script of {name} waits for port {port}, but no listener uses that port"

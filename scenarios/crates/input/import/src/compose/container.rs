@@ -44,6 +44,7 @@ pub(super) fn read_container(
             );
         }
     }
+
     let grace_period = field_text(importer, node, "stop_grace_period");
     if let Some(period) = grace_period.and_then(|text| parse_duration(&text)) {
         container.stop_grace_period = period;

@@ -23,12 +23,14 @@ pub(super) fn read_environment(
     let variables = of_image.into_iter().map(|variable| (variable.name.clone(), variable));
     let mut variables: SortedMap<String, Variable> = variables.collect();
     read_env_files(importer, service, node, &mut variables);
+
     let mut set = |importer: &mut Importer<'_>, variable: Variable| {
         if let Some(old) = variables.insert(variable.name.clone(), variable) {
             let reason = "overridden by `environment`";
             importer.ignore(service, &old.name, &old.value, &old.span, reason);
         }
     };
+
     for (key, value) in node.entries_of("environment") {
         check_yaml_type(importer, service, value);
         let name = key.text.to_string();
@@ -52,6 +54,7 @@ pub(super) fn read_environment(
             );
         }
     }
+
     for item in node.items_of("environment") {
         let Some(text) = text_of(importer, item) else { continue };
         let Some((name, value)) = text.split_once('=') else {
@@ -80,6 +83,8 @@ pub(super) fn read_environment(
         let span = item.span.clone();
         set(importer, Variable { name, value, span });
     }
+
+    // The map is ordered by name, so restore the order of the files.
     let mut variables: Vec<Variable> = variables.into_values().collect();
     variables.sort_by_key(|variable| variable.span.start);
     variables
@@ -93,6 +98,7 @@ fn check_yaml_type(importer: &mut Importer<'_>, service: &str, node: &YamlNode) 
     let is_hex = text
         .strip_prefix("0x")
         .is_some_and(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
+
     if BOOLEANS.contains(&text.to_lowercase().as_str()) {
         let message = format!("unquoted `{text}` is a boolean, which Compose 1.x rejects");
         return importer.remark(
@@ -103,6 +109,7 @@ fn check_yaml_type(importer: &mut Importer<'_>, service: &str, node: &YamlNode) 
             message,
         );
     }
+
     let message = if text.len() > 1 && text.starts_with('0') && is_digits {
         format!("unquoted `{text}` is a number in YAML and may lose its leading zeros")
     } else if is_hex {

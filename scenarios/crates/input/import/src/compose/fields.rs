@@ -55,6 +55,7 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
             }
         }
     }
+
     if !service.is_deployed() {
         return;
     }
@@ -63,6 +64,7 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
     {
         importer.ignore(&service.name, "build", "", span, "its Dockerfile cannot be read");
     }
+
     if service.script_starts.is_empty() {
         for name in COMMANDS {
             if let Some((key, _)) = service.node.entry(name).filter(|(_, value)| !value.is_null()) {
@@ -78,6 +80,7 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
             }
         }
     }
+
     for (key, value) in service.node.entries_of("deploy") {
         if !matches!(&*key.text, "replicas" | "restart_policy") {
             let name = format!("deploy.{}", key.text);

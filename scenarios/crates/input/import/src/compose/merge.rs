@@ -40,15 +40,18 @@ pub(crate) fn load_compose_files(
     {
         bases.push(base);
     }
+
     let mut merger = Merger { importer, merged_nodes: 0, files: SortedMap::new() };
     let mut root = merger.parse(bases[0])?;
     for base in &bases[1..] {
         let above = merger.parse(*base)?;
         root = merger.merge("", &root, &above);
     }
+
     let main = ComposeFile { name: files[0].name.clone(), directory: String::new(), root };
     let root = merger.resolve_includes(&main, DEPTH_MAX)?;
     let root = merger.resolve_extends(&ComposeFile { root, ..main });
+
     if merger.merged_nodes > MERGED_NODES_MAX {
         let message = format!("the files expand to more than {MERGED_NODES_MAX} values");
         importer.refuse(
@@ -126,6 +129,7 @@ impl Merger<'_, '_> {
         if above.is_null() {
             return below.clone();
         }
+
         if KEYS_MERGED_BY_NAME.contains(&key) {
             return self.merge_mappings(&list_to_mapping(below), &list_to_mapping(above));
         }
@@ -184,6 +188,7 @@ impl Merger<'_, '_> {
         if let Some(loaded) = self.files.get(&place) {
             return loaded.clone();
         }
+
         let name = self.importer.resolve_path(&place);
         let file = if let Some(text) = self.importer.read(&name) {
             let base = self.importer.add_file(&name, &text);
@@ -196,6 +201,8 @@ impl Merger<'_, '_> {
             self.importer.refuse(FindingCode::UnusableFile, span, message, "this file", help);
             None
         };
+
+        // Failures are cached too, so that each is reported once.
         self.files.insert(place, file.clone());
         file
     }
@@ -286,6 +293,7 @@ impl Merger<'_, '_> {
             Some(file.clone())
         };
         let Some(other) = other else { return service.clone() };
+
         let place = (other.name.clone(), wanted.clone());
         if seen.contains(&place) || seen.len() >= DEPTH_MAX || self.merged_nodes > MERGED_NODES_MAX
         {
@@ -300,6 +308,7 @@ impl Merger<'_, '_> {
             return service.clone();
         }
         seen.push(place);
+
         let services = other.root.entries_of("services");
         let Some((_, base)) = services.iter().find(|(key, _)| *key.text == *wanted) else {
             let message = format!("{} has no service `{wanted}` to extend", other.name);
@@ -314,6 +323,7 @@ impl Merger<'_, '_> {
             );
             return service.clone();
         };
+
         let base = self.resolve_service(&other, base, seen);
         let base = rebase_paths(&base, &other.directory, &file.directory);
         let merged = self.merge("service", &base, service);

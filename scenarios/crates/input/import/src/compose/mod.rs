@@ -201,6 +201,7 @@ fn read_service(
             "give it at least an `image:`",
         );
     }
+
     let mode = field_text(importer, node, "network_mode");
     let uses_host_network = mode.as_deref() == Some("host");
     if let Some(mode) = &mode
@@ -211,9 +212,11 @@ fn read_service(
         let help = "use `networks:`, or `network_mode: host`";
         importer.report(Warning, FindingCode::UndeclaredResource, &key.span, &name, message, help);
     }
+
     let image = located_field(importer, node, "image");
     let container_name = located_field(importer, node, "container_name");
     let hostname = located_field(importer, node, "hostname");
+
     let built = dockerfile::read_build(importer, node);
     let build = node.entry("build").filter(|(_, build)| !build.is_null());
     let unknown_build = if built.is_none() { build.map(|(key, _)| key.span.clone()) } else { None };
@@ -226,9 +229,11 @@ fn read_service(
         Some(built) => Image::parse(&built.base),
         None => Image::parse(image.as_ref().map_or("", |image| &image.value)),
     };
+
     let of_image = built.map(|built| built.variables).unwrap_or_default();
     let environment = environment::read_environment(importer, &name, node, of_image);
     let script_starts = commands::script_starts(importer, node, &environment);
+
     let service = Service {
         format_command: commands::format_command(importer, node, &environment),
         environment,

@@ -39,6 +39,7 @@ pub(super) fn check_depends_on(
         span: &key.span,
         condition: settings.get_text("condition"),
     });
+
     for DependsOn { name, span, condition } in items.chain(keys) {
         let Some(index) = find_service(importer, service, name, span, services) else { continue };
         if condition != Some("service_healthy") {
@@ -62,6 +63,7 @@ pub(super) fn check_depends_on(
             failure = Some(format!("dependency failed to start: {name} has no healthcheck"));
         }
     }
+
     if let Some(span) = only_ordered
         && service.is_deployed()
     {
@@ -190,6 +192,7 @@ fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
             return 1;
         }
     };
+
     let ids = ["KAFKA_BROKER_ID", "KAFKA_CFG_BROKER_ID", "BROKER_ID", "NODE_ID"];
     let fixed_id = ids.iter().find_map(|name| service.variable(name)).filter(|id| id.value != "-1");
     let is_for_swarm =
@@ -215,6 +218,7 @@ fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
     } else {
         return count;
     };
+
     let message = format!("{count} replicas of `{}` {problem}", service.name);
     importer.refuse(FindingCode::ConflictingReplicas, &scale.span, message, "more than one", help);
     1

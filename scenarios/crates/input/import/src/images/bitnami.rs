@@ -28,6 +28,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
         let help = "set ALLOW_ANONYMOUS_LOGIN: 'yes'";
         script.fail(FindingCode::BitnamiSettingRequired, &service.image_span, message, help);
     }
+
     let is_mounted = script.read_mounted_config("/opt/bitnami/zookeeper/conf/zoo.cfg")
         || script.read_mounted_config("/bitnami/zookeeper/conf/zoo.cfg");
     if !is_mounted {
@@ -41,6 +42,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             write_server_list(script, list);
         }
     }
+
     script.set_myid("ZOO_SERVER_ID", Some("1"));
     script.read_mounted_myid(&format!("{DATA_DIR}/myid"));
     script.report_unused_variables(&["bitnami/zookeeper"]);
@@ -75,6 +77,7 @@ fn write_server_list(script: &mut StartScript<'_, '_>, list: &Variable) {
             script.properties.push(Property::new(&format!("server.{id}"), &value, origin));
         }
     }
+
     if let [only] = entries.as_slice() {
         let message = format!("`{only}` is the only server in the list, so it runs standalone");
         let service = &script.service.name;
@@ -114,6 +117,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     if !is_new {
         check_plaintext_allowed(script);
     }
+
     if script.read_mounted_config("/bitnami/kafka/config/server.properties")
         || script.read_mounted_config("/opt/bitnami/kafka/conf/server.properties")
     {
@@ -146,6 +150,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
             }
         }
     }
+
     if script.has("process.roles") {
         format_storage(script);
     }

@@ -29,11 +29,13 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             script.set_prefixed(prefix, |_| false, |name| format!("{family}{}", dotted_key(name)));
         }
     }
+
     let secure_port =
         if is_dynamic { script.variable("ZOOKEEPER_SECURE_CLIENT_PORT") } else { None };
     if let Some(port) = secure_port {
         script.set_from("secureClientPort", &port.value, port);
     }
+
     let servers = script.variable("ZOOKEEPER_SERVERS");
     for (name, is_needed) in [
         ("ZOOKEEPER_CLIENT_PORT", secure_port.is_none()),
@@ -49,6 +51,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             );
         }
     }
+
     if let Some(servers) = servers {
         for (key, default) in [("initLimit", "10"), ("syncLimit", "5")] {
             if script.line(key).is_none() {
@@ -63,6 +66,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
         }
     }
     script.set_myid("ZOOKEEPER_SERVER_ID", None);
+
     if script.line("tickTime").is_none() {
         let message = "tickTime defaults to 3000, so session timeouts range from 6 s to 60 s";
         script.importer.remark(
@@ -87,6 +91,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             help,
         );
     }
+
     script.report_unused_variables(&["confluentinc/cp-zookeeper"]);
     let directories = &["/var/lib/zookeeper/data", "/var/lib/zookeeper/log"];
     script.check_storage(directories, directories);
@@ -139,6 +144,7 @@ fn check_required_variables(script: &mut StartScript<'_, '_>) {
         "controller" => &[cluster_id],
         _ => &[advertised, cluster_id],
     };
+
     for (name, how) in required {
         if script.variable(name).is_none() {
             let message = format!("{name} is required.");
@@ -150,6 +156,7 @@ fn check_required_variables(script: &mut StartScript<'_, '_>) {
             );
         }
     }
+
     if !roles.is_empty()
         && !version.is_at_least(3, 4)
         && version.is_at_least(2, 8)
@@ -181,6 +188,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         check_required_variables(script);
     }
     check_dedicated_controller(script);
+
     for key in ["advertised.port", "advertised.host", "host", "port"] {
         let name = format!("KAFKA_{}", key.to_uppercase().replace('.', "_"));
         if let Some(variable) = script.variable(&name) {
@@ -194,12 +202,14 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
             );
         }
     }
+
     script.set_prefixed("KAFKA_", is_excluded, variable_to_key);
     let seconds = script.value_or("KAFKA_CUB_ZK_TIMEOUT", "40").parse::<u32>();
     script.zookeeper_wait_ms = seconds.ok().map(|seconds| u64::from(seconds) * 1000);
     if script.has("process.roles") {
         script.format_storage(&["CLUSTER_ID"], ClusterIdArgument::Unknown);
     }
+
     if !script.has("listeners")
         && let Some(advertised) = script.variable("KAFKA_ADVERTISED_LISTENERS")
     {
@@ -208,6 +218,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     if !script.has("log.dirs") {
         script.set_default("log.dirs", "/var/lib/kafka/data");
     }
+
     if !matches!(
         &*service.image.repository,
         "confluentinc/cp-kafka" | "confluentinc/confluent-local"

@@ -50,6 +50,7 @@ fn add_server_list(script: &mut StartScript<'_, '_>, id: &str, count: &str) {
             help,
         );
     };
+
     for number in 1..=count {
         let host = if number.to_string() == id {
             "0.0.0.0".to_owned()
@@ -60,6 +61,7 @@ fn add_server_list(script: &mut StartScript<'_, '_>, id: &str, count: &str) {
         let value = format!("{host}:2888:3888");
         script.properties.push(Property::new(&format!("server.{number}"), &value, origin));
     }
+
     let name = format!("zookeeper-{id}");
     let aliases = service.networks.iter().flat_map(|network| &network.aliases);
     let container = service.container_name.as_ref().map(|name| &name.value);
@@ -85,6 +87,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         Some(_) => script.copy_shipped_kraft_file("server.properties"),
     }
     script.remove_keys(&["advertised.listeners", "listeners"]);
+
     let overwritten = ["BROKER_ID", "LOG_DIRS", "NODE_ID", "ZOOKEEPER_CONNECT"];
     for variable in &script.service.environment {
         let name = variable.name.strip_prefix("KAFKA_").unwrap_or_default();
@@ -107,6 +110,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
             script.ignore(variable, "debezium/kafka overwrites it");
         }
     }
+
     let others =
         ["ADVERTISED_HOST_NAME", "ADVERTISED_PORT", "HOME", "HOST_NAME", "PORT", "VERSION"];
     script.set_prefixed(
@@ -114,10 +118,12 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         |name| overwritten.contains(&name) || others.contains(&name),
         dotted_key,
     );
+
     let id = script.first_variable(&["NODE_ID", "BROKER_ID"]);
     script.set_from_or(if is_kraft { "node.id" } else { "broker.id" }, id, "1");
     let id = id.map_or("1", |id| &id.value);
     script.set_default("log.dirs", &format!("/kafka/data/{id}"));
+
     let connect = script.variable("ZOOKEEPER_CONNECT");
     if is_kraft {
         if let Some(connect) = connect {
@@ -146,6 +152,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     } else {
         script.set_from_or("zookeeper.connect", connect, "0.0.0.0:2181");
     }
+
     set_listeners(script, role.as_deref());
     if let Some(topics) = script.variable("CREATE_TOPICS") {
         script.read_create_topics(topics, ",", "9092");
@@ -160,6 +167,7 @@ fn set_listeners(script: &mut StartScript<'_, '_>, role: Option<&str>) {
     let host = script.first_variable(&["KAFKA_ADVERTISED_HOST_NAME", "ADVERTISED_HOST_NAME"]);
     let advertised_port = script.first_variable(&["KAFKA_ADVERTISED_PORT", "ADVERTISED_PORT"]);
     let bound = bound.map_or(name, |bound| &bound.value);
+
     if script.line("listeners").is_none() {
         let port = port.map_or("9092", |port| &port.value);
         let controller_port = script.value_or("CONTROLLER_PORT", "9093");
@@ -170,6 +178,7 @@ fn set_listeners(script: &mut StartScript<'_, '_>, role: Option<&str>) {
         };
         script.set_default("listeners", &listeners);
     }
+
     if script.line("advertised.listeners").is_none() {
         let port = advertised_port.map_or("9092", |port| &port.value);
         let address = host.map_or(bound, |host| &host.value);

@@ -72,6 +72,7 @@ fn start_kraft_node(
         _ if is_in_kraft_directory => DetectedVersion::assumed(3, 9, 1),
         _ => DetectedVersion::LATEST_KAFKA,
     };
+
     let mut script = StartScript::new(importer, service, version);
     if start.written_lines.is_none() {
         return Err(format!("cannot determine what its command writes to `{file}`"));
@@ -96,6 +97,7 @@ fn start_kraft_node(
         script.copy_shipped_kraft_file(name);
     }
     write_lines(&mut script, start);
+
     // `kafka-storage format` sees only the file, not the `--override` options.
     let is_changed = |(key, value): &&(String, String)| {
         matches!(&**key, "node.id" | "log.dirs" | "metadata.log.dir")
@@ -104,6 +106,7 @@ fn start_kraft_node(
     let changed = start.overrides.iter().find(is_changed);
     let has_voters = script.has("controller.quorum.voters");
     apply_overrides(&mut script, start);
+
     if let Some(command) = &service.format_command {
         script.format.clone_from(&command.arguments);
         let help = "put the setting in the file: `kafka-storage format` has no --override option";

@@ -39,6 +39,7 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
     } else {
         DetectedVersion::assumed(3, 5, 8)
     };
+
     let release = version.zookeeper_release();
     if let Some(message) = version.difference("ZooKeeper", release.name()) {
         script.importer.remark(
@@ -49,6 +50,7 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
             message,
         );
     }
+
     script.check_storage(&["/data/zookeeper"], &["/data"]);
     ImportedZooKeeper {
         zookeeper: cluster::ZooKeeper {

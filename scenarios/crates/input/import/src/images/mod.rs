@@ -56,6 +56,7 @@ pub(super) fn start_container(
     {
         return Ok(ContainerServers { zookeeper: None, broker: Some(broker) });
     }
+
     if image.text.is_empty() {
         let reason = match service.unknown_build {
             Some(_) => "its Dockerfile cannot be read",
@@ -64,6 +65,7 @@ pub(super) fn start_container(
         report_unknown_broker(importer, service, reason);
         return Err(reason.to_owned());
     }
+
     match (image.server, &service.other_program) {
         (ImageSoftware::Other, _) => {
             report_unknown_broker(importer, service, "its image is not recognised");
@@ -136,6 +138,7 @@ fn report_unknown_broker(importer: &mut Importer<'_>, service: &Service, reason:
         || service.first_variable(&ROLE_VARIABLES).is_some()
         || !service.script_starts.is_empty();
     let is_called_kafka = service.image.repository.rsplit('/').next() == Some("kafka");
+
     if (is_broker || is_called_kafka) && service.other_program.is_none() {
         let span = connect.map_or(&service.image_span, |connect| &connect.span);
         let message = format!("cannot simulate this broker: {reason}");
@@ -195,6 +198,7 @@ fn start_broker(importer: &mut Importer<'_>, service: &Service) -> Result<Import
             return Err(format!("the environment variables of {} are unknown", service.image.text));
         }
     };
+
     let commands = ["KAFKA_NODE_ID_COMMAND", "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND"];
     if let Some(variable) = service.first_variable(&commands) {
         let reason = format!("{} is not executed", variable.name);
@@ -205,6 +209,7 @@ fn start_broker(importer: &mut Importer<'_>, service: &Service) -> Result<Import
     if !has_roles && service.image.vendor != Vendor::Debezium && runs_unknown_script(service) {
         return Err("it has a custom command and no broker settings".to_owned());
     }
+
     let mut script = StartScript::new(importer, service, version);
     // Debezium's image ignores the connect string, and starts a KRaft node.
     if version.is_at_least(4, 0)
@@ -219,6 +224,7 @@ fn start_broker(importer: &mut Importer<'_>, service: &Service) -> Result<Import
         );
         script.fail(FindingCode::NoZooKeeperSupport, &service.image_span, &message, help);
     }
+
     run(&mut script);
     Ok(script.into_broker(volumes))
 }

@@ -53,6 +53,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     let is_mounted = script.read_mounted_config("/mnt/shared/config/server.properties");
     check_dedicated_controller(script);
     script.set_prefixed("KAFKA_", |name| name == "VERSION", variable_to_key);
+
     if script.properties.is_empty() {
         script.copy_shipped_kraft_file("server.properties");
         script.remove_keys(&["controller.quorum."]);
@@ -68,6 +69,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
                     KAFKA_CONTROLLER_LISTENER_NAMES and the listeners";
         script.fail(FindingCode::DefaultConfigDisabled, &script.service.image_span, message, help);
     }
+
     if script.variable("KAFKA_LISTENERS").is_none()
         && let Some(advertised) = script.variable("KAFKA_ADVERTISED_LISTENERS")
     {

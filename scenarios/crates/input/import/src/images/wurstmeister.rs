@@ -33,12 +33,14 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             );
         }
     }
+
     if !script.read_mounted_config(&format!("{home}/conf/zoo.cfg")) {
         script.set_from_table("wurstmeister/zookeeper");
         script.set_default("dataDir", &format!("{home}/data"));
     }
     let data = script.line("dataDir").map_or(format!("{home}/data"), |line| line.value.to_string());
     script.read_mounted_myid(&format!("{data}/myid"));
+
     if let Some(first) = service.environment.iter().find(|variable| is_for_ensemble(variable)) {
         let message = "wurstmeister/zookeeper ignores all environment variables, so ZooKeeper \
              runs standalone";
@@ -53,6 +55,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             help,
         );
     }
+
     let custom_port = service
         .environment
         .iter()
@@ -67,6 +70,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             message,
         );
     }
+
     for variable in &service.environment {
         script.ignore(variable, "wurstmeister/zookeeper ignores all variables");
     }
@@ -95,6 +99,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
             "set KAFKA_ZOOKEEPER_CONNECT",
         );
     }
+
     let port = script.value_or("KAFKA_PORT", "9092");
     script.set_default("port", &port);
     let separator =
@@ -103,6 +108,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         script.read_create_topics(topics, separator, &port);
     }
     set_advertised_port(script, &port);
+
     let command = script.variable("BROKER_ID_COMMAND");
     if script.variable("KAFKA_BROKER_ID").is_none() {
         if let Some(command) = command {
@@ -120,10 +126,12 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         }
         script.set_default("broker.id", "-1");
     }
+
     if script.variable("KAFKA_LOG_DIRS").is_none() {
         let hostname = service.hostname.as_ref().map_or("$HOSTNAME", |name| &name.value);
         script.set_default("log.dirs", &format!("/kafka/kafka-logs-{hostname}"));
     }
+
     let command_outputs = substitute_commands(script, &port);
     check_listeners(script);
     let others = ["CREATE_TOPICS", "CREATE_TOPICS_SEPARATOR", "HOME", "LOG", "VERSION"];
@@ -148,8 +156,8 @@ fn set_advertised_port(script: &mut StartScript<'_, '_>, port: &str) {
     if script.first_variable(&names).is_some() {
         return;
     }
-    let mut ports = service.ports.iter();
-    let mapping = ports.find(|mapping| mapping.container_port.to_string() == port);
+
+    let mapping = service.ports.iter().find(|mapping| mapping.container_port.to_string() == port);
     if let Some(mapping) = mapping.filter(|mapping| mapping.is_chosen_by_docker) {
         let chosen = mapping.host_port.unwrap_or_default();
         let message = format!(
@@ -164,6 +172,7 @@ fn set_advertised_port(script: &mut StartScript<'_, '_>, port: &str) {
             message,
         );
     }
+
     let published = published_port(script, port).unwrap_or_else(|| {
         let message = format!(
             "the advertised port is the host port mapped to {port}, but that port is not published"
@@ -201,6 +210,7 @@ fn substitute_commands(
     let published = numbers.find_map(|port| published_port(script, port));
     let published = published.unwrap_or_else(|| port.to_owned());
     let host = output_of_hostname_command(service);
+
     let mut outputs = Vec::new();
     for (name, pattern, output) in [
         ("HOSTNAME_COMMAND", "_{HOSTNAME_COMMAND}", &host),

@@ -79,6 +79,7 @@ impl PodTemplate {
             disk_size: None,
         };
         let Some(spec) = spec else { return template };
+
         for term in spec.items_at(&format!("affinity.podAntiAffinity.{REQUIRED}")) {
             template.rules.push(SchedulingRule::read(term, None));
         }
@@ -88,6 +89,7 @@ impl PodTemplate {
                 template.rules.push(SchedulingRule::read(constraint, Some(max_skew)));
             }
         }
+
         for term in spec.items_at(&format!("affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms")) {
             for rule in term.items_of("matchExpressions") {
                 if is_zone_label(rule.text_at("key")) && rule.text_at("operator") == Some("In") {
@@ -101,6 +103,7 @@ impl PodTemplate {
                 template.allowed_zones = zone.text().map(str::to_owned).into_iter().collect();
             }
         }
+
         // Helm charts use an empty string for the default.
         if spec.text_at("terminationGracePeriodSeconds") != Some("")
             && let Some(seconds) =
@@ -273,6 +276,7 @@ impl Pods {
         self.check_voters(importer, all_zones.len());
         let are_brokers_placed = self.is_placed(DeclaredRole::is_broker, all_zones.len());
         let are_voters_placed = self.is_placed(DeclaredRole::is_voter, all_zones.len());
+
         // Brokers and dedicated voters are assigned to zones round-robin, independently of each
         // other.
         let mut broker_turn = 0;
@@ -287,6 +291,7 @@ impl Pods {
             let is_placed = template.is_pinned() || !is_in_unplaced_class;
             let intends_zones = has_racks || template.rules.iter().any(|rule| rule.is_about_zones);
             let has_zones = is_placed || (intends_zones && role.is_broker());
+
             if has_zones && allowed.is_empty() {
                 let message = format!("the zones are assumed to be {}", join_names(zones));
                 importer.assume(&first.location, message);
@@ -299,6 +304,7 @@ impl Pods {
                     format!("{message}, but no scheduling rule enforces this"),
                 );
             }
+
             let may_share_machine = self.may_share_machine(index);
             let turn = if role.is_broker() { &mut broker_turn } else { &mut voter_turn };
             for pod in &mut pods {

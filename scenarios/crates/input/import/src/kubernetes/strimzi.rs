@@ -46,6 +46,7 @@ pub(super) fn import(
     let kafka = choose_cluster(importer, resources, only)?;
     let name = name_of(kafka);
     let location = importer.location(&kafka.at("metadata.name").unwrap_or(kafka).span);
+
     let kraft_state =
         kafka.at("metadata.annotations").and_then(|all| all.get_text("strimzi.io/kraft"));
     // With KRaft enabled, a leftover `spec.zookeeper` is ignored.
@@ -64,6 +65,7 @@ pub(super) fn import(
             version
         });
     let settings = kafka_settings(importer, kafka, version);
+
     let mut pools = Vec::new();
     for pool in resources.of_kind("KafkaNodePool").filter(|pool| belongs_to(pool, kafka)) {
         if cluster_label(pool).is_some() {
@@ -78,7 +80,9 @@ pub(super) fn import(
             importer.leave_out(&pool.at("metadata").unwrap_or(pool).span, message);
         }
     }
+    // Ids are assigned pool by pool, and must not depend on the order of the files.
     pools.sort_by_key(|pool| name_of(pool));
+
     let mut pods = Pods::default();
     for pool in &pools {
         add_pool(importer, &mut pods, kafka, Some(pool), &settings);
@@ -89,11 +93,13 @@ pub(super) fn import(
     if let Some(zookeeper) = zookeeper {
         add_zookeepers(importer, &mut pods, kafka, zookeeper);
     }
+
     let mut declared = DeclaredCluster::new(version, location);
     if let Some(name) = importer.validate(name, &kafka.at("metadata.name").unwrap_or(kafka).span) {
         declared.platform.kind = PlatformKind::Strimzi { name, has_node_pools: !pools.is_empty() };
     }
     declared.platform.namespace = namespace_of(importer, kafka);
+
     let mut rack = kafka.at("spec.kafka.rack");
     if let Some(other) = rack.take_if(|rack| !is_zone_label(rack.text_at("topologyKey"))) {
         let message =
@@ -101,6 +107,7 @@ pub(super) fn import(
         importer.assume(&other.span, message);
     }
     pods.schedule(importer, &mut declared, rack.is_some());
+
     if !importer.errors.is_empty() {
         return None;
     }
@@ -116,12 +123,14 @@ pub(super) fn import(
         );
         return None;
     }
+
     if let Some(rack) = rack {
         let origin = importer.origin(&rack.span);
         for node in &mut declared.nodes {
             node.use_zone_as_rack(&origin);
         }
     }
+
     let mut cluster = declared.build(importer);
     for topic in resources.of_kind("KafkaTopic").filter(|topic| belongs_to(topic, kafka)) {
         add_topic(importer, topic, &mut cluster);
@@ -247,12 +256,14 @@ fn add_pool(
     let storage = spec.at("storage").or(common.at("storage"));
     template.keeps_data = is_persistent(storage);
     template.disk_size = storage.and_then(disk_size);
+
     let roles = spec.items_of("roles").iter().filter_map(|role| role.text());
     let role = DeclaredRole::of(roles).unwrap_or(DeclaredRole::Broker);
     template.add_labels(pool.and_then(|pool| pool.at("metadata.labels")));
     template.set_label("strimzi.io/pool-name", pool.map_or("kafka", name_of));
     template.set_label("strimzi.io/broker-role", &role.is_broker().to_string());
     template.set_label("strimzi.io/controller-role", &role.is_controller().to_string());
+
     let location = importer.location(&spec.at("replicas").unwrap_or(spec).span);
     let count = read_count(importer, spec, "replicas").unwrap_or_default();
     let taken: Vec<i32> = pods.nodes().map(|node| node.id).collect();
@@ -266,6 +277,7 @@ fn add_pool(
             ids.push(id);
         }
     }
+
     let prefix = sanitize_name(&format!("{}-{}", name_of(kafka), pool.map_or("kafka", name_of)));
     let nodes = ids.into_iter().map(|id| DeclaredNode {
         settings: settings.to_vec(),
@@ -316,14 +328,17 @@ fn add_zookeepers(importer: &mut Importer<'_>, pods: &mut Pods, kafka: &YamlNode
         message,
         "migrate the cluster to KRaft before you upgrade",
     );
+
     let mut template = pod_template(importer, kafka, "zookeeper", spec.at("template.pod"));
     template.keeps_data = is_persistent(spec.at("storage"));
+
     let mut settings = read_settings(importer, spec.at("config"));
     for (key, value) in ZOOKEEPER_DEFAULTS {
         if settings.iter().all(|line| line.key != key) {
             settings.push(Property::new(key, value, Origin::Default("Strimzi".to_owned())));
         }
     }
+
     let count = read_count(importer, spec, "replicas").unwrap_or_default();
     let nodes = (0..).take(count).map(|index| {
         let name = sanitize_name(&format!("{cluster}-zookeeper-{index}"));

@@ -61,6 +61,7 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
         }
         return None;
     };
+
     let mut pods = Pods::default();
     for workload in &brokers {
         workload.add_kafka_pods(importer, &mut pods)?;
@@ -73,6 +74,7 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
             workload.add_zookeeper_pods(importer, &mut pods);
         }
     }
+
     let location = importer.location(&first.image_span());
     let version = match first.image.kafka_version() {
         version if is_kraft && version.is_assumed() && !version.is_at_least(3, 0) => {
@@ -87,9 +89,11 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
         && value_of(&settings, "controller.quorum.voters").is_none()
         && value_of(&settings, "controller.quorum.bootstrap.servers").is_some();
     pods.schedule(importer, &mut declared, false);
+
     let message = "pod addresses and start scripts are not checked: all pods are assumed to \
          start and to reach each other";
     importer.assume(&location, message);
+
     let voters = value_of(&settings, "controller.quorum.voters").filter(|list| !list.contains('$'));
     let listed = voters.map(|list| list.split(',').count());
     let controllers = declared.nodes.iter().filter(|node| node.role.is_controller()).count();
@@ -106,6 +110,7 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
             SNAPSHOT_HELP,
         );
     }
+
     if !declared.has_quorum() {
         let servers = value_of(&settings, "zookeeper.connect").map(|list| list.split(',').count());
         let (role, count, noun) = if is_kraft {
@@ -121,6 +126,7 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
             ),
         );
     }
+
     if !importer.errors.is_empty() {
         return None;
     }
@@ -137,8 +143,9 @@ fn value_of<'p>(settings: &'p [Property], key: &str) -> Option<&'p str> {
 impl<'r> ServerWorkload<'r> {
     fn find(resource: &'r YamlNode, resources: &'r Resources) -> Option<Self> {
         let spec = resource.at("spec.template.spec")?;
-        let volumes = spec.items_of("volumes").iter();
-        let files: Vec<_> = volumes
+        let files: Vec<_> = spec
+            .items_of("volumes")
+            .iter()
             .filter_map(|volume| resources.config_map(volume.text_at("configMap.name")?))
             .collect();
         spec.items_of("containers").iter().find_map(|container| {
@@ -170,6 +177,8 @@ impl<'r> ServerWorkload<'r> {
             let value = Located { value: value.unwrap_or(UNKNOWN).to_owned(), span: span.clone() };
             self.variables.insert(name.to_owned(), value);
         };
+
+        // Later sources override earlier ones: `envFrom`, then `env`, then the scripts.
         for source in self.container.items_of("envFrom") {
             let data =
                 source.text_at("configMapRef.name").and_then(|name| resources.config_map(name));
@@ -183,6 +192,7 @@ impl<'r> ServerWorkload<'r> {
                 set(&format!("{prefix}{}", name.text), value.text(), &name.span);
             }
         }
+
         for variable in self.container.items_of("env") {
             let Some(name) = variable.text_at("name") else { continue };
             let value = match variable.at("valueFrom") {
@@ -194,6 +204,7 @@ impl<'r> ServerWorkload<'r> {
             };
             set(name, value, &variable.span);
         }
+
         let words =
             self.container.items_of("command").iter().chain(self.container.items_of("args"));
         let entries = self.files.iter().flat_map(|data| data.entries());
@@ -245,6 +256,7 @@ impl<'r> ServerWorkload<'r> {
             let text = name.text().unwrap_or_default();
             importer.leave_out(&name.span, format!("ConfigMap `{text}` was not provided"));
         }
+
         let has_variables = self.variables.keys().any(|name| self.key_of(name).is_some());
         let starts_with_shipped_file = match self.image.vendor {
             Vendor::Official => !has_variables,
@@ -255,6 +267,7 @@ impl<'r> ServerWorkload<'r> {
             let origin = Origin::Image { name: self.image.text.clone(), file: None };
             settings.extend(shipped_replication_settings(&origin));
         }
+
         for (name, Located { value, span }) in &self.variables {
             let Some(key) = self.key_of(name) else { continue };
             let is_unknown = value.contains('$');
@@ -273,6 +286,7 @@ impl<'r> ServerWorkload<'r> {
     fn add_kafka_pods(&self, importer: &mut Importer<'_>, pods: &mut Pods) -> Option<()> {
         let settings = self.settings(importer);
         let setting = |key: &str| value_of(&settings, key);
+
         let is_combined_by_default = match self.image.vendor {
             Vendor::Official => setting("listeners").is_none(),
             Vendor::Confluent => self.image.repository.ends_with("confluent-local"),
@@ -299,6 +313,7 @@ impl<'r> ServerWorkload<'r> {
             );
             return None;
         };
+
         let voters = ListedController::all(&setting);
         let written_id = setting("node.id").or(setting("broker.id")).and_then(|id| id.parse().ok());
         let first_id = self.first_id().unwrap_or_else(|| {
@@ -318,6 +333,7 @@ impl<'r> ServerWorkload<'r> {
             };
             node.settings.clone_from(&settings);
         }
+
         let default_directory = match self.image.vendor {
             Vendor::Official => Some("/tmp/kafka-logs"),
             Vendor::Confluent => Some("/var/lib/kafka/data"),
@@ -349,10 +365,12 @@ impl<'r> ServerWorkload<'r> {
     /// The first node id, which Bitnami's chart passes to the init container that writes the
     /// configuration.
     fn first_id(&self) -> Option<i32> {
-        let containers = self.spec.items_of("initContainers").iter();
-        let mut variables = containers.flat_map(|container| container.items_of("env"));
-        let variable =
-            variables.find(|variable| variable.text_at("name") == Some("KAFKA_MIN_ID"))?;
+        let variable = self
+            .spec
+            .items_of("initContainers")
+            .iter()
+            .flat_map(|container| container.items_of("env"))
+            .find(|variable| variable.text_at("name") == Some("KAFKA_MIN_ID"))?;
         variable.text_at("value")?.parse().ok()
     }
 
@@ -361,8 +379,9 @@ impl<'r> ServerWorkload<'r> {
         for (key, suffix) in
             [("tickTime", "TICK_TIME"), ("initLimit", "INIT_LIMIT"), ("syncLimit", "SYNC_LIMIT")]
         {
-            let mut variables = self.variables.iter();
-            let found = variables
+            let found = self
+                .variables
+                .iter()
                 .find(|(name, variable)| name.ends_with(suffix) && !variable.value.contains('$'));
             if let Some((_, variable)) = found {
                 settings.push(Property::new(key, &variable.value, importer.origin(&variable.span)));
@@ -419,11 +438,13 @@ impl<'r> ServerWorkload<'r> {
                 claims.push(name);
             }
         }
+
         let keeps_data = self.container.items_of("volumeMounts").iter().any(|mount| {
             let path = mount.text_at("mountPath").unwrap_or_default().trim_end_matches('/');
             claims.contains(&mount.text_at("name").unwrap_or_default())
                 && directory.is_none_or(|directory| crate::compose::is_within(directory, path))
         });
+
         let mut template = PodTemplate::read(importer, Some(self.spec));
         template.add_labels(self.resource.at("spec.template.metadata.labels"));
         template.keeps_data = keeps_data;

@@ -38,6 +38,7 @@ pub(super) fn import_server_files(
         brokers.iter().map(|source| ServerProperties::read(importer, source, depth)).collect();
     let servers = place_zookeepers(importer, &mut hosts, zookeepers, &brokers, depth);
     let places = place_brokers(&mut hosts, &servers, &brokers);
+
     let mut nodes = ImportedNodes::default();
     for (config, place) in &servers {
         let host = hosts.name(*place);
@@ -52,6 +53,7 @@ pub(super) fn import_server_files(
         let zookeeper = config.import(importer, &unused_name(&nodes, &[name]), host);
         nodes.zookeepers.push(zookeeper);
     }
+
     assume_members(importer, &mut nodes.zookeepers, &|_| true, &mut |address| {
         let place = hosts.find_or_add(address);
         let host = hosts.name(place).to_owned();
@@ -62,6 +64,7 @@ pub(super) fn import_server_files(
         };
         ServerPlace { host, name }
     });
+
     for (index, (file, place)) in brokers.iter().zip(&places).enumerate() {
         let host = hosts.name(*place);
         let mut names = file.name_candidates(index, &brokers);
@@ -75,12 +78,14 @@ pub(super) fn import_server_files(
         let broker = file.import(importer, &unused_name(&nodes, &names), host);
         nodes.brokers.push(broker);
     }
+
     add_controller_addresses(&mut hosts, &nodes, &places);
     let of_controllers =
         nodes.brokers.iter().zip(&places).filter(|(node, _)| node.broker.is_controller());
     let controller_hosts =
         HostList { hosts: of_controllers.map(|(_, at)| hosts.hosts[*at].clone()).collect() };
     let is_elsewhere = |address: &str| controller_hosts.find_by_alias(address).is_none();
+
     assume_brokers(importer, &mut nodes.brokers, others, &mut |name| {
         let place = hosts.add(name);
         ServerPlace::named_after(hosts.name(place))
@@ -89,6 +94,7 @@ pub(super) fn import_server_files(
         let place = hosts.find_or_add(address);
         ServerPlace::named_after(hosts.name(place))
     });
+
     if nodes.lacks_zookeeper() {
         nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
             let place = hosts.find_or_add(address);
@@ -107,6 +113,7 @@ pub(super) fn import_server_files(
         let help = "pass each server's `zoo.cfg` or `zookeeper.properties` too".to_owned();
         importer.errors.push(Diagnostic { help: Some(help), ..error });
     }
+
     if hosts.hosts.len() == 1 {
         // With a single machine, the clients are assumed to run on it too.
         nodes.published_ports = brokers::ports_on_docker_host(&nodes.brokers);
@@ -159,6 +166,7 @@ fn place_zookeepers<'s>(
             servers.push((config, host));
             break;
         }
+
         let shared = servers.iter().find(|(other, _)| {
             let is_same_directory = other.file.directory() == config.file.directory();
             is_same_directory && other.is_single_host_ensemble() && config.is_single_host_ensemble()
@@ -228,15 +236,18 @@ fn find_shared_host(
             .zip(places)
             .all(|(other, taken)| taken != place || !other.shares_port_with(file))
     };
+
     let addresses = file.addresses();
     let named = addresses.iter().find_map(|address| hosts.find_by_alias(address)).filter(is_free);
     if named.is_some() {
         return named;
     }
+
     if file.uses_local_controllers() {
         let others = files.iter().zip(places).filter(|(other, _)| other.uses_local_controllers());
         return others.map(|(_, place)| *place).find(is_free);
     }
+
     if file.uses_local_zookeeper() {
         if let Some(neighbour) = neighbours.first() {
             return Some(*neighbour);
@@ -246,6 +257,7 @@ fn find_shared_host(
         })?;
         return Some(*place);
     }
+
     // One directory per machine: `broker01/zoo.cfg` and `broker01/server.properties`.
     let [neighbour] = neighbours.as_slice() else { return None };
     let is_alone = files.iter().filter(|other| other.file.directory() == directory).count() == 1;

@@ -38,12 +38,14 @@ impl<'s> ServerProperties<'s> {
         let providers = file.get("config.providers").unwrap_or_default().to_owned();
         let id =
             file.get("node.id").or(file.get("broker.id")).map(sanitize_name).unwrap_or_default();
+
         // If the id is unknown, the file stands for the first voter, or else for a new broker.
         let voters =
             ListedController::all(&|key| file.get(key)).into_iter().filter_map(|voter| voter.id);
         let is_voter = file.get("process.roles").is_some_and(|roles| roles.contains("controller"));
         let some_id =
             if is_voter { voters.min() } else { voters.max().map(|id| id.saturating_add(1)) };
+
         file.entries.retain_mut(|entry| {
             for provider in providers.split(',').map(str::trim).filter(|name| !name.is_empty()) {
                 let opening = format!("${{{provider}:");
@@ -228,6 +230,7 @@ impl<'s> ServerProperties<'s> {
             [3, ..] => DetectedVersion::assumed(3, 9, 1),
             _ => DetectedVersion::assumed(2, 5, 0),
         };
+
         let release = version.kafka_release();
         let (span, protocol) = match protocol {
             Some(entry) => {

@@ -123,6 +123,7 @@ impl<'s> ZooCfg<'s> {
 
     pub fn import(&self, importer: &mut Importer<'_>, name: &str, host: &str) -> ImportedZooKeeper {
         let file = &self.file;
+        // Only ZooKeeper 3.5 and later have these keys, or a client port in a server line.
         let is_dynamic = file.get("standaloneEnabled").is_some()
             || file.get("reconfigEnabled").is_some()
             || server_lines(file).any(|line| line.entry.value.contains(';'));
@@ -140,6 +141,7 @@ impl<'s> ZooCfg<'s> {
             name,
             message,
         );
+
         if file.get("tickTime").is_none() {
             let message = "tickTime defaults to 3000, so session timeouts range from 6 s to 60 s";
             importer.remark(Information, FindingCode::DefaultTickTime, &file.start, name, message);
@@ -154,6 +156,7 @@ impl<'s> ZooCfg<'s> {
                 message,
             );
         }
+
         let zookeeper = ZooKeeper {
             name: name.to_owned(),
             host: host.to_owned(),
@@ -178,12 +181,14 @@ fn find_myid(importer: &mut Importer<'_>, file: &PropertiesFile<'_>) -> Option<P
         let origin = Origin::File(Location::line(&path, 1));
         return Some(Property::new(MYID, text.lines().next().unwrap_or_default(), origin));
     }
+
     let names = path_names(file);
     if let Some(line) =
         server_lines(file).find(|line| names.iter().any(|name| is_called(line.host, name)))
     {
         return Some(Property::new(MYID, line.id, importer.origin(&line.entry.span)));
     }
+
     if server_lines(file).count() < 2 {
         return None;
     }

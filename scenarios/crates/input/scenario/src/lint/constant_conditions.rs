@@ -56,6 +56,7 @@ pub(super) fn check(lint: &LintContext<'_>) {
 fn warn_if_constant(stated: &StatedCondition, purpose: ConditionUse, lint: &LintContext<'_>) {
     use ConditionUse::{Expected, ExpectedNever, Trigger};
     use StaticTruth::{AlwaysFalse, AlwaysTrue, Unknown};
+
     let result = analyze(&stated.condition, &mut 0, lint);
     let (code, message) = match (result.truth, purpose) {
         (Unknown, _) | (AlwaysTrue, Trigger) => return,
@@ -75,6 +76,7 @@ fn warn_if_constant(stated: &StatedCondition, purpose: ConditionUse, lint: &Lint
             ("W0602", "this condition is never true, so the expectation checks nothing")
         }
     };
+
     let spans = condition::comparison_spans(stated, &lint.scenario.source.text);
     let mut reasons = result.reasons.into_iter();
     let (first_span, why) = match reasons.next() {
@@ -214,10 +216,12 @@ fn analyze_is(
     lint: &LintContext<'_>,
 ) -> Option<&'static str> {
     use NodeState::{Fenced, Following, Frozen, Leading, Looking, Registered, Standalone};
+
     let candidates = lint.candidates(selector);
     if candidates.is_empty() {
         return Some("this selects no node");
     }
+
     let can_be = |those: &[String]| candidates.iter().any(|node| those.contains(node));
     match predicate {
         _ if negated => None,
@@ -258,6 +262,7 @@ fn compare(
             ComparisonOperator::More => (left.min > right.max, left.max <= right.min),
         }
     };
+
     let why =
         describe_bounds(left, lint).or_else(|| describe_bounds(right, lint)).unwrap_or_default();
     // Comparisons with a number that does not exist are false, so such a condition is never always

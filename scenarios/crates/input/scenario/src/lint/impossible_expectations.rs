@@ -83,10 +83,12 @@ fn check_min_insync(lint: &LintContext<'_>) {
         }
         _ => None,
     });
+
     let is_capped = lint.cluster.brokers.iter().any(|broker| {
         let mechanisms = section.kafka_mechanisms.apply_to(broker.mechanisms());
         mechanisms.high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays
     });
+
     for (topic, span) in declared.chain(created) {
         let of_topic = topic.config.get(MIN_INSYNC);
         let default = section.kafka_config.get(MIN_INSYNC);
@@ -97,6 +99,7 @@ fn check_min_insync(lint: &LintContext<'_>) {
         if factor >= needed {
             continue;
         }
+
         let effect = if is_capped {
             let replicas = if factor == 1 { "replica" } else { "replicas" };
             format!(

@@ -113,6 +113,9 @@ impl LintContext<'_> {
                 targets.extend(self.names.servers.iter().cloned());
             }
         }
+
+        // The step may have an effect, unless all that it could undo comes later or has other
+        // targets.
         let is_for_all = step.action.kind == ActionKind::HealAll;
         let mut undone_steps =
             self.scenario.steps.iter().filter(|other| is_undone(&other.action.kind));
@@ -123,6 +126,7 @@ impl LintContext<'_> {
                 return;
             }
         }
+
         let message = format!(
             "step `{}` has no effect, because none of its targets was {what} earlier",
             step.id.value
@@ -163,8 +167,11 @@ impl LintContext<'_> {
         }
         if step.action.kind == ActionKind::PowerLoss {
             // A power loss affects all nodes on a host.
-            let hosts = self.names.hosts.values();
-            let hit = hosts.filter(|residents| residents.iter().any(|node| nodes.contains(node)));
+            let hit = self
+                .names
+                .hosts
+                .values()
+                .filter(|residents| residents.iter().any(|node| nodes.contains(node)));
             let neighbours: Vec<String> = hit.flatten().cloned().collect();
             nodes.extend(neighbours);
         }

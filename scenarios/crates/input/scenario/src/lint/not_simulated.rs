@@ -91,8 +91,7 @@ fn container_restart(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
 
 /// Finds nodes whose zone is unknown, if the scenario selects nodes by zone.
 fn unknown_zones(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    let mut references = lint.references.iter();
-    let span = references.find(|reference| is_zone(&reference.name))?.span.clone();
+    let span = lint.references.iter().find(|reference| is_zone(&reference.name))?.span.clone();
     let nodes: Vec<String> =
         lint.cluster.nodes_without_zone().into_iter().map(Into::into).collect();
     if nodes.is_empty() {
@@ -188,6 +187,7 @@ fn find_settings(
             found.push(((*key).to_owned(), span_of(key, lint)));
         }
     }
+
     for step in &lint.scenario.steps {
         for (key, value) in step.action.change.iter().flat_map(|change| &change.kafka_config) {
             if broker_keys.contains(&key.as_str()) && value.as_deref().is_some_and(matters) {
@@ -206,6 +206,7 @@ fn find_settings(
             }
         }
     }
+
     let mut add_topic = |topic: &str, config: &SortedMap<String, String>, span: &Span| {
         for key in topic_keys {
             let setting = format!("{key} of {topic}");
@@ -235,6 +236,7 @@ fn find_settings(
             _ => {}
         }
     }
+
     let span = found.first()?.1.clone();
     Some(Located { value: found.into_iter().map(|(setting, _)| setting).collect(), span })
 }
@@ -272,8 +274,10 @@ fn timestamp_limits(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
 fn quotas(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let mut settings = Vec::new();
     for key in DEFAULT_QUOTAS {
-        let mut brokers = lint.cluster.brokers.iter();
-        if brokers
+        if lint
+            .cluster
+            .brokers
+            .iter()
             .any(|broker| broker.release.broker.has_static_quotas && broker.property(key).is_some())
         {
             settings.push(key.to_owned());

@@ -157,8 +157,7 @@ impl LintContext<'_> {
         let Some(assigned) = assigned.filter(|assigned| !assigned.is_empty()) else {
             return self.names.brokers.iter().cloned().collect();
         };
-        let brokers = self.cluster.brokers.iter();
-        let brokers = brokers.filter(|broker| {
+        let brokers = self.cluster.brokers.iter().filter(|broker| {
             broker.id().is_none_or(|id| assigned.iter().any(|ids| ids.contains(&id)))
         });
         brokers.map(|broker| broker.name.clone()).collect()

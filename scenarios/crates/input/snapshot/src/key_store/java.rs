@@ -33,6 +33,7 @@ fn read_jks(
         Err(_) if password.is_empty() && !jks.is_empty() => {}
         loaded => loaded.map_err(text)?,
     }
+
     let mut store = KeyStore::default();
     let mut aliases = jks.aliases();
     aliases.sort();

@@ -45,6 +45,7 @@ impl KeyStore {
             StoreKind::Truststore => "truststore",
         };
         let setting = |key: &str| settings.get(&format!("ssl.{prefix}.{key}")).map(String::as_str);
+
         let inline: String =
             ["certificates", "certificate.chain", "key"].into_iter().filter_map(setting).collect();
         let (name, bytes) = match setting("location") {
@@ -57,6 +58,7 @@ impl KeyStore {
             None if inline.is_empty() => return Ok(None),
             None => (prefix, with_line_breaks(&inline).into()),
         };
+
         let store = if bytes.starts_with(&JKS_MAGIC) || bytes.starts_with(&[DER_SEQUENCE]) {
             #[cfg(not(feature = "java-key-stores"))]
             return Err(Error::new(
@@ -73,6 +75,7 @@ impl KeyStore {
         } else {
             Self::of_pem(&bytes)
         };
+
         let help = format!(
             "check `ssl.{prefix}.password`; an encrypted PEM key must be converted to a PKCS12 file"
         );

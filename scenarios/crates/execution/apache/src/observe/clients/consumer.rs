@@ -106,6 +106,7 @@ impl Consumer {
             self.positions.get_mut(partition)?.pass_hidden(partition, *base, events);
         }
         events.push(event.clone());
+
         match event {
             Consumed { partition, next, .. } => {
                 let position = self.positions.get_mut(&partition)?;
@@ -223,9 +224,10 @@ impl Consumer {
         for partition in self.sessions.get(&exchange.conn)?.partitions.iter().cloned() {
             let Some(position) = self.positions.get_mut(&partition) else { continue };
             // A consumer reads only one topic.
-            let mut all = response.partitions.iter();
-            let data = all.find(|data| data.partition == partition.partition);
+            let data =
+                response.partitions.iter().find(|data| data.partition == partition.partition);
             let code = data.map_or(response.error_code, |data| data.error_code);
+
             if code != error::NONE {
                 let reason = RequestFailure::Error(ErrorCode(code));
                 events.push(FetchFailed { partition: partition.clone(), reason });

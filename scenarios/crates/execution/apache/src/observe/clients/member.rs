@@ -81,8 +81,11 @@ impl Member {
             }
             _ => {}
         }
+
         let code = group_error_of(response);
         let is_commit = matches!(response, Response::OffsetCommit(_));
+
+        // MEMBER_ID_REQUIRED is a normal step of a first join (KIP-394).
         if ![error::NONE, error::MEMBER_ID_REQUIRED].contains(&code) {
             let group = self.config.id.clone();
             let by = Some(exchange.broker);
@@ -93,9 +96,11 @@ impl Member {
                 by,
             });
         }
+
         if is_commit && self.last_commit == Some(exchange.correlation_id) {
             events.push(CommitAcknowledged);
         }
+
         match (exchange.request, response) {
             (Request::Heartbeat(_), _) => {}
             (Request::ConsumerGroupHeartbeat(request), Response::ConsumerGroupHeartbeat(body)) => {
@@ -107,6 +112,7 @@ impl Member {
             }
             _ => return,
         }
+
         if exchange.sent_at > self.resigned_at {
             // A rebalance waits only `max.poll.interval.ms` for this member.
             let asked_at = self.reconciling_since.unwrap_or(exchange.sent_at);

@@ -132,6 +132,7 @@ impl Network {
         let Some(closed) = self.connections.remove(&conn) else {
             return RequestFailure::Disconnected;
         };
+
         self.needs_metadata_since.get_or_insert(now);
         if let Some(to) = closed.attempt {
             events.push(ConnectionAttemptEnded { to });
@@ -139,6 +140,8 @@ impl Network {
         if closed.in_flight.iter().any(|(api, _)| *api == Api::JoinGroup) {
             events.push(JoinGroupEnded);
         }
+
+        // The close counts as a timeout if the oldest request was overdue.
         let has_timed_out = closed.in_flight.front().is_some_and(|&(api, sent_at)| {
             let timeout = match parts_of(config) {
                 (_, Some(consumer)) if api != Api::Produce => consumer.request_timeout,
@@ -164,6 +167,7 @@ impl Network {
         if request.api() == Api::Metadata {
             self.needs_metadata_since = None;
         }
+
         let mut sent_at = now;
         if message.response_frame.is_some() {
             if let Some(to) = connection.attempt.take() {
@@ -174,6 +178,7 @@ impl Network {
         } else if expects_response(request) {
             connection.in_flight.push_back((request.api(), now));
         }
+
         let broker = self.broker_at(&self.connections.get(&conn)?.address);
         let response = message.response();
         // The client ignores a response without brokers.
@@ -182,6 +187,7 @@ impl Network {
         {
             report_metadata(body, broker, events);
         }
+
         let correlation_id = message.decoded_request()?.correlation_id;
         let names = &self.names;
         Some(Exchange { conn, correlation_id, broker, sent_at, request, response, names })

@@ -101,6 +101,7 @@ impl Producer {
                 if to == BrokerId::NONE {
                     return None;
                 }
+
                 for data in &body.partitions {
                     let partition = exchange.partition(&data.topic, data.topic_id, data.partition);
                     for (_, record) in decompress_records(&data.records).ok()? {
@@ -123,6 +124,7 @@ impl Producer {
                         *sent_in == attempt && self.pending[number].0 == partition
                     });
                     self.failed.extend(refused.map(|(number, _)| (number, reason)));
+
                     if let Some(details) = &data.details
                         && let Some(leader) = &details.current_leader
                     {

@@ -74,6 +74,8 @@ impl GroupLog {
                 self.end_transaction(header.producer_id, marker.result);
                 continue;
             }
+
+            // A key starts with the type of its record.
             match i16::from_be_bytes(*record.key.as_ref()?.first_chunk()?) {
                 LEGACY_OFFSET_COMMIT | OFFSET_COMMIT => {
                     events.push(self.apply_offset(header, record)?)
@@ -118,6 +120,8 @@ impl GroupLog {
         };
         let id: Arc<str> = group.into();
         let offsets = &mut self.groups.entry(id.clone()).or_default().offsets;
+
+        // A tombstone also removes the offsets that are pending in open transactions.
         let Some(value) = value else {
             offsets.remove(&partition);
             for open in self.open.values_mut() {
@@ -126,6 +130,7 @@ impl GroupLog {
             let partitions = [partition].into();
             return Some((id, GroupEvent::OffsetsRemoved { partitions, have_expired: false }));
         };
+
         let offset = Offset(i64::from_be_bytes(*value.get(VERSION_BYTES..)?.first_chunk()?));
         if header.is_transactional() {
             let open = self.open.entry(header.producer_id).or_default();
@@ -133,6 +138,7 @@ impl GroupLog {
         } else {
             offsets.insert(partition.clone(), offset);
         }
+
         let offsets = [(partition, offset)].into();
         Some((id, GroupEvent::CommitAccepted { generation: -1, offsets }))
     }

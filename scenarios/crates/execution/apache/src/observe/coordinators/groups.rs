@@ -113,6 +113,7 @@ impl GroupCoordinator {
         let Some(log) = self.logs.get_mut(&partition) else {
             return if header.is_control() { Some(()) } else { None };
         };
+
         for (group, mut event) in log.apply(header, batch)? {
             match &mut event {
                 CommitAccepted { generation, offsets } => {
@@ -128,6 +129,7 @@ impl GroupCoordinator {
                 OffsetsRemoved { have_expired, .. } => *have_expired = self.is_expiring,
                 _ => {}
             }
+
             let is_removal = matches!(event, OffsetsRemoved { .. } | Removed);
             if is_removal && self.deferred.contains(&(group.clone(), Removed)) {
                 continue;
@@ -144,6 +146,7 @@ impl GroupCoordinator {
         let has = |text| line.message.contains(text);
         let generation = || line.value_after(" generation ");
         let partition = || line.value_after::<i32>(" __consumer_offsets-");
+
         if has("Finished loading ") && has(CONSUMER_OFFSETS) {
             self.load(partition()?, observed)?;
         } else if has("Finished unloading ") && has(CONSUMER_OFFSETS) {
@@ -173,9 +176,14 @@ impl GroupCoordinator {
             emit(line.between("[GroupId ", "] ")?, MemberExpired(member.into()), observed);
         } else if let Some(group) = line.between(" Group ", " transitioned to Dead ") {
             // The Scala coordinator forgets the group even if it cannot write the tombstones.
-            let all = self.logs.values().flat_map(GroupLog::groups);
-            let offsets = all.filter(|known| *known.id == *group).flat_map(|known| known.offsets);
-            let partitions = offsets.map(|(name, _)| name).collect();
+            let partitions = self
+                .logs
+                .values()
+                .flat_map(GroupLog::groups)
+                .filter(|stored| *stored.id == *group)
+                .flat_map(|stored| stored.offsets)
+                .map(|(name, _)| name)
+                .collect();
             self.deferred.push((group.into(), OffsetsRemoved { partitions, have_expired: false }));
             self.deferred.push((group.into(), Removed));
         } else if has(" tombstone records while cleaning up group metadata") {
@@ -214,12 +222,14 @@ impl GroupCoordinator {
         if message.response_frame.is_some() {
             return self.on_response(message, names, observed);
         }
+
         let conn = message.conn;
         let request = message.request()?;
         self.received_at.insert(conn, observed.now);
         if let Some(commit) = offsets::commit_of(request, names) {
             self.commits.insert(conn, commit);
         }
+
         if let Request::JoinGroup(body) = request {
             let member = body.member_id.as_str();
             // A member that joins again no longer waits for its earlier request.
@@ -229,6 +239,7 @@ impl GroupCoordinator {
             {
                 self.end_join(earlier, observed);
             }
+
             self.join_count += 1;
             let join = PendingJoin { number: self.join_count, member_id: member.to_owned() };
             self.joins.insert(conn, join);
@@ -249,6 +260,7 @@ impl GroupCoordinator {
         let received_at = self.received_at.remove(&message.conn)?;
         let commit = self.commits.remove(&message.conn);
         let response = message.response()?;
+
         match (message.request()?, response) {
             _ if group_error_of(response) != error::NONE => {}
             (Request::JoinGroup(request), Response::JoinGroup(body)) => {

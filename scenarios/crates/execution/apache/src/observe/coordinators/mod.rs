@@ -65,6 +65,7 @@ impl Observer for CoordinatorObserver {
             let process = (GroupCoordinator::new(config.clone()), Default::default());
             self.processes.insert(observed.node.to_owned(), process);
         }
+
         let Some((groups, transactions)) = self.processes.get_mut(observed.node) else { return };
         match activity {
             Activity::Wrote { path, bytes, .. } => {
@@ -84,6 +85,7 @@ impl Observer for CoordinatorObserver {
                     if !is_new || cleaned.is_some() {
                         continue;
                     }
+
                     let decoded = if *partition.topic == *CONSUMER_OFFSETS {
                         groups.on_append(partition.partition, &header, &batch, observed)
                     } else {
@@ -122,6 +124,7 @@ impl Observer for CoordinatorObserver {
         if !message.is_server {
             return;
         }
+
         let Some(api) = message.api() else { return };
         let decoded = match api {
             Api::Metadata if message.response_frame.is_some() => {
@@ -138,6 +141,7 @@ impl Observer for CoordinatorObserver {
             | Api::WriteTxnMarkers => groups.on_message(message, &self.names, observed),
             _ => return,
         };
+
         if decoded.is_none() {
             observed.gaps.push(format!("a coordinator's {api:?} message cannot be interpreted"));
         }

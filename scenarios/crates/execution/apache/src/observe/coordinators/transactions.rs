@@ -41,12 +41,14 @@ impl TransactionCoordinator {
             Request::EndTxn(body) if !body.committed => Some(&body.transactional_id),
             _ => return Some(()),
         };
+
         if message.response_frame.is_none() {
             if let Some(id) = id {
                 self.requests.insert(message.conn, (id.as_str().to_owned(), request.api()));
             }
             return Some(());
         }
+
         self.requests.remove(&message.conn);
         if let Response::InitProducerId(body) = message.response()?
             && body.error_code == error::NONE
@@ -75,11 +77,13 @@ impl TransactionCoordinator {
                 observed.emit(BrokerEvent::TransactionalIdExpired { transactional_id });
                 continue;
             };
+
             // A failed write of a new producer id is repeated with the same id.
             let is_new = self.latest.get(&id).is_none_or(|was| was.producer.id != next.producer.id);
             if is_new && next.state == TransactionState::Empty {
                 observed.emit(BrokerEvent::ProducerIdGenerated(next.producer.id));
             }
+
             if next.state == TransactionState::Prepare(TransactionResult::Abort) {
                 let requests =
                     self.requests.values().chain(&self.abandoned).filter(|(other, _)| *other == id);
@@ -95,6 +99,7 @@ impl TransactionCoordinator {
                     });
                 }
             }
+
             self.abandoned.retain(|(other, _)| *other != id);
             self.latest.insert(id, next);
         }
@@ -117,6 +122,7 @@ impl TransactionCoordinator {
                     loaded.insert(id, state);
                 }
             }
+
             for (id, state) in loaded {
                 let Some(state) = state else { continue };
                 observed.events.push(state_changed(&id, &state, epoch()?, true));

@@ -174,6 +174,7 @@ impl ControllerObserver {
             self.next_offset = snapshot.id.offset;
             self.metadata.image.load_snapshot(&snapshot.records, &mut MetadataDelta::default())?;
         }
+
         let mut own_changes = Vec::new();
         for batch in log.batches_from(self.next_offset) {
             if batch.end().offset > end {

@@ -217,6 +217,7 @@ impl ReplicaObserver {
         } else {
             return Ok(());
         };
+
         // The Raft thread reads appended records before it does either of these.
         if let RaftEvent::HighWatermarkMoved(_) | RaftEvent::Transitioned { .. } = event {
             self.events.extend(self.unread_voters.drain(..).map(RaftEvent::VotersSkipped));
@@ -260,6 +261,7 @@ impl ReplicaObserver {
             Some(id) => Uuid::parse(id).ok_or(Unreadable::File(path))?,
             None => Uuid::ZERO,
         };
+
         self.file_completed(&format!("{}/{QUORUM_STATE_FILE}", self.dir), disk)?;
         let snapshots = self.log.load(&self.dir, disk)?;
         self.events.push(RaftEvent::Recovered(Box::new(RecoveredReplica {
@@ -269,6 +271,7 @@ impl ReplicaObserver {
             snapshots,
         })));
         self.report_voters(None);
+
         // This is an assumption: a controller starts a sync after every append, and the end of a
         // sync that outlives its process is not observable.
         if self.config.is_controller {

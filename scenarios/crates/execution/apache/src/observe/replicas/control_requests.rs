@@ -20,6 +20,7 @@ pub fn event_of(message: &KafkaMessage, registered: BrokerEpoch) -> Option<Broke
         }
         _ => return None,
     };
+
     let api = message.api()?.name();
     let controller_epoch = ControllerEpoch(epoch);
     let broker_epoch = BrokerEpoch(broker_epoch);

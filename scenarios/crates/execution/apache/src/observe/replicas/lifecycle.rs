@@ -114,9 +114,11 @@ impl Lifecycle {
         if !is_relevant || message.response_frame.is_none() {
             return Some(());
         }
+
         if let Some(event) = control_requests::event_of(message, self.znode_epoch) {
             cx.emit(event);
         }
+
         let attempt = self.failed_attempts + 1;
         match (message.request()?, message.response()?) {
             (_, Response::BrokerRegistration(response)) if response.error_code != error::NONE => {

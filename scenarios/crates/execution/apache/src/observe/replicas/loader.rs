@@ -56,6 +56,7 @@ impl LogLoader {
     ) -> BTreeMap<TopicPartition, Partition> {
         let high_watermarks = read_checkpoint(cx.disk, log_dir, files::HIGH_WATERMARKS);
         let recovery_points = read_checkpoint(cx.disk, log_dir, files::RECOVERY_POINTS);
+
         let mut partitions = BTreeMap::new();
         let mut replicas = Vec::new();
         for (name, ranges) in self.ranges {
@@ -66,6 +67,7 @@ impl LogLoader {
             // Kafka restores the high watermark when the replica gets a role, and logs it then.
             let checkpointed = high_watermarks.get(&name).copied().unwrap_or_default();
             log.high_watermark = checkpointed.min(log.end).max(log.start);
+
             let topic_id = files::topic_id(cx.disk, &log.dir).unwrap_or_default();
             replicas.push(RecoveredLog {
                 partition: name.clone(),
@@ -76,6 +78,7 @@ impl LogLoader {
                 recovery_point: recovery_points.get(&name).copied().unwrap_or_default(),
                 epochs: log.scan(cx.disk).into(),
             });
+
             let snapshot = self.snapshots.get(&name).copied();
             let log_start = log.start;
             cx.emit(BrokerEvent::ProducerStateLoaded {
@@ -85,6 +88,7 @@ impl LogLoader {
             });
             partitions.insert(name, Partition::new(log, topic_id));
         }
+
         let clean_shutdown = self.clean_shutdown;
         cx.emit(BrokerEvent::LogsLoaded { clean_shutdown, replicas: replicas.into() });
         partitions

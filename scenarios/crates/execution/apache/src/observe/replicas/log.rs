@@ -73,6 +73,7 @@ impl Log {
         cx: &mut Observed<'_>,
     ) -> Option<()> {
         let partition = &self.partition;
+        // A write may end within a batch, whose start is then kept for the next write.
         self.partial_batch = [&self.partial_batch[..], bytes].concat().into();
         for (header, bytes) in split_batches(&self.partial_batch).ok()? {
             self.partial_batch = self.partial_batch.slice(header.size..);
@@ -86,6 +87,7 @@ impl Log {
                         crc,
                     });
                 }
+
                 cx.emit(BrokerEvent::Appended {
                     partition: partition.clone(),
                     epoch,

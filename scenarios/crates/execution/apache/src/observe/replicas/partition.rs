@@ -82,6 +82,7 @@ impl Partition {
             value_after(text, "partition epoch ").or_else(|| Some(requested?.partition_epoch))?;
         self.proposed_isr = None;
         self.followers.clear();
+
         let high_watermark = Offset(value_after(text, "high watermark ")?);
         cx.emit(BrokerEvent::BecameLeader {
             partition: self.log.partition.clone(),
@@ -93,6 +94,7 @@ impl Partition {
             log_end: self.epoch_start,
             high_watermark,
         });
+
         // A difference means that a change to the log went unobserved.
         if self.epoch_start != self.log.end || high_watermark != self.log.high_watermark {
             return None;

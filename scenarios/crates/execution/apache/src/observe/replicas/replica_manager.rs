@@ -144,6 +144,7 @@ impl ReplicaManager {
     ) -> Option<()> {
         let (context, text) = split_context(line.message);
         let starts = |prefix| text.starts_with(prefix);
+
         match class {
             "Log" | "LogManager" if starts("Completed load of") => {
                 if let Some(loader) = &mut self.loader {
@@ -323,6 +324,7 @@ impl ReplicaManager {
         if !message.is_server {
             return Some(());
         }
+
         let is_response = message.response_frame.is_some();
         match message.api() {
             Some(Api::LeaderAndIsr) if !is_response => {

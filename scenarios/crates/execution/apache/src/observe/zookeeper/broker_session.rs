@@ -78,6 +78,7 @@ impl ZkConnection {
                 cx.emit(BrokerEvent::Session(self.on_handshake(ConnectResponse::decode(frame)?)));
                 continue;
             }
+
             let (header, body) = ReplyHeader::split(frame)?;
             if header.xid == xid::NOTIFICATION {
                 let WatcherEvent { event_type, path, .. } = WatcherEvent::decode(body)?;

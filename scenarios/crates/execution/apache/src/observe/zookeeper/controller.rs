@@ -94,6 +94,7 @@ impl ZkController {
                 {
                     self.zk_connections.insert(*conn, ZkConnection::new(&server));
                 }
+
                 let Some(connection) = self.zk_connections.get_mut(conn) else { return Ok(()) };
                 for request in connection.sent(bytes)? {
                     self.on_request(&request, cx);
@@ -129,9 +130,11 @@ impl ZkController {
                     Some(phrase!("resign-session-expired", "its session has expired"));
             }
         }
+
         if line.logger != "kafka.controller.KafkaController" {
             return Some(());
         }
+
         if text.contains("successfully elected as the controller") {
             let epoch = number_after(text, "Epoch incremented to ", 10)?;
             let epoch = ControllerEpoch(epoch.try_into().ok()?);
@@ -174,6 +177,7 @@ impl ZkController {
         if message.response_frame.is_some() {
             return Some(());
         }
+
         match message.api() {
             Some(Api::AlterPartitionReassignments) => {
                 let AlterPartitionReassignments(request) = message.request()? else { return None };
@@ -214,6 +218,7 @@ impl ZkController {
                 total: written.len() as u32,
             });
         }
+
         for (partition, now) in written {
             let Some(was) = self.assignments.get(&partition) else { continue };
             let origin = was.origin();
@@ -221,6 +226,7 @@ impl ZkController {
             if target == was.target() {
                 continue;
             }
+
             // A change that nobody requested is not a reassignment. The invariants report it.
             let requested = &self.requested_targets;
             let is_cancellation =
@@ -249,6 +255,7 @@ impl ZkController {
             }
             _ => None,
         };
+
         match znode {
             Some(KafkaZnode::Broker(id, info)) => {
                 for endpoint in &info.endpoints {
@@ -256,7 +263,9 @@ impl ZkController {
                 }
             }
             Some(KafkaZnode::Topic(assignments)) => self.assignments.extend(assignments),
-            Some(KafkaZnode::PartitionState(name, state)) => _ = self.states.insert(name, state),
+            Some(KafkaZnode::PartitionState(name, state)) => {
+                self.states.insert(name, state);
+            }
             Some(KafkaZnode::Config(topic, read)) => {
                 cx.emit(BrokerEvent::ConfigRead { topic: topic.into(), read: read.into() });
             }
@@ -273,6 +282,7 @@ impl ZkController {
                 }
             }
         }
+
         let KafkaZnode::PartitionState(name, now) = znode else { return };
         let partition = name.clone();
         let isr = now.isr[..].into();
@@ -292,6 +302,7 @@ impl ZkController {
             }
             _ => return,
         };
+
         cx.emit(BrokerEvent::LeaderAndIsrWritten {
             partition,
             controller_epoch: now.controller_epoch,

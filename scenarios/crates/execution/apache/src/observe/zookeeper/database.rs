@@ -98,6 +98,8 @@ impl Database {
         if let Some(last_kept) = truncated_to {
             cx.emit(QuorumPeerEvent::Truncated { last_kept });
         }
+
+        // Reconstruct from the log files what the server has replayed on top of its snapshot.
         let mut replayed = BTreeMap::new();
         for path in self.log_paths(cx) {
             for (_, record) in read_log(&path, LOG_HEADER_LEN, cx) {
@@ -107,12 +109,14 @@ impl Database {
                 }
             }
         }
+
         let last_found = replayed.last_key_value().map_or(snapshot, |(zxid, _)| *zxid);
         if let Some(last) = last_zxid
             && last != last_found
         {
             cx.gaps.push(format!("the server loaded {last}, but its files end at {last_found}"));
         }
+
         let accepted_epoch = read_epoch(&format!("{}/acceptedEpoch", self.snapshot_dir), cx);
         let current_epoch = read_epoch(&format!("{}/currentEpoch", self.snapshot_dir), cx);
         cx.emit(QuorumPeerEvent::Recovered {

@@ -73,7 +73,9 @@ impl Observer for ZooKeeperObserver {
                     let controller = ZkController::new(&config.zookeeper_connect);
                     self.brokers.insert(cx.node.to_owned(), controller);
                 }
-                _ => _ = self.brokers.remove(cx.node),
+                _ => {
+                    self.brokers.remove(cx.node);
+                }
             }
         } else if let Some(server) = self.servers.get_mut(cx.node) {
             server.on_activity(activity, cx);

@@ -95,6 +95,7 @@ impl QuorumPeer {
 
     pub fn on_activity(&mut self, activity: &Activity, cx: &mut Observed<'_>) {
         self.sessions.on_activity(activity, cx);
+
         match activity {
             Activity::Accepted { conn, port } => match self.config.servers.get(&self.config.id) {
                 Some(me) if *port == me.election_port => {}
@@ -141,6 +142,7 @@ impl QuorumPeer {
         let text = line.message;
         let says = |start: &str| text.starts_with(start);
         let is_starting = matches!(self.state, PeerState::Starting);
+
         match line.logger.rsplit('.').next()? {
             "FinalRequestProcessor"
                 if says("Processing request") && !text.contains(" txntype:unknown") =>
@@ -179,6 +181,7 @@ impl QuorumPeer {
                     loading.last_zxid = Some(zxid_after(text, "zxid=0x")?);
                 }
                 self.db.finish_loading(cx);
+
                 self.state = PeerState::Looking;
                 self.last_proposed = None;
                 self.last_committed = None;
@@ -273,9 +276,11 @@ impl QuorumPeer {
     // -- roles
 
     fn connecting(&mut self, conn: Conn, address: &str, cx: &mut Observed<'_>) {
-        let mut servers = self.config.servers.iter();
-        let leader =
-            servers.find(|(_, server)| address == address_of(&server.host, server.quorum_port));
+        let leader = self
+            .config
+            .servers
+            .iter()
+            .find(|(_, server)| address == address_of(&server.host, server.quorum_port));
         // A server connects to a quorum port only to follow its owner.
         let Some((&leader, _)) = leader else { return };
         let connection = QuorumConnection { is_to_leader: true, ..Default::default() };
@@ -394,6 +399,7 @@ impl QuorumPeer {
             follower_last_zxid: connection.learner_last_zxid,
             leader_last_zxid,
         };
+
         match packet {
             QuorumPacket::FollowerInfo(info) | QuorumPacket::ObserverInfo(info) => {
                 connection.learner = Some(info.server_id);
@@ -426,6 +432,7 @@ impl QuorumPeer {
         let PeerState::Following(learner) = &mut self.state else { return };
         let leader = learner.leader;
         let is_direct = learner.diff_to.is_none() && !learner.has_received_new_leader;
+
         match packet {
             QuorumPacket::LeaderInfo { epoch, .. } => {
                 learner.epoch = Some(epoch);

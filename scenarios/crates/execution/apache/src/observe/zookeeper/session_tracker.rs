@@ -62,6 +62,7 @@ impl SessionTracker {
                 let Ok(response) = ConnectResponse::decode(frame) else {
                     return cx.gaps.push("cannot decode a ConnectResponse".to_owned());
                 };
+
                 cnxn.granted = Some(response.session);
                 // A server rejects an expired session with a timeout of zero.
                 if response.timeout_ms > 0 {
@@ -70,7 +71,9 @@ impl SessionTracker {
                     cx.emit(QuorumPeerEvent::ExpiredSessionRejected { session });
                 }
             }
-            Activity::Closed { conn } => _ = self.connections.remove(conn),
+            Activity::Closed { conn } => {
+                self.connections.remove(conn);
+            }
             Activity::Idle => {
                 for session in std::mem::take(&mut self.touched) {
                     let is_open =

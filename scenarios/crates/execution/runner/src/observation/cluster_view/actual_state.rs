@@ -31,8 +31,11 @@ impl<'a> ActualState<'a> {
         if observed.is_some_and(|observed| !observed.is_alive || !observed.has_joined()) {
             return true;
         }
-        let mut faults = history.faults.active_on(broker);
-        if !faults.any(|fault| matches!(fault, FaultKind::Paused | FaultKind::Cut(_))) {
+        if !history
+            .faults
+            .active_on(broker)
+            .any(|fault| matches!(fault, FaultKind::Paused | FaultKind::Cut(_)))
+        {
             return false;
         }
         let is_unreachable =
@@ -58,8 +61,8 @@ impl<'a> ActualState<'a> {
         if history.kafka.metadata_owner() == MetadataOwner::KRaft {
             return active_controller(history, world).is_some();
         }
-        let mut ensembles = 0..history.ensembles.len();
-        ensembles.any(|ensemble| history.leader(ensemble, &SimWorldQuery(world)).is_some())
+        (0..history.ensembles.len())
+            .any(|ensemble| history.leader(ensemble, &SimWorldQuery(world)).is_some())
     }
 
     /// Whether a node leads a quorum, or can reach the node that does.

@@ -271,6 +271,7 @@ impl ClusterQuery for ClusterView<'_> {
             && self.plan.servers.iter().any(|server_name| server_name == name)
             || self.deployment.controllers.contains(&node);
         let has_leader = matches!(raft, Some(RaftRole::Leader | RaftRole::Follower));
+
         match role {
             NodeState::Up => up,
             NodeState::Down => !up,
@@ -371,8 +372,10 @@ impl ClusterQuery for ClusterView<'_> {
 
     fn leader_seen_by(&self, name: &str) -> Option<String> {
         if let Some(replica) = self.raft_replica(name) {
-            let mut controllers = self.kafka().controllers.iter();
-            return controllers
+            return self
+                .kafka()
+                .controllers
+                .iter()
                 .find(|controller| Some(controller.id) == replica.leader)
                 .map(|controller| controller.name.clone());
         }

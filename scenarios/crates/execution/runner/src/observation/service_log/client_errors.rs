@@ -31,8 +31,12 @@ pub(super) struct ClientErrorLog(SortedMap<NodeId, Vec<Burst>>);
 impl ClientErrorLog {
     pub fn add(&mut self, client: NodeId, error: ClientError, now: Instant) {
         let bursts = self.0.entry(client).or_default();
-        let mut recent = bursts.iter_mut().rev().take(INTERLEAVED_MAX);
-        match recent.find(|burst| burst.error == error && now <= burst.last + BURST_GAP) {
+        match bursts
+            .iter_mut()
+            .rev()
+            .take(INTERLEAVED_MAX)
+            .find(|burst| burst.error == error && now <= burst.last + BURST_GAP)
+        {
             Some(burst) => burst.last = now,
             None => bursts.push(Burst { error, first: now, last: now }),
         }

@@ -254,10 +254,14 @@ impl ServiceLog {
         if !is_server && !clients.contains(&node) {
             return;
         }
+
         let name = deployment.world.name_of(node);
         let is_startup = is_server && !history.has_started(node);
-        let mut failures = self.node_failures.iter_mut();
-        match failures.find(|earlier| earlier.node == name && earlier.has_error(error)) {
+        match self
+            .node_failures
+            .iter_mut()
+            .find(|earlier| earlier.node == name && earlier.has_error(error))
+        {
             Some(earlier) if earlier.is_startup == is_startup => earlier.count += 1,
             _ => self.node_failures.push(NodeFailure {
                 node: name.to_owned(),
@@ -277,10 +281,12 @@ impl ServiceLog {
             outage.absent_members = absent_members(outage, deployment);
             outage.is_closing = is_closing(client, outage, deployment);
         }
+
         impact.stalls = self.stalls.finish(deployment.history.now);
         if let Some(quorums) = self.quorums {
             quorums.finish(deployment, impact);
         }
+
         self.failed_operations.extend(self.running_operations.into_values());
         self.failed_operations.sort_by_key(|operation| operation.period.from);
         impact.failed_operations = self.failed_operations;
@@ -311,9 +317,8 @@ fn is_closing(client: NodeId, outage: &Outage, deployment: &Deployment) -> bool 
     let Some(to) = outage.to else { return false };
     let from = Instant::from_micros(outage.from.micros());
     let to = Instant::from_micros(to.micros());
-    let mut faults = deployment.history.faults.between(to, to);
     outage.symptom != Symptom::NoMemberReads
-        && faults.any(|fault| {
+        && deployment.history.faults.between(to, to).any(|fault| {
             fault.node == client && fault.kind == FaultKind::Down && fault.from <= from
         })
 }

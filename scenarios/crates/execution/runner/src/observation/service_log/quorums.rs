@@ -78,6 +78,7 @@ impl QuorumLog {
             Quorum::Ensemble(index) => history.leader(index, &world),
             Quorum::MetadataLog => history.raft.leader(&world),
         };
+
         // Counting the voters allocates, and most samples show no change.
         let is_known = leader.is_some() && is_undisturbed && history.crashes.is_empty();
         if !is_known || self.fewest_spare_voters.is_none() {
@@ -92,6 +93,7 @@ impl QuorumLog {
             }) {
                 self.first_started_at = now;
             }
+
             // A leader keeps its followers for a while even if their disks cannot store
             // anything.
             if !voters.could_elect
@@ -101,10 +103,12 @@ impl QuorumLog {
             }
             self.note_voters(quorum, voters, leader.is_some(), now, deployment);
         }
+
         if leader.is_some()
             && let Some(mut outage) = self.ongoing.remove(&quorum)
         {
             outage.period.to = Some(duration(now.as_micros()));
+            // The election at startup is no outage, unless it is slow.
             let is_prompt = if is_undisturbed {
                 now <= self.first_started_at + UNDISTURBED_ELECTION_MAX
             } else {
@@ -132,6 +136,7 @@ impl QuorumLog {
         if has_leader {
             return;
         }
+
         voters.non_voters = non_voters(quorum, &voters, deployment);
         let (kind, serves_kafka) = match quorum {
             Quorum::MetadataLog => (QuorumKind::KRaft, true),
@@ -142,6 +147,7 @@ impl QuorumLog {
                 (QuorumKind::ZooKeeper, is_owner && is_used)
             }
         };
+
         let at = duration(now.as_micros());
         let outage = self.ongoing.entry(quorum).or_insert_with(|| {
             // A leader that is lost at the moment of its election has not ended the outage.
@@ -162,6 +168,7 @@ impl QuorumLog {
                 }
             }
         });
+
         // If restarts add voters, the longer list is what keeps the outage going.
         let is_worse = match voters.configured.cmp(&outage.voters.configured) {
             Ordering::Equal => is_less_healthy(&voters, &outage.voters),
@@ -204,6 +211,7 @@ impl QuorumLog {
         for index in (0..history.ensembles.len()).filter(|index| has_started(*index, deployment)) {
             ensembles.push(history.members(index).map(|(_, server)| server.name.clone()).collect());
         }
+
         // Voters that do not elect a leader, or that do not know each other, are no reserve.
         let end = duration(history.now.as_micros());
         let has_failed_with_all_voters =
@@ -219,6 +227,7 @@ impl QuorumLog {
             Some(spare) if has_reserve && (is_exact || spare == 0) => spare.try_into().ok(),
             _ => None,
         };
+
         self.ended.extend(self.ongoing.into_values());
         self.ended.sort_by_key(|outage| outage.period.from);
         impact.quorum_outages = self.ended;
@@ -243,8 +252,7 @@ fn is_less_healthy(a: &VoterCounts, b: &VoterCounts) -> bool {
 
 /// Whether any member has started with a valid configuration.
 fn has_started(ensemble: usize, deployment: &Deployment) -> bool {
-    let mut members = deployment.history.members(ensemble);
-    members.any(|(node, server)| {
+    deployment.history.members(ensemble).any(|(node, server)| {
         deployment.world.incarnation(node) > 0 && !server.ensemble_config.voters.is_empty()
     })
 }
@@ -269,6 +277,7 @@ fn count_voters(
             deployment,
         );
     };
+
     if !has_started(index, deployment) {
         return None;
     }
@@ -339,10 +348,13 @@ fn count(
     if configured == 0 {
         return None;
     }
+
     let up: Vec<NodeId> =
         voters.iter().copied().filter(|node| can_vote(*node, deployment)).collect();
     let mut connected = 0;
     let mut could_elect = false;
+
+    // Count the voters that the leader reaches, or else those of the best-connected candidate.
     let leader = leader.filter(|leader| up.contains(leader));
     for &candidate in up.iter().filter(|node| leader.is_none_or(|leader| leader == **node)) {
         let mut reachable = up.clone();
@@ -350,6 +362,7 @@ fn count(
         connected = connected.max(reachable.len());
         could_elect |= is_quorum(&reachable);
     }
+
     let nodes = voters.iter().map(|node| deployment.world.name_of(*node).to_owned()).collect();
     Some(VoterCounts {
         nodes,

@@ -67,6 +67,7 @@ impl StallLog {
                 }
             }
         }
+
         find_operations(deployment, &mut found);
         found.extend(waiting_rolls.iter().map(|step| Stalled::new(StallKind::Roll, step)));
         if let Some(kind) = stalled_migration(deployment) {
@@ -155,6 +156,7 @@ fn replicas_outside_isr(partition: &ObservedPartition, deployment: &Deployment) 
     if partition.isr.len() >= partition.assigned_replicas.len() {
         return found;
     }
+
     // These operations keep replicas out of the ISR, and are reported themselves.
     let topic = kafka.topics.get(&name.topic);
     if topic.is_none_or(|topic| topic.reassignments.contains_key(&name.partition))
@@ -162,6 +164,7 @@ fn replicas_outside_isr(partition: &ObservedPartition, deployment: &Deployment) 
     {
         return found;
     }
+
     for key in partition.assigned_replicas.iter().filter_map(|id| kafka.broker_by_id(*id)) {
         let broker = kafka.broker(key);
         if !partition.isr.contains(&key)

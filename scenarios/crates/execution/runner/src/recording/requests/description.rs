@@ -133,6 +133,7 @@ impl Describer<'_> {
             }
             _ => return,
         };
+
         let topic = self.topic_of(fields).or(topic);
         for (name, value) in &fields.0 {
             let numbers = match value {
@@ -145,6 +146,7 @@ impl Describer<'_> {
                     summary.partitions.push(format!("{topic}-{number}"));
                 }
             }
+
             if let Some(error) = self.error_in(name, value) {
                 add_new(&mut summary.errors, error);
             }
@@ -180,6 +182,7 @@ impl Describer<'_> {
             if is_in_heading || is_empty(name, value) {
                 continue;
             }
+
             out.push_str(separator);
             separator = " ";
             match (value, self.error_in(name, value)) {

@@ -134,6 +134,7 @@ impl RequestRecorder {
             }
             _ => {}
         }
+
         for output in &step.outputs {
             match output {
                 Output::Connecting { conn, address } => {
@@ -159,14 +160,18 @@ impl RequestRecorder {
         let world = &deployment.world;
         let resolved = (key.node, address.clone());
         let listener = world.listener_at(key.node, address);
+
+        // If nothing listens there now, assume the node that last did.
         let listener = listener.or_else(|| self.listeners.get(&resolved).copied());
         if let Some(listener) = listener {
             self.listeners.insert(resolved, listener);
         }
+
         // ZooKeeper servers exchange one-way messages with each other, not requests.
         if deployment.servers.contains(&key.node) {
             return;
         }
+
         let server = match listener {
             Some((node, _)) => Some(node),
             None => only_node_at(key.node, address, deployment),
@@ -206,6 +211,7 @@ impl RequestRecorder {
                 unanswered.push(request);
             }
         }
+
         for PendingRequest { sent, body, .. } in unanswered {
             let server = self.connections[&key].server.clone();
             let ending = Ending::NoResponseExpected;
@@ -235,6 +241,7 @@ impl RequestRecorder {
             };
             answered.push((request, ending));
         }
+
         for (PendingRequest { sent, body, .. }, ending) in answered {
             let server = self.connections[&key].server.clone();
             self.add(key.node, server, (sent, Some(now)), &body, &ending, deployment);
@@ -283,6 +290,7 @@ impl RequestRecorder {
         if !is_selected {
             return;
         }
+
         let response = if let Ending::Response(body) = ending { Some(&body.value) } else { None };
         let describer = Describer { topics: &self.topics, deployment };
         let mut summary = describer.summarise(&request.value, response);
@@ -291,6 +299,7 @@ impl RequestRecorder {
         {
             return;
         }
+
         if let Ending::Failure(reason) = ending {
             summary.errors.push((*reason).to_owned());
         }
@@ -299,6 +308,8 @@ impl RequestRecorder {
         let is_routine = !summary.errors.is_empty()
             || request.is_routine(is_from_client) && !summary.has_divergence;
         let key = ExchangeKey { sender, server, api: request.api };
+
+        // Merge a routine exchange into the previous one if it ended in the same way.
         if filter.merges_repeats
             && is_routine
             && let Some(last) = self.last_exchanges.get(&key)
@@ -312,11 +323,13 @@ impl RequestRecorder {
             earlier.partitions.extend(summary.partitions);
             return;
         }
+
         self.last_exchanges.remove(&key);
         if self.log.exchanges.len() >= filter.exchanges_max {
             self.log.dropped += 1;
             return;
         }
+
         self.log.exchanges.push(Exchange {
             sent: sent.as_micros(),
             ended: ended.map(Instant::as_micros),

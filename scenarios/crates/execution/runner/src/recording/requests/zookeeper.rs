@@ -24,6 +24,7 @@ pub(super) fn request(frame: Frame) -> Option<SentRequest> {
         let body = Body { api: "ConnectRequest", version: None, value };
         return Some(SentRequest { id: None, body, header: None, expects_response: true });
     }
+
     let (header, body) = RequestHeader::split(frame.bytes).ok()?;
     let (api, has_path) = match header.opcode {
         opcode::CREATE | opcode::CREATE2 | opcode::CREATE_CONTAINER | opcode::CREATE_TTL => {
@@ -41,6 +42,7 @@ pub(super) fn request(frame: Frame) -> Option<SentRequest> {
         opcode::CLOSE_SESSION => ("closeSession", false),
         _ => ("request", false),
     };
+
     let paths = match Request::decode(header.opcode, body.clone()) {
         Ok(Request::Multi(operations)) => {
             let paths = operations.iter().filter_map(|operation| first_string(&operation.body()));

@@ -207,6 +207,7 @@ impl KafkaPort {
         if let Some(code) = error_codes(response).into_iter().find(|code| *code != error::NONE) {
             return self.refusal(request, code);
         }
+
         match response {
             Response::Produce(body) => Meaning {
                 number: body.partitions.first().map(|partition| partition.base_offset.0),

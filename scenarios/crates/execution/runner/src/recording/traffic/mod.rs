@@ -234,6 +234,7 @@ impl TrafficRecorder {
         let found = deployment.world.listener_at(node, address);
         let (server, listener) = found.or_else(|| self.listeners.get(&key).copied())?;
         self.listeners.insert(key, (server, listener));
+
         let decoder = if deployment.servers.contains(&server) {
             zookeeper::decoder(listener)
         } else {
@@ -275,6 +276,7 @@ impl TrafficRecorder {
         if !self.is_recording(step.at) || to == step.node {
             return None;
         }
+
         let world = &deployment.world;
         let Traffic { types, messages, .. } = &mut self.traffic;
         let purpose = meaning.message_type.purpose;
@@ -285,6 +287,8 @@ impl TrafficRecorder {
                 types.len() - 1
             }
         };
+
+        // Thin out each flow, but keep all messages about elections, control and groups.
         let flow = MessageFlow { from: step.node, to, message_type };
         let next_at = self.next_recorded_at.entry(flow).or_insert(step.at);
         if step.at < *next_at
@@ -293,6 +297,7 @@ impl TrafficRecorder {
             return None;
         }
         *next_at = step.at + self.window.spacing;
+
         messages.push(TrafficMessage {
             from: step.node.0,
             to: to.0,
@@ -315,6 +320,7 @@ impl TrafficRecorder {
         if self.tallies.insert(owner, tally).flatten() != tally {
             self.traffic.tallies.push((owner.0, now.as_micros(), tally));
         }
+
         let all = &mut self.traffic.countdowns;
         let mut before = self.running.remove(&owner).unwrap_or_default();
         let mut running = SortedMap::new();
@@ -342,6 +348,8 @@ impl TrafficRecorder {
             };
             running.insert((subject, kind), index);
         }
+
+        // The remaining countdowns have ended or were restarted.
         for &ended in before.values() {
             all[ended].until = now.as_micros();
         }
