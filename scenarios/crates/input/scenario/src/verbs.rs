@@ -923,6 +923,9 @@ fn read_latency_bounds(fields: &mut TableReader<'_>) -> Option<(Duration, Durati
     let latency = fields.duration("latency", "A fixed latency, instead of `min` and `max`");
     let min = fields.duration("min", "The minimum latency");
     let max = fields.duration("max", "The maximum latency");
+    fields.not_both("latency", "min");
+    fields.not_both("latency", "max");
+
     if let Some(latency) = latency {
         return Some((latency.value, latency.value));
     }
