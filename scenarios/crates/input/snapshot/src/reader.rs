@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::{MIN_IN_SYNC, UNCLEAN_ELECTION};
 use import::{VOTER_SILENCE_MS, is_simulated_setting};
+use kafka_wire::error::CLUSTER_AUTHORIZATION_FAILED;
 use kafka_wire::messages as m;
 use kafka_wire::messages::StrBytes;
 use kafka_wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -107,6 +108,19 @@ struct ReadFailure {
     names: Vec<String>,
     /// The first error.
     reason: String,
+}
+
+/// A failure of DescribeQuorum.
+struct QuorumFailure {
+    error: Error,
+    /// Kafka's error code, if the response had one.
+    code: Option<i16>,
+}
+
+impl From<Error> for QuorumFailure {
+    fn from(error: Error) -> Self {
+        Self { error, code: None }
+    }
 }
 
 #[derive(Default)]
@@ -312,8 +326,8 @@ impl SnapshotReader {
             && self.zookeeper_connect.is_none();
         if !has_kraft {
             self.assume_zookeepers();
-        } else if let Err(error) = self.read_voters(connection) {
-            self.assume_voters(&error);
+        } else if let Err(failure) = self.read_voters(connection) {
+            self.assume_voters(failure);
         }
     }
 
@@ -331,8 +345,8 @@ impl SnapshotReader {
         self.snapshot.assumed.push(text);
     }
 
-    /// Fills in the quorum after DescribeQuorum has failed with `error`.
-    fn assume_voters(&mut self, error: &Error) {
+    /// Fills in the quorum after DescribeQuorum has failed.
+    fn assume_voters(&mut self, QuorumFailure { error, code }: QuorumFailure) {
         let listed = self.static_voters.iter().flat_map(|list| list.split(','));
         let mut voters: Vec<i32> =
             listed.filter_map(|entry| entry.split('@').next()?.trim().parse().ok()).collect();
@@ -342,9 +356,9 @@ impl SnapshotReader {
                 .take(ASSUMED_QUORUM_SIZE)
                 .collect();
         }
+
         // A broker times out if the quorum is down, but rejects an unauthorised client immediately.
-        let is_down =
-            !error.message.contains("Authorization") && !error.message.contains("does not support");
+        let is_down = code != Some(CLUSTER_AUTHORIZATION_FAILED);
         let state = if is_down { "down" } else { "up" };
         self.snapshot.assumed.push(format!(
             "the quorum could not be read ({error}): assuming {} voters, all {state}",
@@ -354,16 +368,16 @@ impl SnapshotReader {
             voters.into_iter().map(|id| (id, Voter { is_active: false, is_down })).collect();
     }
 
-    fn read_voters(&mut self, connection: &mut Connection) -> Result<(), Error> {
+    fn read_voters(&mut self, connection: &mut Connection) -> Result<(), QuorumFailure> {
         let topic = TopicData::default()
             .with_topic_name(m::TopicName("__cluster_metadata".into()))
             .with_partitions(vec![PartitionData::default()]);
         let response =
             connection.ask(&m::DescribeQuorumRequest::default().with_topics(vec![topic]))?;
-        check(response.error_code)?;
+        check_quorum(response.error_code)?;
         let quorum = response.topics.iter().flat_map(|topic| &topic.partitions).next();
         let quorum = quorum.ok_or_else(|| Error::without_help("empty response"))?;
-        check(quorum.error_code)?;
+        check_quorum(quorum.error_code)?;
 
         // The timestamps are from the leader's clock, so the latest one stands for the present.
         let now = quorum
@@ -468,5 +482,28 @@ fn check(error_code: i16) -> Result<(), Error> {
     match error_name(error_code) {
         Some(name) => Err(Error::without_help(name)),
         None => Ok(()),
+    }
+}
+
+fn check_quorum(error_code: i16) -> Result<(), QuorumFailure> {
+    check(error_code).map_err(|error| QuorumFailure { error, code: Some(error_code) })
+}
+
+#[cfg(test)]
+mod tests {
+    use kafka_wire::error::REQUEST_TIMED_OUT;
+
+    use super::*;
+
+    fn voters_down_after(error_code: i16) -> Vec<bool> {
+        let mut reader = SnapshotReader::default();
+        reader.assume_voters(check_quorum(error_code).expect_err("the code is an error"));
+        reader.snapshot.controllers.values().map(|voter| voter.is_down).collect()
+    }
+
+    #[test]
+    fn unread_voters_are_down_unless_the_client_is_unauthorised() {
+        assert_eq!(voters_down_after(CLUSTER_AUTHORIZATION_FAILED), [false; ASSUMED_QUORUM_SIZE]);
+        assert_eq!(voters_down_after(REQUEST_TIMED_OUT), [true; ASSUMED_QUORUM_SIZE]);
     }
 }
