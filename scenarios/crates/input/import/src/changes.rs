@@ -64,6 +64,38 @@ fn option_value<'w>(words: &[&'w str], option: &str) -> Option<&'w str> {
     words.windows(2).find(|pair| pair[0] == option).map(|pair| pair[1])
 }
 
+/// Splits `text` into non-empty parts. Square brackets keep a list together, as in `x=[a, b]`.
+fn split_outside_brackets(text: &str, is_separator: fn(char) -> bool) -> Vec<&str> {
+    let mut is_in_list = false;
+    text.split(|letter: char| {
+        match letter {
+            '[' => is_in_list = true,
+            ']' => is_in_list = false,
+            _ => {}
+        }
+        !is_in_list && is_separator(letter)
+    })
+    .filter(|part| !part.is_empty())
+    .collect()
+}
+
+fn command_words(line: &str) -> Vec<&str> {
+    split_outside_brackets(line, char::is_whitespace)
+        .into_iter()
+        .map(|word| word.trim_matches(['"', '\'']))
+        .collect()
+}
+
+/// The keys and values of `--add-config`. The brackets around a list are not part of its value.
+fn added_configs<'w>(words: &[&'w str]) -> Vec<(&'w str, &'w str)> {
+    let list = option_value(words, "--add-config").unwrap_or_default();
+    split_outside_brackets(list, |letter| letter == ',')
+        .into_iter()
+        .filter_map(|pair| pair.split_once('='))
+        .map(|(key, value)| (key, value.trim_matches(['[', ']', '"', '\''])))
+        .collect()
+}
+
 pub(super) fn apply_config_commands(
     importer: &mut Importer<'_>,
     source: &Source,
@@ -81,8 +113,7 @@ pub(super) fn apply_config_commands(
             continue;
         }
 
-        let words: Vec<&str> =
-            line.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect();
+        let words = command_words(line);
         let mut name = option_value(&words, "--topic");
         if name.is_none() && option_value(&words, "--entity-type") == Some("topics") {
             name = option_value(&words, "--entity-name");
@@ -98,12 +129,25 @@ pub(super) fn apply_config_commands(
             );
         };
 
-        let added = option_value(&words, "--add-config").unwrap_or_default().split(',');
-        for (key, value) in added.filter_map(|pair| pair.split_once('=')) {
+        for (key, value) in added_configs(&words) {
             topic.config.insert(key.to_owned(), value.to_owned());
         }
         for key in option_value(&words, "--delete-config").unwrap_or_default().split(',') {
             topic.config.remove(key);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_in_brackets_is_one_value() {
+        let words = command_words("kafka-configs --add-config w=1,x=[a,b],y=2 --alter");
+        assert_eq!(added_configs(&words), [("w", "1"), ("x", "a,b"), ("y", "2")]);
+
+        let words = command_words("kafka-configs --add-config 'x=[a, b]' --alter");
+        assert_eq!(added_configs(&words), [("x", "a, b")]);
     }
 }
