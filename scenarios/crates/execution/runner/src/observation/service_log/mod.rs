@@ -257,13 +257,17 @@ impl ServiceLog {
 
         let name = deployment.world.name_of(node);
         let is_startup = is_server && !history.has_started(node);
-        match self
-            .node_failures
-            .iter_mut()
-            .find(|earlier| earlier.node == name && earlier.has_error(error))
-        {
-            Some(earlier) if earlier.is_startup == is_startup => earlier.count += 1,
-            _ => self.node_failures.push(NodeFailure {
+        self.count_failure(name, error, is_startup, now);
+    }
+
+    /// Keeps one entry for each node, error and value of `is_startup`.
+    fn count_failure(&mut self, name: &str, error: &str, is_startup: bool, now: Instant) {
+        let earlier = self.node_failures.iter_mut().find(|earlier| {
+            earlier.node == name && earlier.is_startup == is_startup && earlier.has_error(error)
+        });
+        match earlier {
+            Some(earlier) => earlier.count += 1,
+            None => self.node_failures.push(NodeFailure {
                 node: name.to_owned(),
                 at: duration(now.as_micros()),
                 is_startup,
@@ -342,4 +346,20 @@ fn absent_members(outage: &Outage, deployment: &Deployment) -> Vec<String> {
     names.sort();
     names.dedup();
     names
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crash_loop_after_a_crash_with_the_same_error_is_one_entry() {
+        let mut log = ServiceLog::default();
+        for is_startup in [false, true, true, true] {
+            log.count_failure("kafka-1", "the disk is full", is_startup, Instant::ZERO);
+        }
+        let counts: Vec<_> =
+            log.node_failures.iter().map(|failure| (failure.is_startup, failure.count)).collect();
+        assert_eq!(counts, [(false, 1), (true, 3)]);
+    }
 }
