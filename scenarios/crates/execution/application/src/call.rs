@@ -36,7 +36,7 @@ impl CallKind {
     }
 }
 
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) struct CallSummary {
     /// Identifies similar calls in reports and faults. A decoder returns `INSERT ledger`, and the
     /// journal has `postgres: INSERT ledger`.

@@ -192,24 +192,41 @@ fn split_statements(mut sql: &str) -> Vec<String> {
     statements
 }
 
-/// Summarizes a simple query, which may have several statements: `BEGIN; UPDATE ledger`. If any of
-/// several statements writes, the query counts as a write to an unknown table.
+/// Summarizes a simple query, which may have several statements: `BEGIN; UPDATE ledger`.
 fn summarize_query(sql: &str) -> CallSummary {
     let statements = split_statements(sql);
     if statements.len() <= 1 {
         return summarize(sql);
     }
 
+    combine(statements.iter().map(|statement| summarize(statement)))
+}
+
+/// Summarizes the statements that a client sends before it waits for a response.
+fn summarize_pipeline(mut statements: Vec<CallSummary>) -> Option<CallSummary> {
+    // A batch binds one statement many times.
+    statements.dedup();
+    let (last, earlier) = statements.split_last()?;
+
+    // Drivers send BEGIN together with the first statement, which keeps its name and table.
+    let is_only_work = last.kind != CallKind::Control
+        && earlier.iter().all(|statement| statement.kind == CallKind::Control);
+    if is_only_work { statements.pop() } else { Some(combine(statements)) }
+}
+
+/// Summarizes several statements as one call. If any of them writes, the call counts as a write to
+/// an unknown table.
+fn combine(statements: impl IntoIterator<Item = CallSummary>) -> CallSummary {
     let mut names = Vec::new();
     let mut kinds = Vec::new();
-    for statement in &statements {
-        let CallSummary { name, kind } = summarize(statement);
+    for CallSummary { name, kind } in statements {
         // Batches of different sizes are similar calls, so they get the same name.
         if !names.contains(&name) {
             names.push(name);
         }
         kinds.push(kind);
     }
+
     let kind = if kinds.iter().any(|kind| matches!(kind, CallKind::RowChange { .. })) {
         CallKind::RowChange { table: None }
     } else if kinds.iter().any(|kind| matches!(kind, CallKind::OtherSql { .. })) {
@@ -298,7 +315,7 @@ impl PostgresSession {
 
         let mut length = 0;
         let mut results = 0;
-        let mut summary = None;
+        let mut pipeline = Vec::new();
         self.end = loop {
             let PostgresMessage { kind, body, size } = first_message(&sent[length..])?;
             length += size;
@@ -308,9 +325,13 @@ impl PostgresSession {
                     self.statements.insert(name, summarize(&nth_string(body, 1)));
                 }
                 // The statement's name follows the portal's.
-                frontend::BIND => summary = self.statements.get(&*nth_string(body, 1)).cloned(),
-                frontend::QUERY => summary = Some(summarize_query(&nth_string(body, 0))),
-                frontend::COPY_DONE => summary = Some(CallSummary::control("end of COPY")),
+                frontend::BIND => {
+                    if let Some(statement) = self.statements.get(&*nth_string(body, 1)) {
+                        pipeline.push(statement.clone());
+                    }
+                }
+                frontend::QUERY => pipeline.push(summarize_query(&nth_string(body, 0))),
+                frontend::COPY_DONE => pipeline.push(CallSummary::control("end of COPY")),
                 _ => {}
             }
             match kind {
@@ -327,6 +348,8 @@ impl PostgresSession {
                 _ => return Some(PostgresCall::OneWay(sent.split_to(length).freeze())),
             }
         };
+
+        let summary = summarize_pipeline(pipeline);
         Some(PostgresCall::Request { summary, bytes: sent.split_to(length).freeze() })
     }
 
@@ -425,6 +448,32 @@ mod tests {
         assert_eq!(kind_of_query("SELECT * FROM ledger; SELECT charge(1)"), CallKind::BareSelect);
         assert_eq!(kind_of_query("BEGIN; SELECT * FROM ledger"), CallKind::Select);
         assert_eq!(kind_of_query("BEGIN; SET lock_timeout = 1; -- done"), CallKind::Control);
+    }
+
+    #[test]
+    fn a_pipeline_is_a_write_if_any_of_its_statements_is() {
+        let update = "UPDATE ledger SET n = 1";
+        for (statements, name, table) in [
+            ([update, "COMMIT"], "UPDATE ledger; COMMIT", None),
+            ([update, "DELETE FROM outbox"], "UPDATE ledger; DELETE outbox", None),
+            (["BEGIN", update], "UPDATE ledger", Some("ledger")),
+            ([update, update], "UPDATE ledger", Some("ledger")),
+        ] {
+            let mut sent = BytesMut::new();
+            for sql in statements {
+                sent.extend_from_slice(&encode(&[&format!("P\0{sql}\0"), "B\0\0", "E"]));
+            }
+            sent.extend_from_slice(&encode(&["S"]));
+
+            let mut session = PostgresSession { has_started: true, ..Default::default() };
+            let Some(PostgresCall::Request { summary: Some(summary), .. }) =
+                session.next_call(&mut sent)
+            else {
+                panic!("{statements:?} is a complete call");
+            };
+            assert_eq!(summary.name, name);
+            assert_eq!(summary.kind, CallKind::RowChange { table: table.map(str::to_owned) });
+        }
     }
 
     #[test]
