@@ -236,16 +236,14 @@ impl ToleranceMatrix {
         let title = escape(&format!("{}: {}", self.title(row), column.class.heading));
         let mut html = format!("<template id=\"cell-{number}-{index}\"><h2>{title}</h2>");
 
-        let cell = &row.cells[index];
-        let failing = cell
-            .stop_writing
-            .max(cell.stop_reading)
-            .max(cell.lose_records)
-            .max(cell.give_up_records);
-        let losses = column.losses.iter().map(|loss| (loss, self.impacts_on_row(loss, row)));
-        for (loss, impacts) in
-            losses.filter(|(_, impacts)| !impacts.is_empty()).take(failing.min(LISTED_MAX))
-        {
+        // The cell counts each impact separately, so it cannot tell how many failures have any.
+        let failing: Vec<_> = column
+            .losses
+            .iter()
+            .map(|loss| (loss, self.impacts_on_row(loss, row)))
+            .filter(|(_, impacts)| !impacts.is_empty())
+            .collect();
+        for (loss, impacts) in failing.iter().take(LISTED_MAX) {
             html += &format!("<h3>{}</h3><ul>", escape(&loss.name));
             for entry in impacts.iter().take(LISTED_MAX) {
                 html += &format!("<li>{}</li>", with_code(&self.describe_impact(entry)));
@@ -256,7 +254,8 @@ impl ToleranceMatrix {
             html += "</ul>";
         }
 
-        html += &match (failing, cell.write_pause_ms.max(cell.read_pause_ms)) {
+        let cell = &row.cells[index];
+        html += &match (failing.len(), cell.write_pause_ms.max(cell.read_pause_ms)) {
             (0, 0) => "<p>No client sees an outage.</p>".to_owned(),
             (0, ms) => {
                 format!("<p>Clients recover automatically within {}.</p>", seconds(ms))

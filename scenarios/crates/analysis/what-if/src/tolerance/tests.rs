@@ -12,7 +12,7 @@ use report::run::Verdict;
 
 use super::{ToleranceAnalyzer, ToleranceOptions};
 use crate::matrix::gate::BaselineCheck;
-use crate::matrix::{ImpactLevel, LossOutcome, ToleranceMatrix};
+use crate::matrix::{Cell, ImpactLevel, LossOutcome, SubjectImpact, ToleranceMatrix};
 use crate::measurement::MeasuredWait;
 use crate::{FailureMode, Question, QuestionRunner, SourceCluster, source_of_toml};
 
@@ -316,4 +316,35 @@ fn moving_a_weakness_to_another_zone_loses_the_tolerance_of_that_zone() {
     let before = matrix(vec![1, 4, 2]);
     assert!(before.tolerance_lost_since(&before).is_empty());
     assert_eq!(matrix(vec![1, 5, 2]).tolerance_lost_since(&before).len(), 1);
+}
+
+#[test]
+fn a_dialog_lists_or_counts_failures_with_different_impacts() {
+    let source = source_of_toml("[cluster]\ncontrollers = 3\nbrokers = 3", "")
+        .expect("the cluster is valid");
+    let lose = vec!["any broker".to_owned()];
+    let mut matrix = tolerance(&source, &Question { lose, seeds: 1..=1, ..Question::default() });
+
+    // Five failures stop writes, and five others lose records.
+    let subject = matrix.subjects[matrix.rows[0].subjects[0]].name.clone();
+    matrix.rows[0].cells[1] = Cell { stop_writing: 5, lose_records: 5, ..Cell::default() };
+    matrix.columns[1].losses.clear();
+    for number in 0..10 {
+        let mut impact = SubjectImpact::new(subject.clone());
+        if number < 5 {
+            impact.reject_writes.push(None);
+        } else {
+            impact.lose_records.push(None);
+        }
+        matrix.columns[1].losses.push(LossOutcome {
+            name: format!("failure-{number}"),
+            nodes: Vec::new(),
+            longest_outage_ms: 0,
+            impacts: vec![impact],
+        });
+    }
+
+    let page = matrix.to_page(&[]);
+    assert_eq!(page.matches("<h3>failure-").count(), 8);
+    assert!(page.contains("2 similar failures not shown"));
 }
