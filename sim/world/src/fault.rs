@@ -131,6 +131,25 @@ pub enum ClockFault {
     Drift { ppm: i64 },
 }
 
+impl Fault {
+    /// The node that the fault targets, or `None` for a fault of a host or a link.
+    pub fn node(&self) -> Option<NodeId> {
+        match *self {
+            Self::Boot { node }
+            | Self::Kill { node }
+            | Self::Stop { node }
+            | Self::Pause { node }
+            | Self::Resume { node }
+            | Self::Restart { node }
+            | Self::Wipe { node }
+            | Self::Disk { node, .. }
+            | Self::Clock { node, .. }
+            | Self::ServiceTime { node, .. } => Some(node),
+            _ => None,
+        }
+    }
+}
+
 impl Fingerprint {
     /// Adds a fault. Each fault has a fixed code, so renaming one does not change any fingerprint.
     pub(crate) fn fault(&mut self, fault: &Fault) {

@@ -291,20 +291,7 @@ impl<M: Machine> World<M> {
     /// Whether [`Self::apply`] would have any effect now. For example, killing a dead process or
     /// healing a working link has none.
     pub fn would_change(&self, fault: &Fault) -> bool {
-        let network = &self.state.tcp.network;
-        match fault {
-            Fault::Boot { node } | Fault::Restart { node } => !self.node(*node).is_running,
-            Fault::Kill { node } | Fault::Stop { node } => self.node(*node).is_running,
-            Fault::PowerLoss { host } => network.hosts[host.0 as usize].powered,
-            Fault::Pause { node }
-            | Fault::Resume { node }
-            | Fault::Wipe { node }
-            | Fault::Disk { node, .. }
-            | Fault::Clock { node, .. }
-            | Fault::ServiceTime { node, .. } => self.node(*node).would_change(fault),
-            Fault::NewAddress { .. } => true,
-            of_link => network.would_change(of_link),
-        }
+        self.state.would_change(fault)
     }
 
     /// The addresses to which a node has been unable to connect for at least a second, each with

@@ -208,6 +208,25 @@ impl WorldState {
         self.fingerprint.fold();
     }
 
+    pub(crate) fn would_change(&self, fault: &Fault) -> bool {
+        let network = &self.tcp.network;
+        match fault {
+            Fault::Boot { node } | Fault::Restart { node } => {
+                !self.nodes[node.0 as usize].is_running
+            }
+            Fault::Kill { node } | Fault::Stop { node } => self.nodes[node.0 as usize].is_running,
+            Fault::PowerLoss { host } => network.hosts[host.0 as usize].powered,
+            Fault::Pause { node }
+            | Fault::Resume { node }
+            | Fault::Wipe { node }
+            | Fault::Disk { node, .. }
+            | Fault::Clock { node, .. }
+            | Fault::ServiceTime { node, .. } => self.nodes[node.0 as usize].would_change(fault),
+            Fault::NewAddress { .. } => true,
+            of_link => network.would_change(of_link),
+        }
+    }
+
     /// Applies a fault that neither starts nor ends a process.
     pub(crate) fn apply_fault(&mut self, fault: &Fault) {
         match fault {

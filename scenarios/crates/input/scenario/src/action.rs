@@ -239,6 +239,19 @@ impl ActionKind {
         }
     }
 
+    /// Whether the action changes how fast its targets work or communicate.
+    pub(crate) fn is_slowdown(&self) -> bool {
+        matches!(
+            self,
+            Self::ServiceTime { .. }
+                | Self::Latency { .. }
+                | Self::PacketLoss { .. }
+                | Self::Disk(
+                    DiskAction::Slow { .. } | DiskAction::SyncLatency { .. } | DiskAction::Stall
+                )
+        )
+    }
+
     /// Whether the action ends a fault.
     pub fn is_repair(&self) -> bool {
         matches!(

@@ -19,7 +19,8 @@ pub(crate) struct PropertyNames {
     simulated: &'static [ClientProperty],
     /// The properties that define the workload and have a field in it, each with its key.
     of_workload: &'static [(&'static str, &'static str)],
-    /// The further properties that the Java client receives, besides [`JAVA_COMMON`].
+    /// The further properties that the Java client receives, besides [`JAVA_COMMON`]. A name may
+    /// also be in `simulated`, which takes precedence.
     of_java: &'static str,
 }
 
@@ -51,7 +52,7 @@ pub(crate) const CONSUMER: &PropertyNames = &PropertyNames {
         fetch.max.bytes fetch.min.bytes max.partition.fetch.bytes retry.backoff.ms",
 };
 
-/// The properties that both Java clients receive, but that the model does not simulate.
+/// The properties that both Java clients receive, whether or not the model simulates them.
 const JAVA_COMMON: &str = "
     auto.include.jmx.reporter client.dns.lookup connections.max.idle.ms enable.metrics.push
     metadata.recovery.rebootstrap.trigger.ms metadata.recovery.strategy metrics.num.samples

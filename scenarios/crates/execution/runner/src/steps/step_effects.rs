@@ -111,7 +111,7 @@ impl StepEffects {
                 | ActionKind::Nothing
         ) {
             // A proxy or an admin tool executes the action.
-        } else if faults.is_empty() || faults.iter().any(|fault| node_of(fault).is_none()) {
+        } else if faults.is_empty() || faults.iter().any(|fault| fault.node().is_none()) {
             if !faults.iter().any(|fault| world.would_change(fault)) {
                 let why = why_links_are_unchanged(action, !faults.is_empty());
                 outcome.effect = StepEffect::None(why.to_owned());
@@ -125,7 +125,7 @@ impl StepEffects {
             // The restart policy has already started the node.
             outcome.is_exempted |= action.kind == ActionKind::Start
                 && action.change.is_none()
-                && faults.iter().filter_map(node_of).any(|node| containers.has_restarted(node));
+                && faults.iter().filter_map(Fault::node).any(|node| containers.has_restarted(node));
         }
 
         let waits_for_exit = !is_best_effort || action.kind == ActionKind::Restart;
@@ -144,7 +144,7 @@ impl StepEffects {
         let mut has_changed = false;
         for name in execution.targets {
             let Some(&node) = deployment.nodes.get(name) else { continue };
-            let mut on_node = faults.iter().filter(|fault| node_of(fault) == Some(node));
+            let mut on_node = faults.iter().filter(|fault| fault.node() == Some(node));
             if on_node.any(|fault| self.has_effect(fault, deployment, containers)) {
                 has_changed = true;
             } else {
@@ -422,23 +422,6 @@ fn shortfall(selector: &Selector, found: &[String]) -> Option<String> {
         return None;
     }
     Some(format!("its selector requests {count} nodes but matches only {found}"))
-}
-
-/// Returns the node that a fault targets, or `None` for host and link faults.
-fn node_of(fault: &Fault) -> Option<NodeId> {
-    match *fault {
-        Fault::Boot { node }
-        | Fault::Kill { node }
-        | Fault::Stop { node }
-        | Fault::Pause { node }
-        | Fault::Resume { node }
-        | Fault::Restart { node }
-        | Fault::Wipe { node }
-        | Fault::Disk { node, .. }
-        | Fault::Clock { node, .. }
-        | Fault::ServiceTime { node, .. } => Some(node),
-        _ => None,
-    }
 }
 
 fn why_links_are_unchanged(action: &Action, has_faults: bool) -> &'static str {

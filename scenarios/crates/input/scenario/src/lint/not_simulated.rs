@@ -8,7 +8,7 @@ use report::finding_code::FindingCode;
 use report::not_simulated::NotSimulated;
 
 use super::LintContext;
-use crate::action::{ActionKind, DiskAction};
+use crate::action::ActionKind;
 use crate::admin::AdminToolCommand;
 use crate::client::ClientEntry;
 use crate::file_context::{Located, Span};
@@ -311,14 +311,6 @@ fn chooses_partitions(client: &ClientEntry, lint: &LintContext<'_>) -> bool {
 }
 
 fn slows_broker(step: &StepEntry, lint: &LintContext<'_>) -> bool {
-    let slows = matches!(
-        step.action.kind,
-        ActionKind::ServiceTime { .. }
-            | ActionKind::Latency { .. }
-            | ActionKind::PacketLoss { .. }
-            | ActionKind::Disk(
-                DiskAction::Slow { .. } | DiskAction::SyncLatency { .. } | DiskAction::Stall
-            )
-    );
-    slows && lint.all_targets(step).iter().any(|node| lint.names.brokers.contains(node))
+    step.action.kind.is_slowdown()
+        && lint.all_targets(step).iter().any(|node| lint.names.brokers.contains(node))
 }
