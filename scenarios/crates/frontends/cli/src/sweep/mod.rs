@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, ValueHint};
 use cluster::shell::quote;
-use render::sweep::{FailureClass, SweepSummary};
+use render::sweep::{FailureClass, SweepSummary, SweptRun};
 use render::{html, text};
 use scenario::expect::COVERAGE_POINTS;
 use scenario::known_issue::KnownIssue;
@@ -261,6 +261,8 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
     }
     let failed = |error| database_error(path, error);
     let mut store = SweepStore::open(path).map_err(failed)?;
+    let stored = store.runs().map_err(failed)?;
+    reject_foreign_runs(&sweep, &stored)?;
     register_scenarios(&sweep, &store, path)?;
     let (part, parts) = args.shard.unwrap_or((1, 1));
     let shard = Shard { sweep: sweep.name(), part, parts, is_complete: false };
@@ -268,7 +270,7 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
 
     let mut done = BTreeSet::new();
     // A resumed sweep counts the stored runs and does not repeat them.
-    for run in store.runs().map_err(failed)? {
+    for run in stored {
         summary.add(&run);
         done.insert((run.scenario, run.seed));
     }
@@ -315,6 +317,21 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
         terminal::print_to_stderr(&format!("to continue: add --resume --database {name}\n"));
     }
     Ok(end.unwrap_or(exit))
+}
+
+/// Runs of other scenarios or Kafka versions would count towards this sweep's failure rate.
+fn reject_foreign_runs(sweep: &Sweep, stored: &[SweptRun]) -> Result<(), CommandError> {
+    let titles: BTreeSet<String> = sweep.scenarios.iter().map(|loaded| loaded.title()).collect();
+    match stored.iter().find(|run| !titles.contains(&run.scenario)) {
+        Some(run) => Err(CommandError::usage(
+            format!(
+                "the database has runs of `{}`, which this sweep does not include",
+                run.scenario
+            ),
+            "resume with the original scenarios and options, or start a new sweep",
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Fails if the database at `path` holds a different version of one of the scenarios.

@@ -41,6 +41,16 @@ fn a_sweep_reports_the_errors_in_the_cluster_files() {
 }
 
 #[test]
+fn a_resumed_sweep_does_not_count_runs_under_two_names() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let database = directory.path().join("sweep.db").display().to_string();
+    let args = ["sweep", "lose-the-leader-broker", "--seeds", "1..1", "--database", &database];
+    rehearsal(&args);
+    let resumed = rehearsal(&[&args[..], &["--resume", "--kafka-version", "4.4-kraft"]].concat());
+    assert_has(&resumed.err, &["which this sweep does not include"]);
+}
+
+#[test]
 fn combined_shards_match_an_unsharded_sweep() {
     let (directory, file) = scenario(&healthy());
     let database = |name: &str| directory.path().join(name).display().to_string();
