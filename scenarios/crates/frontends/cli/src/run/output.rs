@@ -247,10 +247,9 @@ impl RunOutput {
                 .map(|(name, table)| table.render(&format!("{name}  {seeds}"), &self.style));
             terminal::print(&tables.collect::<Vec<_>>().join("\n"));
             self.summary.reproduce_commands().iter().for_each(|command| print_command(command));
-        } else if args.json {
-            for message in self.summary.unreached_points() {
-                terminal::print_to_stderr(&format!("{message}\n"));
-            }
+            self.print_unreached_points();
+        } else if args.json || args.quiet && args.seeds_per_scenario() == 1 {
+            self.print_unreached_points();
         } else if args.quiet {
             self.print_scenario();
         } else if args.total_runs() > 1 {
@@ -276,6 +275,13 @@ impl RunOutput {
             Exit::NotDeterministic
         } else {
             self.summary.verdict().into()
+        }
+    }
+
+    /// Explains the exit code where the output shows only the verdicts of single runs.
+    fn print_unreached_points(&self) {
+        for message in self.summary.unreached_points() {
+            terminal::print_to_stderr(&format!("{message}\n"));
         }
     }
 

@@ -206,3 +206,18 @@ fn a_sweep_that_times_out_before_all_seeds_is_inconclusive() {
     let output = rehearsal(&["sweep", "--seeds", "1..1000000", "--time-limit", "1s"]);
     assert_eq!(output.code, Some(2), "{}", output.out);
 }
+
+#[test]
+fn a_comparison_of_versions_names_the_coverage_point_that_makes_it_inconclusive() {
+    let (_directory, file) = super::scenario(
+        r#"
+name = "idle"
+duration = "10s"
+cluster = { controllers = 1, brokers = 1 }
+expect = { sometimes = ["unclean-election"] }
+"#,
+    );
+    let output = rehearsal(&["run", &file, "--seeds", "1..2", "--kafka-version", "4.1,4.4"]);
+    assert_eq!(output.code, Some(2), "{}{}", output.out, output.err);
+    assert_has(&output.err, &["reached the coverage point `unclean-election`"]);
+}
