@@ -616,7 +616,7 @@ fn read_recovery(fields: &mut TableReader<'_>) -> Option<ExpectedRecovery> {
     fields.require("within", "add a deadline, such as `within = \"60s after STEP-ID\"`");
     let within = fields.time(
         "within",
-        "A time after the last step (`60s`), or after each firing of a step (`60s after up`)",
+        "A time after a step (`60s after up`). In `recovers`, `60s` counts from the last step",
         parse_recovery_deadline,
     );
     let description = "The nodes that must recover (default: all servers and brokers)";
