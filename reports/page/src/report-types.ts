@@ -270,10 +270,8 @@ export type Marker = { offset: number,
  */
 broker: number, is_commit: boolean, };
 
-export type Message = [from: number, to: number, sent: number, flight: number | null, meetsCut: 0 | 1, type: number, number: number | null];
-
 /**
- * The meaning of a message and of its [`Message::number`].
+ * The meaning of a message and of its [`TrafficMessage::number`].
  */
 export type MessageKind = "connect" | "ballot" | "known-leader" | "ask-pre-vote" | "ask-vote" | "yes" | "no" | "new-leader" | "resign" | "catch-up" | "proposal" | "ack" | "commit" | "heartbeat" | "write" | "read" | "notice" | "produce" | "written" | "fetch" | "records" | "no-records" | "diverged" | "leader-change" | "isr-change" | "register" | "join" | "assign" | "assignment" | "leave" | "commit-offsets" | "new-producer" | "add-to-transaction" | "commit-transaction" | "abort-transaction" | "marker" | "lookup" | "request" | "answer" | "refusal";
 
@@ -532,7 +530,7 @@ spacing: number, nodes: Array<string>, types: Array<MessageType>,
 /**
  * The messages, ordered by send time.
  */
-messages: Array<Message>, 
+messages: Array<TrafficMessage>, 
 /**
  * The timeouts, ordered by start time.
  */
@@ -541,6 +539,8 @@ countdowns: Array<Countdown>,
  * Changes to each node's vote tally as (node, time, tally), in chronological order.
  */
 tallies: Array<[number, number, Tally | null]>, };
+
+export type TrafficMessage = [from: number, to: number, sent: number, flight: number | null, meetsCut: 0 | 1, type: number, number: number | null];
 
 /**
  * The records `from..to` were removed from a log.
