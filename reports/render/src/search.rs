@@ -100,17 +100,6 @@ impl Search {
         }
     }
 
-    /// Asserts that the application passed.
-    ///
-    /// # Panics
-    /// Panics with the report and the scenario file of the deciding run, unless the verdict is a
-    /// pass.
-    #[track_caller]
-    pub fn assert_holds(&self) {
-        let report = self.render(false, &Style::default());
-        assert!(self.verdict == Verdict::Pass, "{report}\n{}", self.scenario);
-    }
-
     /// The result as terminal text. With `lists_points`, it lists every injection point.
     pub fn render(&self, lists_points: bool, style: &Style) -> String {
         let run = &self.run;

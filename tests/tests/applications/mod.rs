@@ -15,7 +15,7 @@ use explore::search::SearchOptions;
 use explore::shrink;
 use rehearsal::build::*;
 use rehearsal::results::{PointOutcome, Search};
-use rehearsal::{Run, Scenario, Verdict};
+use rehearsal::{FailureKind, Run, Scenario, Verdict};
 use tests::{problems, run_source, text_of};
 use web::Backend;
 
@@ -74,11 +74,18 @@ fn run(scenario: &Builder) -> Run {
     run_source(&text_of(scenario), "toy", 1)
 }
 
+/// Searches through the library, which must return an error unless the application passes.
 fn search(application: Application) -> Search {
-    scenario(application)
-        .build()
-        .and_then(|scenario| scenario.search())
-        .expect("the scenario is valid")
+    match scenario(application).build().expect("the scenario is valid").search() {
+        Ok(found) => {
+            assert_eq!(found.verdict, Verdict::Pass);
+            found
+        }
+        Err(failure) => match failure.kind() {
+            FailureKind::Search(found) if found.verdict != Verdict::Pass => (**found).clone(),
+            _ => panic!("{failure}"),
+        },
+    }
 }
 
 fn search_with(application: Application, options: &SearchOptions<'_>) -> Search {
@@ -107,7 +114,7 @@ fn assert_reports(run: &Run, verdict: Verdict, text: &str) {
 #[ignore = "full suite"]
 fn a_correct_application_passes_at_every_injection_point() {
     let found = search(toy("").in_order(true));
-    found.assert_holds();
+    assert_eq!(found.verdict, Verdict::Pass, "{}", found.headline);
     assert!(found.run.is_reproducible() && found.points.len() > 40);
     assert!(
         found.points.iter().all(|point| point.outcome != PointOutcome::NotReached),
@@ -127,7 +134,7 @@ fn correct_applications_of_each_shape_pass() {
         (endpoint("serves"), "invoices (for 21 inputs)"),
     ] {
         let found = search(application);
-        found.assert_holds();
+        assert_eq!(found.verdict, Verdict::Pass, "{}", found.headline);
         assert!(found.points.iter().all(|point| point.outcome != PointOutcome::NotReached));
         assert_eq!(found.run.application.expect("the run has an application").verified, [verified]);
     }

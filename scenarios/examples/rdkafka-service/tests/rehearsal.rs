@@ -1,37 +1,26 @@
-//! Runs the unmodified service binary against a simulated cluster.
+//! Runs the unmodified service binary against a simulated cluster, with one fault at a time.
 
-use std::error::Error;
-
-use rehearsal::build::*;
-use rehearsal::{Scenario, Verdict};
+use rehearsal::{Scenario, ScenarioFailure, build::*, results::Search};
 
 const BILLING: &str = env!("CARGO_BIN_EXE_billing");
 
-fn scenario(command: &[&str]) -> Builder {
+fn search(command: Vec<&str>) -> Result<Search, ScenarioFailure> {
     let orders = topic("orders").partitions(3).replication_factor(3);
     let invoices = topic("invoices").partitions(3).replication_factor(3);
-    let billing = application("billing").command(command.to_vec());
     Scenario::builder("billing")
         .duration(secs(12))
         .cluster(cluster().controllers(1).brokers(3).topic(orders).topic(invoices))
-        .application(billing.input("orders").output("invoices"))
+        .application(application("billing").command(command).input("orders").output("invoices"))
+        .build()?
+        .search()
 }
 
 #[test]
-fn a_lost_response_loses_no_invoice() -> Result<(), Box<dyn Error>> {
-    let fault = drop_response(request(Api::Produce).from("billing").nth(3));
-    scenario(&[BILLING]).step(fault).build()?.assert_holds();
-    Ok(())
+fn the_fixed_service_loses_no_invoice() {
+    search(vec![BILLING, "--fixed"]).expect("the service survives every fault");
 }
 
 #[test]
-fn the_search_finds_the_bug() -> Result<(), Box<dyn Error>> {
-    assert_eq!(scenario(&[BILLING]).build()?.search()?.verdict, Verdict::Fail);
-    Ok(())
-}
-
-#[test]
-fn the_fixed_service_passes_the_search() -> Result<(), Box<dyn Error>> {
-    scenario(&[BILLING, "--fixed"]).build()?.search()?.assert_holds();
-    Ok(())
+fn the_search_finds_the_bug() {
+    assert!(search(vec![BILLING]).is_err_and(|failure| failure.is_broken()));
 }

@@ -51,15 +51,3 @@ pub use observation::{BaselineInput, Expected, Observation};
 pub use process::ProcessCache;
 pub use remote_hosts::{RemoteHost, check_dependencies};
 pub use setup::RunSetup;
-
-/// Lets the compiler remove the code after this call from the browser build, which cannot start
-/// processes.
-///
-/// # Panics
-/// Panics on WebAssembly.
-#[inline(always)]
-pub fn assert_not_in_browser() {
-    if cfg!(target_family = "wasm") {
-        unreachable!("the web UI rejects scenarios with an application");
-    }
-}

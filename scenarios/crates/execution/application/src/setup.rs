@@ -7,8 +7,10 @@ use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use history::History;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::release::KafkaRelease;
+use machine::{Metric, Scrape};
 use process::{ProcessCache, RUN_DIRECTORY, Sandbox};
 use scenario::application::Application;
 use scenario::application_io::{Dependency, Protocol};
@@ -174,6 +176,27 @@ impl RunSetup {
     /// Whether the topic holds the application's input or results.
     pub fn uses_topic(&self, topic: &str) -> bool {
         self.application.topics().any(|declared| declared == topic) || self.is_result_topic(topic)
+    }
+
+    /// The current values of the application's metrics.
+    pub fn scrape(&self, history: &History) -> Scrape {
+        let journal = self.journal.borrow();
+        let mut scrape = Scrape::new(Default::default(), false);
+        scrape.add(Metric::ApplicationAcknowledged, journal.results.completed);
+        if let Some(group) = &journal.client.group {
+            let mut committed = 0;
+            for (id, _, offset) in history.kafka.groups.committed_offsets() {
+                if **id == **group {
+                    committed += offset.0;
+                }
+            }
+            scrape.add(Metric::ApplicationCommitted, committed);
+        }
+        if !journal.consumption.fetched_until.is_empty() {
+            let ends = journal.consumption.fetched_until.values();
+            scrape.add(Metric::ApplicationConsumed, ends.map(|end| end.0).sum::<i64>());
+        }
+        scrape
     }
 
     /// Prepares inputs that are about to be sent. Returns `None` if one cannot be encoded.

@@ -1,6 +1,9 @@
 //! Executes a plan: [`deploy`] builds the simulated world, and [`run`] advances it, injects faults
 //! and evaluates invariants and expectations.
 
+#[cfg(not(feature = "application"))]
+#[path = "no_application.rs"]
+mod application;
 pub mod deploy;
 mod engine;
 mod evaluation;
@@ -11,6 +14,9 @@ pub mod real_run;
 mod recording;
 mod runner;
 mod steps;
+
+#[cfg(feature = "application")]
+use ::application;
 
 pub use deploy::external;
 pub use engine::Engine;
@@ -26,4 +32,4 @@ pub use recording::recorder::{EventListener, LogListener, RunObserver};
 pub use recording::requests::RequestFilter;
 pub use recording::traffic::TrafficWindow;
 pub use runner::{add_traffic, run, run_for_final_state, run_with_deployment, scrape_beyond_end};
-pub use steps::application_run::{ApplicationOptions, BaselineCache};
+pub use steps::application_run::ApplicationOptions;

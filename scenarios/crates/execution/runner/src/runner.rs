@@ -11,7 +11,6 @@
 
 use std::sync::Arc;
 
-use application::Observation;
 use cluster::Cluster;
 use expectations::conditions::ConditionTracker;
 use history::{NodeEvent, RealEvent};
@@ -29,6 +28,7 @@ use scenario::plan::{Plan, PlannedStep};
 use world::{Fault, NodeId, Output};
 use zookeeper::event::QuorumPeerEvent;
 
+use crate::application::Observation;
 use crate::deploy::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use crate::deploy::{self, Deployment, Node, Processes};
 use crate::evaluation::evaluator::{Evaluation, Evaluator};
@@ -602,7 +602,6 @@ impl<'w> Runner<'w> {
             has_pending_steps: self.schedule.has_pending_steps(),
             last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at.micros())),
         };
-        application::assert_not_in_browser();
         let application = self.application.as_mut().expect("the application has started");
         let faults = application.poll(&timeline, &self.deployment, &self.restart_manager);
         self.inject(&faults);
@@ -912,7 +911,6 @@ impl<'w> Runner<'w> {
         };
 
         let application = self.application.map(|application| {
-            application::assert_not_in_browser();
             application.finish(
                 end,
                 &self.deployment,

@@ -14,8 +14,8 @@ use crate::seeds::{SEED_VARIABLE, SEEDS_VARIABLE};
 /// events before it, and the commands that reproduce the run.
 #[derive(Clone)]
 pub struct ScenarioFailure {
-    kind: FailureKind,
-    text: String,
+    pub(crate) kind: FailureKind,
+    pub(crate) text: String,
 }
 
 /// The reason why a scenario did not pass.
@@ -26,6 +26,9 @@ pub enum FailureKind {
     Run(Box<Run>),
     /// All runs passed, but none reached this coverage point, which `sometimes` requires.
     PointNotReached(String),
+    /// This fault search failed or was inconclusive.
+    #[cfg(feature = "application")]
+    Search(Box<render::search::Search>),
     /// Nothing was run: the scenario, its cluster or its seeds are invalid.
     Invalid(ScenarioError),
 }
@@ -71,6 +74,10 @@ impl ScenarioFailure {
     pub fn run(&self) -> Option<&Run> {
         match &self.kind {
             FailureKind::Run(run) => Some(run),
+            #[cfg(feature = "application")]
+            FailureKind::Search(search) => {
+                Some(&search.run).filter(|run| run.verdict != Verdict::Pass)
+            }
             FailureKind::PointNotReached(_) | FailureKind::Invalid(_) => None,
         }
     }
@@ -83,6 +90,10 @@ impl ScenarioFailure {
     /// Returns `true` if an invariant or an expectation was violated, and `false` if the run was
     /// inconclusive or could not be started.
     pub fn is_broken(&self) -> bool {
+        #[cfg(feature = "application")]
+        if let FailureKind::Search(search) = &self.kind {
+            return search.verdict == Verdict::Fail;
+        }
         self.run().is_some_and(|run| run.verdict == Verdict::Fail)
     }
 }

@@ -26,6 +26,15 @@
 //! the test drives step by step | | [`Run`] | the result of a run: verdict, violations and outages
 //! |
 //!
+//! No feature is enabled by default, so that a test compiles only what it uses:
+//!
+//! | Feature | Purpose |
+//! |---|---|
+//! | `guests` | runs your async code as nodes |
+//! | `application` | runs your unmodified program as a node, and adds `Scenario::search` |
+//! | `import` | reads the cluster from Compose, properties, Kubernetes or Helm files |
+//! | `apache` | runs Apache Kafka's own code instead of the model |
+//!
 //! This crate follows semantic versioning. The other `rehearsal-…` crates are internal and may
 //! change in any release.
 //!
@@ -39,6 +48,8 @@
 
 #![warn(missing_docs)]
 
+#[cfg(feature = "application")]
+mod application;
 mod cluster_state;
 mod failure;
 #[cfg(feature = "guests")]
@@ -74,6 +85,7 @@ pub mod build {
 /// The types that make up a [`Run`].
 pub mod results {
     #[doc(inline)]
+    #[cfg(feature = "application")]
     pub use render::search::{PointOutcome, Search, TriedPoint};
     #[doc(inline)]
     pub use report::application::{ApplicationReport, CallSite, ClientProfile, OutputLine};

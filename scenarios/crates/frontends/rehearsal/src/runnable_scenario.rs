@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use cluster::shell::quote;
 use cluster::{Cluster, ImportOptions};
-use render::search::Search;
 use report::run::{Run, Verdict};
 use report::run_data;
 use scenario::plan::{self, Plan};
@@ -20,7 +19,6 @@ use crate::{ScenarioError, TargetCluster};
 use explore::chaos::ChaosSource;
 use explore::diagnosis;
 use explore::parallel::STACK_SIZE;
-use explore::search::{self, SearchOptions};
 use logging::Logger;
 use runner::add_cluster_errors;
 use runner::interactive::InteractiveRun;
@@ -46,15 +44,15 @@ use scenario::move_to_variant;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    scenario: scenario::Scenario,
+    pub(crate) scenario: scenario::Scenario,
     /// The path of the file, if the scenario was opened from one.
     path: Option<PathBuf>,
-    target: TargetCluster,
-    seeds: RangeInclusive<u64>,
+    pub(crate) target: TargetCluster,
+    pub(crate) seeds: RangeInclusive<u64>,
     is_chaos: bool,
     /// Whether the commands of a scenario file may run.
     allows_commands: bool,
-    import_options: ImportOptions,
+    pub(crate) import_options: ImportOptions,
     /// The engine is created late, because it depends on the cluster.
     #[cfg(feature = "apache")]
     apache: Option<apache::EngineOptions>,
@@ -159,7 +157,8 @@ impl Scenario {
     }
 
     /// Runs the scenario on this cluster instead of its own. Accepts the paths of one or more
-    /// cluster files. Errors in these files are reported when the scenario is run.
+    /// cluster files. Errors in these files are reported when the scenario is run. Requires the
+    /// feature `import`.
     #[must_use]
     pub fn on(mut self, cluster: impl Into<TargetCluster>) -> Self {
         self.target = cluster.into();
@@ -334,23 +333,13 @@ impl Scenario {
         Ok(Sim::new(run, self.scenario.clone(), cluster, seed))
     }
 
-    /// Tests the scenario's application by injecting one fault at a time, as `rehearsal test` does,
-    /// using the first seed. If the scenario has steps, only those steps are run.
-    ///
-    /// # Errors
-    /// The scenario has no application, or is invalid for its cluster.
-    pub fn search(&self) -> Result<Search, ScenarioError> {
-        self.cluster()?;
-        let seed = *seeds_to_run(&self.seeds)?.start();
-        let imported = self.target.import(&self.scenario, &self.import_options)?;
-        search::search(
-            &self.scenario,
-            &imported.map_or(TargetCluster::FromScenario, TargetCluster::from),
-            &SearchOptions { seed, ..SearchOptions::default() },
-        )
-    }
-
-    fn cluster(&self) -> Result<Cluster, ScenarioError> {
+    pub(crate) fn cluster(&self) -> Result<Cluster, ScenarioError> {
+        if self.scenario.application.is_some() && !cfg!(feature = "application") {
+            let message = "running an application requires the feature `application`";
+            let help =
+                "add `features = [\"application\"]` to the `rehearsal` dependency in Cargo.toml";
+            return Err(ScenarioError::in_setup(message).with_help(help));
+        }
         if self.path.is_some() && !self.allows_commands {
             self.scenario.reject_commands("if you trust the file, call `allow_commands()`")?;
         }

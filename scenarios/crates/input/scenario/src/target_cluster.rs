@@ -3,8 +3,9 @@
 
 use std::path::{Path, PathBuf};
 
-use cluster::Cluster;
-use import::{ImportOptions, import_files_with};
+use cluster::{Cluster, ImportOptions};
+#[cfg(feature = "import")]
+use import::import_files_with;
 
 use crate::cluster_section::{ClusterSection, ServerSource};
 use crate::file_context::NOWHERE;
@@ -18,6 +19,7 @@ pub enum TargetCluster {
     #[default]
     FromScenario,
     /// A cluster imported from these files: one `docker-compose.yml`, or one `zoo.cfg` per server.
+    /// Requires the feature `import`.
     Files(Vec<PathBuf>),
     /// A cluster built by the caller.
     Cluster(Box<Cluster>),
@@ -114,6 +116,12 @@ impl TargetCluster {
         };
         Ok(imported)
     }
+}
+
+#[cfg(not(feature = "import"))]
+fn import_files_with(_: &[PathBuf], _: &ImportOptions) -> Result<Cluster, ScenarioError> {
+    Err(ScenarioError::in_setup("reading cluster files requires the feature `import`")
+        .with_help("add `features = [\"import\"]` to the `rehearsal` dependency in Cargo.toml"))
 }
 
 /// Converts the scenario to run on `kafka_variant`. `cluster` is the cluster that the scenario

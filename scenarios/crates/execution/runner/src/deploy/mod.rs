@@ -1,12 +1,13 @@
 //! Deploys a cluster and the clients of a plan in a simulated world.
 
 mod admin_tools;
+#[cfg(feature = "application")]
+mod application_nodes;
 mod client_configs;
 mod client_network;
 mod ensemble_choice;
 mod ensemble_index;
 pub mod external;
-mod feeder;
 mod generated_ids;
 mod kraft_nodes;
 mod node;
@@ -19,7 +20,6 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use application::{Bridge, InputSequence, RunSetup};
 use broker::config::{ExistingData, KafkaConfig};
 use broker::mechanism::Mechanisms;
 use broker::zk::zookeeper_shell::ZooKeeperShell;
@@ -34,7 +34,6 @@ use machine::address::{is_loopback, split_host_port};
 use machine::{Duration, SortedMap, SortedSet};
 use scenario::action::ActionKind;
 use scenario::admin::{AdminAction, AdminToolCommand};
-use scenario::application::Application;
 use scenario::client::ClientWorkload;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::{self, Plan};
@@ -43,6 +42,7 @@ use zookeeper::client::ConnectString;
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
 
+use crate::application::RunSetup;
 use crate::deploy::external::Program;
 pub use admin_tools::AdminTools;
 use client_configs::ClientConfigs;
@@ -59,8 +59,6 @@ pub use process_factory::Processes;
 
 /// How long a process takes to open a file that existed when it started.
 const FILE_OPEN_TIME: Duration = Duration::from_micros(200);
-/// Kubernetes' `terminationGracePeriodSeconds`, used when a step stops the application.
-const APPLICATION_GRACE_PERIOD: Duration = Duration::from_secs(30);
 
 /// A simulated world with all nodes. None of them is started yet.
 pub struct Deployment {
@@ -207,6 +205,9 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         };
         deployment.clients.push(node);
     }
+    #[cfg(not(feature = "application"))]
+    assert!(plan.application.is_none(), "this build lacks the feature `application`");
+    #[cfg(feature = "application")]
     if let Some(application) = &plan.application {
         deployment.add_application(application);
     }
@@ -843,58 +844,6 @@ impl Deployment {
             kind: ClientKind::Admin(kind),
             injected_bugs: SortedSet::new(),
         })
-    }
-
-    // -- the application
-
-    fn add_application(&mut self, application: &Application) {
-        application::assert_not_in_browser();
-        let site = Rc::new(RunSetup::new(
-            application.clone(),
-            self.network.broker_addresses.clone(),
-            self.release,
-        ));
-
-        for (instance, name) in (1..).zip(application.nodes()) {
-            let host = self.network.add_client_host(&mut self.world, &name);
-            let site = site.clone();
-            let node = self.add_node(&name, host, move |start| {
-                Node::Application(Box::new(Bridge::new(site.clone(), &start.node, instance)))
-            });
-            let container = Container {
-                restart_policy: application.process.restart,
-                stop_grace_period: APPLICATION_GRACE_PERIOD,
-                pod: None,
-            };
-            self.containers.insert(node, container);
-            self.application.instances.push(node);
-        }
-
-        if let Some(config) = feeder::config(application, None, false, self.release) {
-            self.application.feeder = Some(self.add_kafka_client(ClientConfig {
-                id: format!("input of {}", application.name),
-                bootstrap: self.network.broker_addresses.clone(),
-                release: self.release,
-                start_delay: Duration::ZERO,
-                kind: ClientKind::Producer(config),
-                injected_bugs: SortedSet::new(),
-            }));
-        }
-
-        self.application.site = Some(site);
-        self.history.has_guests = true;
-    }
-
-    /// Configures the input producer's next process, and returns the faults that start it.
-    pub(crate) fn feed(&self, inputs: InputSequence, aborts: bool) -> Vec<Fault> {
-        let (Some(node), Some(site)) = (self.application.feeder, &self.application.site) else {
-            return Vec::new();
-        };
-        let config = feeder::config(&site.application, Some(inputs), aborts, self.release)
-            .expect("the application has an input");
-        let mut client = self.client_configs.edit(node).expect("the feeder is a Kafka client");
-        client.kind = ClientKind::Producer(config);
-        vec![Fault::Kill { node }, Fault::Restart { node }]
     }
 
     // -- nodes

@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use application::Bridge;
 use broker::kafka_process::{BrokerView, KafkaProcess};
 use broker::zk::zookeeper_shell::ZooKeeperShell;
 use history::NodeEvent;
@@ -16,6 +15,7 @@ use zookeeper::event::QuorumPeerEvent;
 use zookeeper::quorum_peer::{QuorumPeer, QuorumPeerView};
 use zookeeper::workload::{WorkloadClient, WorkloadClientView};
 
+use crate::application::Bridge;
 use crate::deploy::external::{ExternalProcess, ExternalRun, Program};
 
 /// The exit code and reason of a real process, once it has exited.
@@ -141,10 +141,7 @@ impl Machine for Node {
             Self::ZooKeeperShell(shell) => {
                 cx.with_component("shell", NodeEvent::Broker, |cx| shell.handle(input, cx))
             }
-            Self::Application(bridge) => {
-                application::assert_not_in_browser();
-                bridge.handle(input, cx)
-            }
+            Self::Application(bridge) => bridge.handle(input, cx),
             Self::Proxied(proxy) => proxy.handle(input, cx),
             Self::External(process) => process.handle(input, cx),
             Self::Real(exit) => {

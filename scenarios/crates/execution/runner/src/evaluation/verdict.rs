@@ -8,6 +8,7 @@ use report::run::{AllowedLoss, Expectation, ExpectationKind, ExpectationStatus};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
+use crate::application::RunSetup;
 use crate::observation::cluster_view::ClusterView;
 use crate::observation::invariant_list::EXPECT;
 use crate::observation::run_log::RunLog;
@@ -17,7 +18,7 @@ use crate::observation::run_log::RunLog;
 /// application's verdict, which knows whether the application produced it again.
 pub(crate) fn evaluate_losses(
     plan: &Plan,
-    application: Option<&application::RunSetup>,
+    application: Option<&RunSetup>,
     invariants: &mut InvariantSet,
     log: &mut RunLog,
 ) -> Vec<AllowedLoss> {

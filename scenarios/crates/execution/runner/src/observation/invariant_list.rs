@@ -87,7 +87,7 @@ pub fn invariants() -> impl Iterator<Item = &'static InvariantDescription> {
 pub fn all() -> impl Iterator<Item = &'static InvariantDescription> {
     [&EXPECT, &OUTAGE, &RECOVERY, &DATA_LOSS, &GUEST, &PANIC]
         .into_iter()
-        .chain(application::verdict::INVARIANTS)
+        .chain(crate::application::verdict::INVARIANTS)
         .chain(invariants())
 }
 

@@ -341,23 +341,7 @@ impl Scraper {
 
     fn scrape_application(&mut self, deployment: &Deployment) {
         let Some(site) = &deployment.application.site else { return };
-        let journal = site.journal.borrow();
-        let mut scrape = Scrape::new(Default::default(), false);
-        scrape.add(Metric::ApplicationAcknowledged, journal.results.completed);
-        if let Some(group) = &journal.client.group {
-            let mut committed = 0;
-            for (id, _, offset) in deployment.history.kafka.groups.committed_offsets() {
-                if **id == **group {
-                    committed += offset.0;
-                }
-            }
-            scrape.add(Metric::ApplicationCommitted, committed);
-        }
-        if !journal.consumption.fetched_until.is_empty() {
-            let ends = journal.consumption.fetched_until.values();
-            scrape.add(Metric::ApplicationConsumed, ends.map(|end| end.0).sum::<i64>());
-        }
-        self.add_all(ScrapeTarget::Application, scrape.samples);
+        self.add_all(ScrapeTarget::Application, site.scrape(&deployment.history).samples);
     }
 
     fn add_all(&mut self, target: ScrapeTarget, samples: Vec<Sample>) {

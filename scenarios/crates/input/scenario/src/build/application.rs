@@ -12,7 +12,7 @@ use crate::time::TimeSpan;
 pub struct Application(pub(super) application::Application);
 
 /// Your own program, whose instances run as the nodes `NAME-1`, `NAME-2` and so on. Requires the
-/// `simulated-clock` feature unless the clock is [`Clock::Real`].
+/// feature `application`.
 pub fn application(name: &str) -> Application {
     Application(application::Application::new(name))
 }

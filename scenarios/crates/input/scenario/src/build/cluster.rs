@@ -59,6 +59,7 @@ impl Cluster {
         /// The number of additional controllers that can be added to a dynamic quorum.
         spare_controllers(count: u64) => layout.spares = count;
         /// Files to import the cluster from, relative to the directory in which the test runs.
+        /// Requires the feature `import`.
         from_files(files: impl IntoIterator<Item = impl Into<String>>)
             => files = files.into_iter().map(Into::into).collect();
         /// If the files describe several Kafka clusters, imports the one that contains this node.
